@@ -5,6 +5,7 @@
 
 #include "actors/durable/trace_context.hpp"
 #include "actors/journal/journal.hpp"
+#include "actors/message_tracer.hpp"
 #include "actors/messages.hpp"
 #include "actors/node_figures.hpp"
 #include "actors/queues/publish_budget.hpp"
@@ -193,6 +194,9 @@ struct node_context {
   // The program's tracer; may be null. Called for each turn of a durable actor that belongs to a trace, in its actor. Set
   // before the first kind of actors.
   std::function<void(const trace_span&)> on_span;
+
+  // Every publish reads its flags, so it stands apart from the counters that are written all the time.
+  message_tracer tracer{system};
 
   // The broker stops: no actor that ends now comes back before the next start.
   std::atomic<bool> stopping{false};

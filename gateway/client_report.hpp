@@ -19,6 +19,9 @@ struct consumer_report {
   bool is_active = true;  // it gets messages: of a queue with a single active consumer, one does
   std::uint16_t prefetch = 0;
   std::int64_t timeout = 0;  // milliseconds that it may take for a message; 0: any time
+  std::uint64_t id = 0;
+  std::uint64_t held = 0;  // messages that it has not answered
+  bool has_more = false;   // further messages wait in its queue
 };
 
 struct channel_report {
@@ -47,6 +50,8 @@ struct client_report {
   std::uint64_t bytes_received = 0, bytes_sent = 0, reads = 0, writes = 0;
   double receive_rate = 0, send_rate = 0;  // bytes per second
   std::vector<channel_report> channels;
+  std::string alarm;          // why publishers have to wait; empty: they do not
+  bool reads_slowly = false;  // output waits because its socket takes no more
 };
 
 }  // namespace posthorn

@@ -7,11 +7,14 @@
 #include "gateway/http/server.hpp"
 #include "gateway/node_administration.hpp"
 #include "gateway/node_clients.hpp"
+#include "gateway/node_durable.hpp"
 #include "gateway/node_live.hpp"
 #include "gateway/node_mail.hpp"
 #include "gateway/node_messages.hpp"
 #include "gateway/node_status.hpp"
+#include "gateway/node_streams.hpp"
 #include "gateway/node_topology.hpp"
+#include "gateway/node_trace.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -26,6 +29,7 @@ struct http_door::impl {
   explicit impl(std::string node_name) : status{std::move(node_name)} {}
   ~impl() {
     clients.detach();
+    durable.detach();
     if (live_door) live_door->stop();
     if (server) server->stop();
     work.reset();
@@ -39,6 +43,9 @@ struct http_door::impl {
   node_topology topology;
   node_clients clients;
   node_mail mail;
+  node_trace trace;
+  node_durable durable;
+  node_streams streams;
   node_live live;
   http::dashboard_pages pages;
   boost::asio::io_context io{1};
@@ -60,11 +67,16 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
   made->topology.attach(node);
   made->clients.attach(amqp);
   made->mail.attach(node);
+  made->trace.attach(node);
+  made->durable.attach(node);
   made->live.attach(node);
   const auto later = [io = &made->io](std::function<void()> run) { boost::asio::post(*io, std::move(run)); };
   http::node_parts shown{made->status,         made->status,    made->status,    made->administration,
                          made->administration, &made->messages, &made->topology, &made->clients,
                          &made->mail,          &made->pages};
+  shown.trace = &made->trace;
+  shown.durable = &made->durable;
+  shown.streams = &made->streams;
   made->live_door = std::make_unique<http::live_door>(made->io, shown, made->live, made->pages.version());
   shown.live = made->live_door.get();
   auto server =

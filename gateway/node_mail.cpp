@@ -63,6 +63,7 @@ private:
 
   void take(const fetched& got) {
     const auto& m = *got.message->message;
+    queue_->origin->node.tracer.on_delivered(*got.message, order_.queue, order_.user + " over HTTP", true);
     which_.push_back({got.message->at, got.message->at});
     size_ += m.footprint();  // an empty one takes memory, too
     auto& out = messages_.emplace_back();
@@ -168,6 +169,8 @@ void node_mail::publish(http::publish_order order, std::function<void(std::varia
   std::vector<std::string_view> histories;
   const auto queues =
       node.actors->route(*now, *message, {.chance = node.next_chance(), .histories = &histories});
+  if (node.tracer.is_watching())
+    node.tracer.on_published(order.vhost, *message, queues, order.user + " over HTTP");
   if (!histories.empty()) {
     remember passed;
     for (const auto name : histories) passed.passed.push_back({std::string{name}, message});
@@ -175,7 +178,7 @@ void node_mail::publish(http::publish_order order, std::function<void(std::varia
   }
   node.figures.add(node_event::received);
   node.figures.add(node_event::routed, queues.size());
-  exchange->figures->add(node.now(), 1, queues.size());
+  exchange->figures->add(node.now(), 1, queues.size(), queues.empty() ? 1 : 0);
   if (queues.empty()) {
     node.counters.unroutable->inc();
     node.figures.add(node_event::returned);

@@ -4,7 +4,7 @@
 // nodes. Object and bytes share one allocation. What readers ask for on the way of a message was looked up when the
 // envelope was made, so that reading a field costs no decoding.
 //
-// Ownership   shared by `envelope_ptr`; nobody can change an envelope once it is finished.
+// Ownership   shared by `envelope_ptr`; nobody can change an envelope once it is finished, except for the mark of a trace.
 // Threads     any; the reference count is atomic.
 #pragma once
 
@@ -56,6 +56,14 @@ public:
   [[nodiscard]] std::uint16_t failures() const noexcept { return marks_.failures; }
   [[nodiscard]] bool by_key_alone() const noexcept { return marks_.by_key_alone; }
 
+  // A trace follows the message if this is not 0 (actors/message_tracer.hpp). The mark is in memory only.
+  [[nodiscard]] std::uint16_t trace_mark() const noexcept {
+    return trace_mark_.load(std::memory_order_relaxed);
+  }
+  void set_trace_mark(std::uint16_t mark) const noexcept {
+    trace_mark_.store(mark, std::memory_order_relaxed);
+  }
+
   // The whole flat message, with its segment table.
   [[nodiscard]] std::span<const std::byte> bytes() const noexcept { return {words(), size_}; }
   // The memory that this envelope takes, in bytes.
@@ -94,6 +102,7 @@ private:
   part exchange_, routing_key_, properties_, body_;
   bool persistent_ = false;
   envelope_marks marks_;
+  mutable std::atomic<std::uint16_t> trace_mark_{0};  // takes the two octets that alignment leaves
 };
 
 // Builds one envelope whose body may come in pieces. The sizes were checked by the caller against the limits above.

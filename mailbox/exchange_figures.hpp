@@ -15,28 +15,30 @@ namespace posthorn {
 
 class exchange_figures {
 public:
-  // Messages that came in, and copies that went out.
-  using change = recent_change<2>;
+  // Messages that came in, copies that went out, and messages that nobody wanted.
+  using change = recent_change<3>;
 
   // `now` is in milliseconds of a clock that does not go back.
-  void add(std::int64_t now, std::uint64_t in, std::uint64_t out) noexcept {
+  void add(std::int64_t now, std::uint64_t in, std::uint64_t out, std::uint64_t unwanted = 0) noexcept {
     // Whoever sets the next time leaves the mark, so that there is one writer at a time.
     auto due = mark_due_.load(std::memory_order_relaxed);
     if (now >= due && mark_due_.compare_exchange_strong(due, now + change::window))
       change_.mark(now, numbers());
     counts_[0].fetch_add(static_cast<std::int64_t>(in), std::memory_order_relaxed);
     counts_[1].fetch_add(static_cast<std::int64_t>(out), std::memory_order_relaxed);
+    if (unwanted != 0) counts_[2].fetch_add(static_cast<std::int64_t>(unwanted), std::memory_order_relaxed);
   }
 
   [[nodiscard]] change::numbers numbers() const noexcept {
-    return {counts_[0].load(std::memory_order_relaxed), counts_[1].load(std::memory_order_relaxed)};
+    return {counts_[0].load(std::memory_order_relaxed), counts_[1].load(std::memory_order_relaxed),
+            counts_[2].load(std::memory_order_relaxed)};
   }
   [[nodiscard]] change::rates rates(std::int64_t now) const noexcept {
     return change_.per_second(now, numbers());
   }
 
 private:
-  std::array<std::atomic<std::int64_t>, 2> counts_{};
+  std::array<std::atomic<std::int64_t>, 3> counts_{};
   std::atomic<std::int64_t> mark_due_{0};
   change change_;
 };

@@ -86,9 +86,9 @@ void add_options(CLI::App& app, command_context& context, std::string& password_
   app.add_option("--user", context.access.user, "Who asks (guest: only from this machine)")
       ->envname("POSTHORN_USER")
       ->option_text("NAME");
-  app.add_option("--password", context.access.password, "Others see it: POSTHORN_PASSWORD, or")
-      ->option_text("WORD");
-  app.add_option("--password-file", password_file, "The file that holds it")->option_text("FILE");
+  app.add_option("--password", context.access.password)->group("");  // named with --password-file
+  app.add_option("--password-file", password_file, "Or POSTHORN_PASSWORD; others see --password WORD")
+      ->option_text("FILE");
   app.add_option("--ca", context.access.ca, "Who vouches for the node, for https")
       ->envname("POSTHORN_CA")
       ->option_text("FILE");
@@ -114,6 +114,9 @@ void add_commands(CLI::App& app, command_context& context) {
   add_bench(app, context);
   add_init(app, context);
   add_declarations(app, context);
+  add_durable(app, context);
+  add_streams(app, context);
+  add_trace(app, context);
   add_health(app, context);
   add_alarms(app, context);
   add_delayed(app, context);

@@ -16,6 +16,7 @@ node_base = static_library('node_base',
   'commands/backup.cpp', 'commands/verify.cpp', 'load/consumer.cpp', 'load/declare_load.cpp', 'load/idle_load.cpp',
   'load/load.cpp', 'load/load_connection.cpp', 'load/load_thread.cpp', 'load/process_memory.cpp',
   'load/producer.cpp', 'load/rate_plan.cpp', 'load/request_pipe.cpp', 'load/size_plan.cpp', 'load/topology_plan.cpp',
+  'commands/durable.cpp', 'commands/streams.cpp', 'commands/trace.cpp',
   include_directories: root_inc, cpp_args: node_args,
   dependencies: [persist_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
   cpp_pch: command_pch)

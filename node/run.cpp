@@ -8,11 +8,14 @@
 #include "gateway/http/server.hpp"
 #include "gateway/node_administration.hpp"
 #include "gateway/node_clients.hpp"
+#include "gateway/node_durable.hpp"
 #include "gateway/node_live.hpp"
 #include "gateway/node_mail.hpp"
 #include "gateway/node_messages.hpp"
 #include "gateway/node_status.hpp"
+#include "gateway/node_streams.hpp"
 #include "gateway/node_topology.hpp"
+#include "gateway/node_trace.hpp"
 #include "gateway/version.hpp"
 #include "node/exit_code.hpp"
 #include "node/first_definitions.hpp"
@@ -131,6 +134,9 @@ public:
       pages_ = std::make_unique<http::dashboard_pages>();
     http::node_parts shown{status_,    status_,    status_,   administration_, administration_,
                            &messages_, &topology_, &clients_, &mail_,          pages_.get()};
+    shown.trace = &trace_;
+    shown.durable = &durable_;
+    shown.streams = &streams_;
     live_door_ = std::make_unique<http::live_door>(outside_, shown, live_, pages_->version());
     shown.live = live_door_.get();
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));
@@ -317,6 +323,8 @@ private:
     topology_.attach(*broker_);
     clients_.attach(amqp_.get());
     mail_.attach(*broker_);
+    trace_.attach(*broker_);
+    durable_.attach(*broker_);
     live_.attach(*broker_);
     http_->use_tls(amqp_->tls());  // the same as on the port of AMQP, if the files changed meanwhile
     is_starting_ = false;
@@ -507,6 +515,7 @@ private:
   // After this no handler looks at the broker any more.
   void close_http() {
     clients_.detach();
+    durable_.detach();
     live_door_->stop();
     http_->stop();
     if (metrics_ != nullptr) metrics_->stop();
@@ -529,6 +538,9 @@ private:
   node_topology topology_;
   node_clients clients_;
   node_mail mail_;
+  node_trace trace_;
+  node_durable durable_;
+  node_streams streams_;
   node_live live_;
   std::unique_ptr<http::dashboard_pages> pages_;
 

@@ -385,6 +385,29 @@ result<std::vector<timer_record>> actor_tables::timers_due(MDB_txn* txn, std::in
   return out;
 }
 
+result<std::vector<timer_record>> actor_tables::timers_of(MDB_txn* txn, std::string_view path,
+                                                          std::size_t count_max) const {
+  if (auto r = check_actor_path(path); !r) return r.error();
+  std::vector<timer_record> out;
+  const auto prefix = name_key(path, "");
+  auto c = cursor::open(txn, timer_names_);
+  if (!c) return c.error();
+  auto item = c->seek(as_key(prefix));
+  for (; item && *item && starts_with((*item)->key, prefix) && out.size() < count_max; item = c->next()) {
+    const auto due = read_timer_index((*item)->key, (*item)->value);
+    if (!due) return due.error();
+    const auto key = actor_keys::timer(*due, path, as_text((*item)->key).substr(prefix.size()));
+    const auto found = find(txn, timers_, as_key(key));
+    if (!found) return found.error();
+    if (!*found) return corrupted("a timer of " + std::string{path} + " stands in the index only");
+    auto timer = read_timer_record(as_key(key), **found);
+    if (!timer) return timer.error();
+    out.push_back(std::move(*timer));
+  }
+  if (!item) return item.error();
+  return out;
+}
+
 result<std::optional<std::int64_t>> actor_tables::next_timer_due(MDB_txn* txn, std::int64_t after) const {
   auto c = cursor::open(txn, timers_);
   if (!c) return c.error();

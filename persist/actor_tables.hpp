@@ -66,6 +66,8 @@ public:
   [[nodiscard]] result<std::optional<actor_state>> actor_of(MDB_txn* txn, mailbox_id mailbox) const;
   [[nodiscard]] result<std::vector<timer_record>> timers_due(MDB_txn* txn, std::int64_t until,
                                                              std::size_t count_max, std::int64_t from) const;
+  [[nodiscard]] result<std::vector<timer_record>> timers_of(MDB_txn* txn, std::string_view path,
+                                                            std::size_t count_max) const;
   [[nodiscard]] result<std::optional<std::int64_t>> next_timer_due(MDB_txn* txn, std::int64_t after) const;
   [[nodiscard]] result<std::vector<actor_event>> history(MDB_txn* txn, std::string_view path,
                                                          std::uint64_t from, std::size_t count_max) const;

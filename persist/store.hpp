@@ -141,6 +141,9 @@ public:
   // `timer_record::due`.
   [[nodiscard]] result<std::vector<timer_record>> timers_due(std::int64_t until, std::size_t count_max,
                                                              std::int64_t from = 0) const;
+  // Up to `count_max` timers of one actor, in the order of their names.
+  [[nodiscard]] result<std::vector<timer_record>> timers_of(std::string_view path,
+                                                            std::size_t count_max) const;
   // When the first of the timers behind `after` is due.
   [[nodiscard]] result<std::optional<std::int64_t>> next_timer_due(std::int64_t after = -1) const;
   // Up to `count_max` events of an actor's history, in order, from the number `from` on.

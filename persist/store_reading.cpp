@@ -144,6 +144,12 @@ result<std::vector<timer_record>> store::timers_due(std::int64_t until, std::siz
   return tables_.actors.timers_due(txn->handle(), until, count_max, from);
 }
 
+result<std::vector<timer_record>> store::timers_of(std::string_view path, std::size_t count_max) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.actors.timers_of(txn->handle(), path, count_max);
+}
+
 result<std::optional<std::int64_t>> store::next_timer_due(std::int64_t after) const {
   const auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();

@@ -13,6 +13,7 @@
 // Threads     handlers run on the node's threads; one actor's never at the same time.
 #pragma once
 
+#include "actors/durable/schema_fields.hpp"
 #include "posthorn/standard.hpp"
 
 #include "actors/durable/actor_kind.hpp"
@@ -48,6 +49,12 @@ void read_json(std::span<const std::byte> body, capnp::MallocMessageBuilder& to)
   } catch (const std::exception& e) {
     throw unreadable_message{"the body is no JSON for '" + name_of<Message>() + "': " + e.what()};
   }
+}
+
+template <class Message>
+void check_json(std::span<const std::byte> body) {
+  capnp::MallocMessageBuilder unused;
+  read_json<Message>(body, unused);
 }
 
 // For people.
@@ -122,6 +129,8 @@ public:
     kind_->type_names[type_of<Message>()] = kind_->type_names[detail::name_of<Message>()] =
         detail::name_of<Message>();
     kind_->message_printers[type_of<Message>()] = detail::print<Message>;
+    kind_->forms[detail::name_of<Message>()] = {describe_fields(capnp::Schema::from<Message>()),
+                                                detail::check_json<Message>};
     kind_->handlers[type_of<Message>()] = run;
     kind_->handlers[detail::name_of<Message>()] = run;
     return *this;
@@ -165,11 +174,14 @@ public:
   }
 
   // Keeps a log of events beside the state: `turn.record<Event>` writes an event, and `apply(State::Builder, Event::Reader)`
-  // says what it does to the state. It is called again for the same event whenever the actor wakes from an older state, so
-  // it must do the same each time: it asks no clock, and sends nothing. An event type that was ever recorded must stay: an
+  // says what it does to the state. It is called again for the same event whenever the actor wakes from an older state, and
+  // on a copy when an operator looks at the state, so it must do the same each time: it asks no clock, and sends nothing.
+  // An event type that was ever recorded must stay: an
   // actor with an event that nobody can apply takes no messages until somebody can.
   template <class Event, class Apply>
   durable& on_event(Apply apply) & {
+    kind_->type_names[type_of<Event>()] = detail::name_of<Event>();
+    kind_->message_printers[type_of<Event>()] = detail::print<Event>;
     kind_->journal.appliers[type_of<Event>()] = [apply = std::move(apply)](capnp::MessageBuilder& state,
                                                                            std::span<const std::byte> event) {
       const auto words = detail::aligned_words(event);

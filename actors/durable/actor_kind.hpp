@@ -76,6 +76,12 @@ struct actor_kind {
   using printer = std::function<std::string(std::span<const std::byte>)>;
   std::map<std::string, printer, std::less<>> message_printers;  // by the type id
   printer print_state;                                           // null: it cannot be read
+  // People write a message as JSON by its form.
+  struct form {
+    std::string fields;  // as actors/durable/schema_fields.hpp describes them
+    std::function<void(std::span<const std::byte>)> check;  // throws if a handler could not read this JSON
+  };
+  std::map<std::string, form, std::less<>> forms;  // by the name of the struct
 
   // The handlers may wait, so that each actor has a thread of its own while it is awake; one turn is a transaction.
   bool may_wait = false;

@@ -1,6 +1,7 @@
 #include "actors/durable/actor_registry.hpp"
 
 #include "actors/durable/durable_actor.hpp"
+#include "actors/durable/history.hpp"
 #include "actors/durable/reminders.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/supervisor.hpp"
@@ -301,12 +302,13 @@ std::string actor_registry::print_message(std::string_view type, std::span<const
   return {};
 }
 
-std::string actor_registry::print_state(const actor_state& of) const {
-  const std::lock_guard guard{mutex_};
-  const auto* kind = kind_of(name_of(of.path));
-  const bool is_known = kind != nullptr && (of.type == 0 || of.type == kind->kind->state_type ||
-                                            kind->kind->former_state_types.contains(of.type));
-  return is_known ? printed(kind->kind->print_state, of.state) : "";
+std::string actor_registry::print_state(const actor_state& of, bool with_journal) const {
+  const auto name = name_of(of.path);
+  const auto kind = find_kind(name.substr(0, name.find('/')));
+  if (!kind || (of.type != 0 && of.type != kind->state_type && !kind->former_state_types.contains(of.type)))
+    return {};
+  if (!with_journal || !kind->journal.on()) return printed(kind->print_state, of.state);
+  return printed(kind->print_state, with_later_events(node_, *kind, of).state);
 }
 
 std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() const {
@@ -326,6 +328,18 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() co
       out.push_back(port_of(**queue).shared_from_this());
   }
   return out;
+}
+
+std::shared_ptr<const actor_kind> actor_registry::find_kind(std::string_view kind) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = kinds_.find(kind);
+  return found == kinds_.end() ? nullptr : found->second.kind;
+}
+
+void actor_registry::each_kind(
+    const std::function<void(const actor_kind&, const kind_figures&)>& visit) const {
+  const std::lock_guard guard{mutex_};
+  for (const auto& [name, entry] : kinds_) visit(*entry.kind, entry.figures);
 }
 
 std::size_t actor_registry::awake_count() const {

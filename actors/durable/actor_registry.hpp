@@ -74,10 +74,15 @@ public:
                                                        std::size_t count_max) const;
   // A message, or the state of an actor, as JSON; empty: no kind of this program can read it.
   [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body) const;
-  [[nodiscard]] std::string print_state(const actor_state& of) const;
+  // With the journal, the events that came since the state was written are applied first.
+  [[nodiscard]] std::string print_state(const actor_state& of, bool with_journal = true) const;
 
   // The queues where the kinds' dead letters are kept, as far as they are there.
   [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const;
+
+  // Null: this program has no kind of this name.
+  [[nodiscard]] std::shared_ptr<const actor_kind> find_kind(std::string_view kind) const;
+  void each_kind(const std::function<void(const actor_kind&, const kind_figures&)>& visit) const;
 
   // Actors that are awake.
   [[nodiscard]] std::size_t awake_count() const;

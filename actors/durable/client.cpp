@@ -105,6 +105,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
     std::vector<std::string_view> histories;
     const auto targets =
         context.actors->route(*where, *message, {.chance = context.next_chance(), .histories = &histories});
+    if (context.tracer.is_watching()) [[unlikely]]
+      context.tracer.on_published(where->vhost(), *message, targets, "the program");
     if (!histories.empty()) {
       remember passed;
       for (const auto passed_by : histories) passed.passed.push_back({std::string{passed_by}, message});
@@ -371,8 +373,9 @@ std::future<result<envelope_ptr>> client::take(std::string_view queue) {
   if (const auto* no = std::get_if<refusal>(&found)) return at_once<envelope_ptr>(refused(no->text));
   auto& port = port_of(*std::get<queue_ptr>(found));
   return s.request<envelope_ptr>(
-      [](reply& what) -> result<envelope_ptr> {
+      [&context, name = std::string{queue}](reply& what) -> result<envelope_ptr> {
         auto& one = std::get<fetched>(what.what).message;
+        if (one) context.tracer.on_delivered(*one, name, "the program", false);
         return one ? one->message : envelope_ptr{};
       },
       [&](request_token token) {

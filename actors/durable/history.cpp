@@ -3,6 +3,9 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/node_context.hpp"
 
+#include <capnp/message.h>
+#include <capnp/serialize.h>
+
 #include <charconv>
 #include <cstdio>
 
@@ -54,6 +57,46 @@ result<std::vector<history_event>> history_of(const node_context& node, std::str
     out.push_back(std::move(*event));
   }
   return out;
+}
+
+// The steps double until they lead beyond the newest event, and then begin anew.
+result<std::uint64_t> last_event_of(const node_context& node, std::string_view name, std::uint64_t known) {
+  constexpr int reads_max = 1000;  // a busy actor may record events as fast as they are looked for
+  std::uint64_t step = 1;
+  for (int reads = 0; reads < reads_max; ++reads) {
+    const auto found = history_of(node, name, known + step, 1);
+    if (!found) return found.error();
+    if (found->empty() && step == 1) break;
+    if (!found->empty()) known = found->front().number;
+    step = found->empty() ? 1 : step * 2;
+  }
+  return known;
+}
+
+actor_state with_later_events(const node_context& node, const actor_kind& kind, actor_state stored) {
+  constexpr std::size_t applied_max = 10'000, at_once = 100;
+  const bool is_current =
+      stored.schema_version == kind.schema_version &&
+      (stored.type == 0 || stored.type == kind.state_type || kind.former_state_types.contains(stored.type));
+  if (!kind.journal.on() || (!stored.state.empty() && !is_current)) return stored;
+  try {
+    capnp::MallocMessageBuilder state;
+    kind.journal.load_state(state, stored.state);
+    auto last = stored.last_event;
+    while (last - stored.last_event < applied_max) {
+      const auto page = history_of(node, actor_registry::name_of(stored.path), last + 1, at_once);
+      if (!page || page->empty() || page->front().number != last + 1) break;
+      for (const auto& one : *page) kind.journal.appliers.at(one.type)(state, one.body);
+      last = page->back().number;
+    }
+    const auto words = capnp::messageToFlatArray(state);
+    const auto* const first = reinterpret_cast<const std::byte*>(words.begin());
+    stored.state.assign(first, first + words.asBytes().size());
+    stored.last_event = last;
+  } catch (...) {
+    return stored;  // the actor tells of this itself when it wakes
+  }
+  return stored;
 }
 
 }  // namespace posthorn

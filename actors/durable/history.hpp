@@ -15,6 +15,7 @@
 
 namespace posthorn {
 
+struct actor_kind;
 struct node_context;
 
 struct history_event {
@@ -29,6 +30,15 @@ struct history_event {
 [[nodiscard]] result<std::vector<history_event>> history_of(const node_context& node, std::string_view name,
                                                             std::uint64_t from = 1,
                                                             std::size_t count_max = 1000);
+
+// Gives the number of the actor's newest event. The caller knows that it is `known` at least.
+[[nodiscard]] result<std::uint64_t> last_event_of(const node_context& node, std::string_view name,
+                                                  std::uint64_t known);
+
+// Applies the events that came since the state was written, for somebody who looks at it: up to 10,000 of them, and none if the
+// kind would have to migrate it or cannot apply one. `last_event` of the answer says how far it has come.
+[[nodiscard]] actor_state with_later_events(const node_context& node, const actor_kind& kind,
+                                            actor_state stored);
 
 // As the store has it. `type` as in `history_event`.
 [[nodiscard]] std::vector<std::byte> encode_event(std::string_view type, std::span<const std::byte> body);

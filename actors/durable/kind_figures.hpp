@@ -12,6 +12,7 @@
 
 #include <array>
 #include <chrono>
+#include <cstdint>
 #include <string>
 
 namespace posthorn {
@@ -26,6 +27,15 @@ public:
   }
   // A message was given up.
   void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
+
+  [[nodiscard]] std::uint64_t turn_count() const noexcept {
+    std::int64_t count = 0;
+    for (const auto& bucket : seconds_->buckets()) count += bucket.count.value();
+    return static_cast<std::uint64_t>(count);
+  }
+  [[nodiscard]] std::uint64_t failure_count() const noexcept {
+    return static_cast<std::uint64_t>(failures_->value());
+  }
 
 private:
   caf::telemetry::dbl_histogram* seconds_;

@@ -55,6 +55,7 @@ public:
 
 private:
   void take(delivery d) {
+    parts_.node->tracer.on_delivered(d, parts_.queue->origin->name, "the program", true);
     held_message held{parts_.queue, parts_.id, std::move(d)};
     try {
       parts_.take(held);

@@ -58,6 +58,7 @@ turn_runner::turn_runner(node_context& node, queue_port& port, mailbox& box, con
 void turn_runner::begin(worker_actor::pointer self, effects& fx) {
   self_ = self;
   timers_.clear();
+  port_.turns.clear_timers();
   armed_ = 0;
   if (stashed_ != 0) give_back_all(fx);
   if (from_ != 0) {
@@ -101,7 +102,11 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     if (const auto* figures = handler_->figures())
       figures->on_turn(std::chrono::nanoseconds{took}, !went_well);
     last_failed_ = !went_well;
-    if (!went_well) break;
+    port_.turns.last_at.store(now, std::memory_order_relaxed);
+    if (!went_well) {
+      ++port_.turns.failures;
+      break;
+    }
     failures_in_row_ = 0;
     ++count_;
     port_.has_worked.store(true, std::memory_order_relaxed);
@@ -125,8 +130,30 @@ bool turn_runner::timer_is_next(bool none_ready) const {
 
 message_handler::answer turn_runner::run(const delivery& message, outgoing& sent, const occasion& when) {
   node_.reached("turn.taken");
-  auto answer = handler_->take(message, sent, when);
+  auto answer = message.message->trace_mark() == 0 ? handler_->take(message, sent, when)
+                                                   : run_traced(message, sent, when);
   node_.reached("turn.handled");
+  return answer;
+}
+
+message_handler::answer turn_runner::run_traced(const delivery& message, outgoing& sent,
+                                                const occasion& when) {
+  using verdict = message_handler::verdict;
+  const auto& traced = *message.message;
+  const auto& actor = port_.origin->name;
+  const auto type = handler_->name_of_type(text_property(traced.properties(), property::type).value_or(""));
+  auto& tracer = node_.tracer;
+  tracer.note(traced, station_kind::delivered, actor,
+              message.attempts == 0 ? "" : "try " + std::to_string(message.attempts + 1));
+  auto answer = handler_->take(message, sent, when);
+  if (answer.what != verdict::done && answer.what != verdict::stashed) {
+    tracer.note(traced, answer.what == verdict::rejected ? station_kind::rejected : station_kind::failed,
+                actor, answer.why);
+    return answer;
+  }
+  tracer.note(traced, station_kind::turn, actor, answer.what == verdict::done ? type : type + ", set aside");
+  tracer.note_sent(traced, actor, sent);
+  if (answer.what == verdict::done) tracer.note(traced, station_kind::acknowledged, actor);
   return answer;
 }
 
@@ -169,6 +196,7 @@ bool turn_runner::take_message(effects& fx, outgoing& to, std::int64_t now) {
 
 bool turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
   const auto due = timers_.take();
+  port_.turns.on_timer_taken(due);
   delivery message;
   message.to = own_;
   message.message = due.message;
@@ -198,7 +226,10 @@ void turn_runner::carry_out(outgoing&& sent, message_handler::answer& answer, ou
     changed_ = true;
     box_.demand_batch();
   }
-  for (auto& t : answer.timers) timers_.apply(std::move(t));
+  for (auto& t : answer.timers) {
+    port_.turns.on_timer_changed(t);
+    timers_.apply(std::move(t));
+  }
   if (answer.unstash && stashed_ != 0) give_back_all(fx);
 }
 

@@ -79,6 +79,7 @@ private:
   bool take_message(effects& fx, outgoing& to, std::int64_t now);
   bool take_timer(effects& fx, outgoing& to, std::int64_t now);
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
+  message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
   void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
   void give_back_untaken(effects& fx);
   void wait_after_failure(std::int64_t now, std::uint32_t attempts);

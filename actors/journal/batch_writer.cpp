@@ -66,6 +66,7 @@ std::vector<loaded_message> batch_writer::load(const load_request& request) cons
     port_.origin->node.on_fatal("cannot read from the store: " + port_.described + ": " +
                                 messages.error().text);
   }
+  port_.origin->node.tracer.on_loaded(port_.id, *messages);
   return std::move(*messages);
 }
 

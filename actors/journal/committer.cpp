@@ -356,6 +356,7 @@ private:
 
   // All of it is on disk; or all but its new messages, which go back to whoever sent them.
   void answer(write_batch& b, bool without_appends = false) {
+    node_.tracer.on_written(b, !without_appends);
     if (b.with) {
       const auto& with = b.with->writes;
       node_.counters.messages_written->inc(static_cast<std::int64_t>(with.transfers.size()));

@@ -115,6 +115,7 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
     if (const auto actor = node_.actors->find((*copy)->routing_key())) add(actor);
   }
   if (all_or_none && (targets.empty() || !all_take)) return false;
+  node_.tracer.on_dead_letter(port_.origin->name, dead, **copy);
   next.note_passage(vhost, histories, *copy);
   bool all_added = true;
   for (const auto& target : targets) all_added = next.add(*target, *copy, now) && all_added;

@@ -99,6 +99,7 @@ private:
   // --- consumers answer ---
 
   void handle(answer_held& message) {
+    node_.tracer.on_answers(message);
     for (const auto& a : message.answers) {
       if (a.holder == watched_.by) look_for_watched(a);
       switch (a.how) {

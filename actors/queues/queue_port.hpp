@@ -6,6 +6,7 @@
 //           still send to a removed queue: the port itself then answers, as the queue would have.
 #pragma once
 
+#include "actors/durable/turn_figures.hpp"
 #include "actors/node_context.hpp"
 #include "actors/queues/queue_figures.hpp"
 #include "actors/runtime/worker.hpp"
@@ -53,19 +54,31 @@ struct stream_figures {
   std::atomic<std::uint64_t> first_offset{0}, next_offset{0};  // equal: nothing can be read
   std::atomic<std::uint64_t> lag_max{0};  // offsets that the reader furthest behind has to go
 
-  // The offsets that each reader has to go, the highest first; of many readers, only those furthest behind. Any thread.
-  [[nodiscard]] std::vector<std::uint64_t> lags() const {
+  struct reader {
+    std::uint64_t lag = 0;     // offsets that it has to go
+    std::uint64_t offset = 0;  // it gets this one next
+    consumer_id id{};
+    friend auto operator<=>(const reader&, const reader&) = default;
+  };
+
+  // The reader furthest behind comes first; of many readers, the others are left out. Any thread.
+  [[nodiscard]] std::vector<reader> readers() const {
     const std::lock_guard guard{mutex_};
-    return lags_;
+    return readers_;
   }
-  void set_lags(std::vector<std::uint64_t> now) {
+  [[nodiscard]] std::vector<std::uint64_t> lags() const {
+    std::vector<std::uint64_t> out;
+    for (const auto& one : readers()) out.push_back(one.lag);
+    return out;
+  }
+  void set_readers(std::vector<reader> now) {
     const std::lock_guard guard{mutex_};
-    lags_ = std::move(now);
+    readers_ = std::move(now);
   }
 
 private:
   mutable std::mutex mutex_;
-  std::vector<std::uint64_t> lags_;
+  std::vector<reader> readers_;
 };
 
 // How long messages take, on the average: from when one was handed to whoever handles it until it was done with.
@@ -168,6 +181,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // Its actor has little to do for a message, and reads nothing from the store: whoever wakes it may run it (run_here.hpp).
   std::atomic<bool> is_brief{false};
   response_time response;
+  turn_figures turns;
   // Of a durable actor: a turn went well since its supervisor has looked.
   std::atomic<bool> has_worked{false};
   // The same: since when messages wait and none was done with, in milliseconds since 1970; 0: none waits.

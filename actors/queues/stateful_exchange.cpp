@@ -243,6 +243,7 @@ private:
                   "a message of " + port_.described + " was dropped: " + next.error().text);
         continue;
       }
+      (*next)->set_trace_mark(due.message->trace_mark());
       send_on(*next, targets_of(*next), now);
     }
   }

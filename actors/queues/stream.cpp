@@ -168,6 +168,7 @@ private:
   }
 
   void handle(answer_held& message) {
+    node_.tracer.on_answers(message);
     for (const auto& a : message.answers) {
       log_.answer(a.holder, a.which);
       if (a.how != outcome::acknowledged) continue;
@@ -329,14 +330,14 @@ private:
 
   void show_readers() {
     figures_due_ = false;
-    std::vector<std::uint64_t> lags;
+    std::vector<stream_figures::reader> lags;
     for (const auto& [id, c] : peers_.consumers()) {
-      if (log_.known(id)) lags.push_back(log_.lag_of(id));
+      if (log_.known(id)) lags.push_back({log_.lag_of(id), port_.stream->next_offset - log_.lag_of(id), id});
     }
     std::sort(lags.begin(), lags.end(), std::greater<>{});
-    port_.stream->lag_max.store(lags.empty() ? 0 : lags.front(), std::memory_order_relaxed);
+    port_.stream->lag_max.store(lags.empty() ? 0 : lags.front().lag, std::memory_order_relaxed);
     if (lags.size() > lags_shown_max) lags.resize(lags_shown_max);
-    port_.stream->set_lags(std::move(lags));
+    port_.stream->set_readers(std::move(lags));
   }
 
   // A timer that waits longer is set again.

@@ -238,6 +238,7 @@ private:
   const connection_actor& self_;
   const std::string& peer_;
   buffer& out_;
+  message_tracer& tracer_ = server_.node.context().tracer;
 
   // the virtual host
   const client_terms terms_;
@@ -258,7 +259,7 @@ private:
     message_sizes sizes{};
     // Those to one exchange, one after another.
     std::shared_ptr<exchange_figures> exchange;
-    std::uint64_t exchange_in = 0, exchange_out = 0;
+    std::uint64_t exchange_in = 0, exchange_out = 0, exchange_unwanted = 0;
   } uncounted_;  // publishes of this chunk of input, which the figures do not have yet
 
   // while publishes have to wait

@@ -272,6 +272,7 @@ void session::on_fetched(channel& c, const request& r, const fetched& answer) {
   c.count(holder.no_ack ? node_number::get_no_ack : node_number::get);
   if (d.redelivered) c.count(node_number::redeliver);
   if (is_traced()) trace_delivery(c, d, holder.queue->name);
+  tracer_.on_delivered(d, holder.queue->name, peer_, !holder.no_ack);
   const auto tag = queue_traffic::enter_delivery(c, r.holder, d);
   std::optional<std::string> changed;
   const auto properties = shown(holder, d, changed);
@@ -322,6 +323,7 @@ void session::on(deliver& message) {
       c.count(node_number::redeliver);
     if (traced) [[unlikely]]
       trace_delivery(c, d, holder.queue->name);
+    tracer_.on_delivered(d, holder.queue->name, peer_, !holder.no_ack);
     const auto& m = *d.message;
     const auto properties = shown(holder, d, changed);
     look_at_headers(holder, d, properties.size());

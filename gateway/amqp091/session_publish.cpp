@@ -234,6 +234,8 @@ std::optional<refusal> session::may_publish(channel& c, const std::string& excha
 void session::forward(channel& c, const envelope_ptr& message, const std::vector<queue_ptr>& queues,
                       const reply_route& replies, const std::shared_ptr<exchange_figures>& figures,
                       bool mandatory) {
+  if (tracer_.is_watching()) [[unlikely]]
+    tracer_.on_published(vhost_->name(), *message, queues, peer_, replies.known);
   traffic_.publish(c, message, queues);
   if (c.confirming && c.timed.number == 0) c.timed = {c.published.last(), actor_status::now()};
   if (uncounted_.exchange != figures) {
@@ -259,6 +261,7 @@ void session::forward(channel& c, const envelope_ptr& message, const std::vector
   }
   if (queues.empty()) {
     if (!replies.known) {
+      ++uncounted_.exchange_unwanted;
       server_.node.context().counters.unroutable->inc();
       server_.node.context().figures.add(mandatory ? node_event::returned : node_event::dropped);
       c.count(mandatory ? node_number::return_unroutable : node_number::drop_unroutable);
@@ -354,7 +357,8 @@ void session::on(const settled& message) {
 void session::count_for_exchange() {
   if (uncounted_.exchange_in == 0) return;
   uncounted_.exchange->add(server_.node.context().now(), std::exchange(uncounted_.exchange_in, 0),
-                           std::exchange(uncounted_.exchange_out, 0));
+                           std::exchange(uncounted_.exchange_out, 0),
+                           std::exchange(uncounted_.exchange_unwanted, 0));
 }
 
 void session::count_publishes() {

@@ -35,7 +35,10 @@ consumer_report report_of(const channel_holder& h) {
           .exclusive = h.exclusive,
           .is_active = only == 0 || only == h.id.value,
           .prefetch = h.prefetch,
-          .timeout = timeout_of(h)};
+          .timeout = timeout_of(h),
+          .id = h.id.value,
+          .held = h.held_count,
+          .has_more = (port.stream ? port.stream->lag_max : port.ready) != 0};
 }
 
 // The rates are those of `passed` milliseconds; 0: those of the last look still hold.
@@ -138,6 +141,7 @@ void session::describe(client_report& to, std::int64_t passed) const {
              : alarm_.is_on                   ? "blocking"
              : in_line_ || traffic_.is_full() ? "flow"
                                               : "running";
+  to.alarm = alarm_.reason;
   for (const auto& [number, c] : channels_) to.channels.push_back(report_of(*c, passed));
   std::sort(to.channels.begin(), to.channels.end(),
             [](const channel_report& a, const channel_report& b) { return a.number < b.number; });
@@ -154,6 +158,7 @@ std::optional<client_report> connection::describe() {
   out.port = local.port();
   out.tls = socket_.tls_description();
   out.connected_at = connected_at_;
+  out.reads_slowly = socket_.is_writing();
   const auto& counted = socket_.counted();
   out.bytes_received = counted.bytes_received;
   out.bytes_sent = counted.bytes_sent;

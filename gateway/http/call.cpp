@@ -70,6 +70,12 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
   }
 }
 
+std::optional<response> refusal_to_see(const call& asked, const std::string& vhost, const std::string& name) {
+  if (asked.who->may_administer()) return std::nullopt;
+  const auto no = vhost_access{asked.access->users().permissions(asked.who->name, vhost)}.read_queue(name);
+  return no ? std::optional{error_response(401, no->text)} : std::nullopt;
+}
+
 void change(const call& asked, access_command command, const responder& answer) {
   asked.node.administration.change(
       std::move(command), [answer](const result<access_answer>& done) { answer(response_to(done)); });

@@ -28,7 +28,10 @@
 namespace posthorn::http {
 
 class dashboard_pages;
+class durable_view;
 class live_door;
+class stream_view;
+class trace_view;
 
 // The parts of the node that the management API shows and changes.
 struct node_parts {
@@ -43,6 +46,9 @@ struct node_parts {
   mail_view* mail = nullptr;               // null: no messages go in or out here
   const dashboard_pages* pages = nullptr;  // null: there is no dashboard
   live_door* live = nullptr;               // null: nobody can keep looking
+  trace_view* trace = nullptr;             // null: no message can be followed
+  durable_view* durable = nullptr;         // null: there are no durable actors to be seen
+  const stream_view* streams = nullptr;    // null: there are no streams to be seen
 };
 
 // Runs something on the HTTP server's threads.
@@ -69,6 +75,9 @@ struct call {
 
 // Why this user may not do that; nothing: it may.
 [[nodiscard]] std::optional<response> refusal_of(who_may who, const call& asked);
+// Says why this user may not see what a queue or a durable actor holds; nothing: it may.
+[[nodiscard]] std::optional<response> refusal_to_see(const call& asked, const std::string& vhost,
+                                                     const std::string& name);
 
 // Answers when the command is durable and holds.
 void change(const call& asked, access_command command, const responder& answer);

@@ -1,5 +1,6 @@
 // Connections, their channels, and the consumers on them. Who may not watch the node sees its own.
 #include "access/topology_definitions.hpp"
+#include "gateway/http/client_totals.hpp"
 #include "gateway/http/client_view.hpp"
 #include "gateway/http/figure.hpp"
 #include "gateway/http/handlers.hpp"
@@ -32,17 +33,8 @@ namespace json = boost::json;
 
 using clients = std::vector<client_report>;
 
-std::string address_of(const std::string& host, std::uint16_t port) {
-  const bool is_v6 = host.find(':') != std::string::npos;
-  return (is_v6 ? '[' + host + ']' : host) + ':' + std::to_string(port);
-}
-
-// "127.0.0.1:53644 -> 127.0.0.1:5672", as RabbitMQ names them.
-std::string name_of(const client_report& one) {
-  return address_of(one.peer_host, one.peer_port) + " -> " + address_of(one.host, one.port);
-}
 std::string name_of(const client_report& one, const channel_report& channel) {
-  return name_of(one) + " (" + std::to_string(channel.number) + ')';
+  return connection_name_of(one) + " (" + std::to_string(channel.number) + ')';
 }
 
 json::object table_as_json(const std::string& encoded) {
@@ -53,7 +45,7 @@ json::object table_as_json(const std::string& encoded) {
 json::object connection_as_json(const client_report& one, const std::string& node) {
   auto properties = table_as_json(one.properties);
   json::object out;
-  out["name"] = text_of(name_of(one));
+  out["name"] = text_of(connection_name_of(one));
   out["node"] = text_of(node);
   out["user"] = text_of(one.user);
   out["user_who_performed_action"] = text_of(one.user);
@@ -82,6 +74,11 @@ json::object connection_as_json(const client_report& one, const std::string& nod
              {static_cast<std::int64_t>(one.bytes_received), one.receive_rate});
   add_figure(out, {"send_oct", "send_oct_details"},
              {static_cast<std::int64_t>(one.bytes_sent), one.send_rate});
+  const auto totals = totals_of(one);
+  out["publish_rate"] = totals.publish_rate;
+  out["deliver_rate"] = totals.deliver_rate;
+  out["messages_unacknowledged"] = totals.unacknowledged;
+  out["waits_for"] = text_of(totals.waits_for);
   out["recv_cnt"] = one.reads;
   out["send_cnt"] = one.writes;
   if (const auto* given = properties.if_contains("connection_name"); given != nullptr && given->is_string())
@@ -91,8 +88,9 @@ json::object connection_as_json(const client_report& one, const std::string& nod
 }
 
 json::object connection_details(const client_report& one) {
-  return {
-      {"name", text_of(name_of(one))}, {"peer_host", text_of(one.peer_host)}, {"peer_port", one.peer_port}};
+  return {{"name", text_of(connection_name_of(one))},
+          {"peer_host", text_of(one.peer_host)},
+          {"peer_port", one.peer_port}};
 }
 
 json::object consumer_as_json(const client_report& one, const channel_report& channel,
@@ -103,6 +101,7 @@ json::object consumer_as_json(const client_report& one, const channel_report& ch
   out["ack_required"] = consumer.acknowledges;
   out["exclusive"] = consumer.exclusive;
   out["prefetch_count"] = consumer.prefetch;
+  out["messages_unacknowledged"] = consumer.held;
   out["consumer_timeout"] = consumer.timeout;
   out["active"] = consumer.is_active;
   out["activity_status"] = consumer.is_active ? "up" : "waiting";
@@ -111,7 +110,7 @@ json::object consumer_as_json(const client_report& one, const channel_report& ch
                                         {"number", channel.number},
                                         {"node", text_of(node)},
                                         {"user", text_of(one.user)},
-                                        {"connection_name", text_of(name_of(one))},
+                                        {"connection_name", text_of(connection_name_of(one))},
                                         {"peer_host", text_of(one.peer_host)},
                                         {"peer_port", one.peer_port}};
   return out;
@@ -172,16 +171,17 @@ void look_at_clients(const call& asked, const responder& answer,
         });
         // Not on the thread of the clients themselves, for there may be thousands.
         (*later)([all = std::move(all), answer, show]() mutable {
-          std::sort(all.begin(), all.end(),
-                    [](const client_report& a, const client_report& b) { return name_of(a) < name_of(b); });
+          std::sort(all.begin(), all.end(), [](const client_report& a, const client_report& b) {
+            return connection_name_of(a) < connection_name_of(b);
+          });
           answer(show(all));
         });
       });
 }
 
 const client_report* find_client(const clients& all, const std::string& name) {
-  const auto found =
-      std::find_if(all.begin(), all.end(), [&](const client_report& each) { return name_of(each) == name; });
+  const auto found = std::find_if(
+      all.begin(), all.end(), [&](const client_report& each) { return connection_name_of(each) == name; });
   return found == all.end() ? nullptr : &*found;
 }
 
@@ -245,7 +245,7 @@ void list_connections_of_user(const call& asked, const responder& answer) {
                     std::vector<json::object> out;
                     for (const auto& each : all) {
                       if (each.user != user) continue;
-                      out.push_back({{"name", text_of(name_of(each))},
+                      out.push_back({{"name", text_of(connection_name_of(each))},
                                      {"node", text_of(node)},
                                      {"user", text_of(each.user)},
                                      {"vhost", text_of(each.vhost)}});
@@ -263,7 +263,7 @@ void list_channels(const call& asked, const responder& answer) {
         if (only && find_client(all, *only) == nullptr) return no_connection(*only);
         std::vector<json::object> out;
         for (const auto& each : all) {
-          if (only && name_of(each) != *only) continue;
+          if (only && connection_name_of(each) != *only) continue;
           for (const auto& channel : each.channels) out.push_back(channel_as_json(each, channel, node));
         }
         return object_list(query, std::move(out));
@@ -274,7 +274,7 @@ void show_channel(const call& asked, const responder& answer) {
   look_at_clients(asked, answer,
                   [name = asked["channel"], node = asked.node.broker.node_name()](const clients& all) {
                     for (const auto& each : all) {
-                      if (!name.starts_with(name_of(each))) continue;
+                      if (!name.starts_with(connection_name_of(each))) continue;
                       for (const auto& channel : each.channels) {
                         if (name_of(each, channel) == name)
                           return json_response(channel_with_consumers(each, channel, node));

@@ -26,14 +26,16 @@ namespace {
 // With the messages that went in and out.
 json::object exchange_as_json(const exchange_state& exchange, const vhost_entry* rules,
                               std::string_view vhost, std::int64_t now) {
-  constexpr std::array<figure_name, 2> names = {
-      {{"publish_in", "publish_in_details"}, {"publish_out", "publish_out_details"}}};
+  constexpr std::array<figure_name, 3> names = {{{"publish_in", "publish_in_details"},
+                                                 {"publish_out", "publish_out_details"},
+                                                 {"unroutable", "unroutable_details"}}};
   auto out = entry_of(exchange.definition, vhost);
   const auto counts = exchange.figures->numbers();
   const auto rates = exchange.figures->rates(now);
   json::object passed;
   for (std::size_t i = 0; i < names.size(); ++i) add_figure(passed, names[i], {counts[i], rates[i]});
   out["message_stats"] = std::move(passed);
+  out["binding_count"] = exchange.bindings.size();
   if (rules != nullptr && rules->policies.ordinary.size() != 0) {
     if (const auto policy = apply(rules->policies, policy_subject::exchange, exchange.definition.name).policy)
       out["policy"] = text_of(*policy);

@@ -173,6 +173,23 @@ void set_operator_policy(const call& asked, const responder& answer);
 void delete_policy(const call& asked, const responder& answer);
 void delete_operator_policy(const call& asked, const responder& answer);
 
+// trace.cpp
+response start_trace(const call& asked);
+response show_trace(const call& asked);
+response stop_trace(const call& asked);
+
+// durable.cpp
+response list_actor_kinds(const call& asked);
+response list_durable_actors(const call& asked);
+response show_actor_inside(const call& asked);
+void send_to_actor(const call& asked, const responder& answer);
+void ask_actor(const call& asked, const responder& answer);
+
+// streams.cpp
+response list_streams(const call& asked);
+void show_stream(const call& asked, const responder& answer);
+response read_stream(const call& asked);
+
 // limits.cpp
 response list_vhost_limits(const call& asked);
 response list_user_limits(const call& asked);

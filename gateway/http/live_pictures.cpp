@@ -2,6 +2,8 @@
 
 #include "access/json_text.hpp"
 #include "gateway/http/actor_json.hpp"
+#include "gateway/http/client_totals.hpp"
+#include "gateway/http/durable_json.hpp"
 #include "gateway/http/message_view.hpp"
 #include "gateway/http/query.hpp"
 #include "gateway/http/topology_view.hpp"
@@ -183,7 +185,8 @@ live_pictures::outcome live_pictures::picture_of(const live_want& want, const li
 
 live_pictures::outcome live_pictures::make(const live_want& want, const live_viewer& viewer) {
   const bool is_of_operators = want.what == live_subject::health || want.what == live_subject::tree ||
-                               want.what == live_subject::failures || want.what == live_subject::actor;
+                               want.what == live_subject::failures || want.what == live_subject::actor ||
+                               want.what == live_subject::kinds;
   if (is_of_operators && !viewer.who->may_monitor())
     return live_fault{want.id, 403, "not allowed: the user has not the tag monitoring"};
   if (want.vhost && (!viewer.access->find_vhost(*want.vhost) || !sees_vhost(viewer, *want.vhost)))
@@ -197,7 +200,7 @@ live_pictures::outcome live_pictures::make(const live_want& want, const live_vie
     case live_subject::streams: return streams(want, viewer);
     case live_subject::exchanges: return exchanges(want, viewer);
     case live_subject::connections: return connections(want, viewer);
-    case live_subject::kinds:
+    case live_subject::kinds: return kinds(want, viewer);
     case live_subject::cluster: break;
   }
   return live_fault{want.id, 501, "this node has no such picture yet"};
@@ -424,8 +427,26 @@ live_pictures::made live_pictures::exchanges(const live_want& want, const live_v
     const auto rates = found->figures->rates(node_.topology->now());
     row["in"] = rates[0];
     row["out"] = rates[1];
+    row["unroutable"] = rates[2];
     row["may"] = rights_of(viewer, one.vhost, one.name.empty() ? "amq.default" : one.name);
     out->rows.push_back({row_key(want, one.vhost, one.name), json_text(row)});
+  }
+  return out;
+}
+
+live_pictures::made live_pictures::kinds(const live_want& want, const live_viewer& viewer) const {
+  const auto known = node_.durable == nullptr ? std::vector<kind_summary>{} : node_.durable->list_kinds();
+  std::vector<std::pair<std::string, const kind_summary*>> all;
+  for (const auto& each : known) {
+    if (has_part(each.name, want.filter)) all.emplace_back(each.name, &each);
+  }
+  auto out = std::make_shared<live_picture>();
+  out->is_ordered = true;
+  out->around = counts_text(known.size(), all.size());
+  for (const auto& [name, kind] : wanted_rows(std::move(all), want)) {
+    auto row = kind_as_json(*kind);
+    row["may"] = rights_of(viewer, "/", name + '/');
+    out->rows.push_back({name, json_text(row)});
   }
   return out;
 }
@@ -442,7 +463,7 @@ live_pictures::made live_pictures::connections(const live_want& want, const live
     if (want.vhost && each.vhost != *want.vhost) continue;
     if (!viewer.who->may_monitor() && each.user != viewer.who->name) continue;
     ++total;
-    auto name = peer_of(each.peer_host, each.peer_port) + " -> " + peer_of(each.host, each.port);
+    auto name = connection_name_of(each);
     if (has_part(name, want.filter) || has_part(each.user, want.filter))
       all.emplace_back(std::move(name), &each);
   }
@@ -473,6 +494,7 @@ live_pictures::made live_pictures::connections(const live_want& want, const live
     row["published"] = published;
     row["delivered"] = delivered;
     row["unacknowledged"] = unacknowledged;
+    row["waits_for"] = json_of_text(totals_of(*client).waits_for);
     row["received_bytes"] = client->bytes_received;
     row["sent_bytes"] = client->bytes_sent;
     row["path"] = json_of_text("/amqp/connections/" + peer_of(client->peer_host, client->peer_port));

@@ -74,6 +74,7 @@ private:
   [[nodiscard]] outcome queues(const live_want& want, const live_viewer& viewer) const;
   [[nodiscard]] made streams(const live_want& want, const live_viewer& viewer) const;
   [[nodiscard]] made exchanges(const live_want& want, const live_viewer& viewer) const;
+  [[nodiscard]] made kinds(const live_want& want, const live_viewer& viewer) const;
   [[nodiscard]] made connections(const live_want& want, const live_viewer& viewer);
 
   const node_parts& node_;

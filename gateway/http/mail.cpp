@@ -9,6 +9,7 @@
 
 #include "access/topology_definitions.hpp"
 #include "gateway/http/base64.hpp"
+#include "gateway/http/durable_view.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -188,12 +189,17 @@ response plan_response(const call& asked, const publish_order& order) {
   const auto plan = plan_of(*where, *exchange, order.routing_key, order.properties);
   std::vector<std::string> queues;
   for (const auto& queue : plan.queues) queues.push_back(queue->name);
+  // The default exchange leads to durable actors, too.
+  if (queues.empty() && order.exchange.empty() && order.vhost == "/" && asked.node.durable != nullptr &&
+      asked.node.durable->knows(order.routing_key))
+    queues.push_back(order.routing_key);
   json::array bindings;
   for (const auto& binding : plan.bindings) bindings.push_back(entry_of(*binding, order.vhost));
-  return json_response(json::object{{"routed", !plan.queues.empty()},
+  return json_response(json::object{{"routed", !queues.empty()},
                                     {"queues", list_of(queues)},
                                     {"bindings", std::move(bindings)},
-                                    {"alternates", list_of(plan.alternates)}});
+                                    {"alternates", list_of(plan.alternates)},
+                                    {"by_chance", list_of(plan.by_chance)}});
 }
 
 }  // namespace

@@ -83,6 +83,15 @@ constexpr route table[] = {
   {"DELETE", "/api/queues/quorum/replicas/on/{node}/shrink", administrators, change_replicas},
   {"POST",   "/api/rebalance/queues",              administrators,       rebalance_queues},
 
+  {"GET",    "/api/streams",                       any_tag,              list_streams},
+  {"GET",    "/api/streams/{vhost}",               in_vhost,             list_streams},
+  {"GET",    "/api/streams/{vhost}/{stream}",      in_vhost,             show_stream},
+  {"GET",    "/api/streams/{vhost}/{stream}/messages", in_vhost,             read_stream},
+
+  {"GET",    "/api/trace",                         administrators,       show_trace},
+  {"POST",   "/api/trace",                         administrators,       start_trace},
+  {"DELETE", "/api/trace",                         administrators,       stop_trace},
+
   {"GET",    "/api/exchanges",                     any_tag,              list_exchanges},
   {"GET",    "/api/exchanges/{vhost}",             in_vhost,             list_exchanges},
   {"GET",    "/api/exchanges/{vhost}/{exchange}",  in_vhost,             show_exchange},
@@ -104,6 +113,11 @@ constexpr route table[] = {
   {"GET",    "/api/actors/events",                 operators,            list_actor_events},
   {"GET",    "/api/actors/names",                  known_operators,      list_actor_names},
   {"GET",    "/api/actors/state",                  any_tag,              show_actor_state},
+  {"GET",    "/api/actors/kinds",                  known_operators,      list_actor_kinds},
+  {"GET",    "/api/actors/durable",                known_operators,      list_durable_actors},
+  {"GET",    "/api/actors/inside",                 any_tag,              show_actor_inside},
+  {"POST",   "/api/actors/send",                   any_tag,              send_to_actor},
+  {"POST",   "/api/actors/ask",                    any_tag,              ask_actor},
   {"POST",   "/api/actors/kill",                   operators,            kill_actor,         body_rule::none},
   {"POST",   "/api/actors/restart",                operators,            restart_actor,      body_rule::none},
 

@@ -75,7 +75,10 @@ private:
 routing_plan plan_of(const topology& where, const exchange_state& exchange, std::string_view routing_key,
                      const basic_properties& properties) {
   std::string encoded;
-  encode_properties(properties, encoded);
+  // A delayed message waits in its exchange first; the plan says where it goes from there.
+  auto when_due = properties;
+  if (when_due.headers) when_due.headers->erase("x-delay");
+  encode_properties(when_due, encoded);
   const auto octets = std::as_bytes(std::span{encoded});
   routing_plan out;
   where.route(exchange, routing_key, octets, out.queues, {.is_first = true});
@@ -86,6 +89,10 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
     to_visit.erase(to_visit.begin());
     if (std::find(visited.begin(), visited.end(), at) != visited.end()) continue;
     visited.push_back(at);
+    if (at->routes_as == exchange_type::random || at->routes_as == exchange_type::local_random) {
+      at->bindings.for_each(
+          [&out](const std::string&, const binding_ptr& one) { out.by_chance.push_back(one->destination); });
+    }
     const auto bindings = fitting.of(*at);
     for (const auto& one : bindings) {
       out.bindings.push_back(one);
@@ -99,6 +106,8 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
       to_visit.push_back(next);
     }
   }
+  std::sort(out.by_chance.begin(), out.by_chance.end());
+  out.by_chance.erase(std::unique(out.by_chance.begin(), out.by_chance.end()), out.by_chance.end());
   return out;
 }
 

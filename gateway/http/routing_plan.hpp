@@ -19,6 +19,7 @@ struct routing_plan {
   std::vector<queue_ptr> queues;        // none: nobody gets it
   std::vector<binding_ptr> bindings;    // that it goes by, in the order in which they are met
   std::vector<std::string> alternates;  // exchanges that it reaches because no binding of another one fits
+  std::vector<std::string> by_chance;   // exchanges on its way choose among these for each message anew
 };
 
 [[nodiscard]] routing_plan plan_of(const topology& where, const exchange_state& exchange,

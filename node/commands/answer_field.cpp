@@ -31,4 +31,10 @@ std::optional<double> decimal_at(const json::value& from, std::string_view key) 
   return failure ? std::nullopt : std::optional{number};
 }
 
+const boost::json::array& items_at(const boost::json::value& from, std::string_view key) {
+  static const boost::json::array none;
+  const auto* const found = part(from, key).if_array();
+  return found == nullptr ? none : *found;
+}
+
 }  // namespace posthorn

@@ -17,6 +17,8 @@ namespace posthorn {
 // 0 and "" when it is not there, or something else.
 [[nodiscard]] std::uint64_t number_at(const boost::json::value& from, std::string_view key);
 [[nodiscard]] std::string text_at(const boost::json::value& from, std::string_view key);
+// The list is empty when it is not there, or something else.
+[[nodiscard]] const boost::json::array& items_at(const boost::json::value& from, std::string_view key);
 // Also of a number with a fraction.
 [[nodiscard]] std::optional<double> decimal_at(const boost::json::value& from, std::string_view key);
 

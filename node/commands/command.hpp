@@ -35,6 +35,10 @@ void add_actors(CLI::App& app, command_context& context);
 void add_messages(CLI::App& app, command_context& context);
 void add_alarms(CLI::App& app, command_context& context);
 void add_declarations(CLI::App& app, command_context& context);
+// These three add verbs to the groups of `add_actors` and `add_declarations`, and are called after them.
+void add_durable(CLI::App& app, command_context& context);
+void add_streams(CLI::App& app, command_context& context);
+void add_trace(CLI::App& app, command_context& context);
 void add_delayed(CLI::App& app, command_context& context);
 void add_administration(CLI::App& app, command_context& context);
 void add_backup(CLI::App& app, command_context& context);

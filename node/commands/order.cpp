@@ -39,6 +39,11 @@ exit_code order_to_delete(const command_context& context, const std::string& pat
       context, {"DELETE", path, body ? json::serialize(*body) : std::string{}, {}, is_fine_without}, done);
 }
 
+exit_code show_json(const command_context& context, const json::value& answer) {
+  context.out << json::serialize(answer) << '\n';
+  return exit_code::ok;
+}
+
 std::string cell_of(const json::value& value) {
   if (value.is_null()) return "-";
   if (value.is_string()) return std::string{std::string_view{value.get_string()}};

@@ -33,6 +33,9 @@ exit_code list(const command_context& context, const std::string& path,
 exit_code show_list(const command_context& context, const boost::json::array& entries,
                     const std::vector<listed_column>& columns);
 
+// Prints an answer of the node for --json.
+exit_code show_json(const command_context& context, const boost::json::value& answer);
+
 // A value as it stands in a table.
 std::string cell_of(const boost::json::value& value);
 

@@ -2,6 +2,8 @@
 // workers stand in a group of which all start again when one fails.
 //
 //   dashboard_shop DIR HTTP_PORT AMQP_PORT ORDERS    prints "ready" when all orders are there, and ends with its standard input
+//
+// With SHOP_HAS_CARTS in its environment it has a second kind, which uses events, reminders, timers and answers.
 #include "shop.capnp.h"
 
 #include <posthorn/amqp.hpp>
@@ -40,6 +42,43 @@ void on_charge(posthorn::turn<shop::Order>& turn, shop::Charge::Reader charge) {
   turn.state().setStatus("paid");
 }
 
+void on_put(posthorn::turn<shop::Cart>& turn, shop::Put::Reader put) {
+  turn.record<shop::Put>([put](auto event) {
+    event.setArticle(put.getArticle());
+    event.setPieces(put.getPieces());
+    event.setGift(put.getGift());
+    event.setSize(put.getSize());
+    event.setPrice(put.getPrice());
+    event.setNotes(put.getNotes());
+    if (put.isShipTo()) event.setShipTo(put.getShipTo());
+  });
+  const auto late = [](auto check_out) { check_out.setOrder("order/late"); };
+  turn.remind<shop::CheckOut>("abandoned", 24h, late);
+  turn.every<shop::CheckOut>("hourly", 1h, late);
+  turn.reply<shop::Cart>([&turn](auto cart) {
+    cart.setPieces(turn.state().getPieces());
+    cart.setCents(turn.state().getCents());
+  });
+}
+
+void on_check_out(posthorn::turn<shop::Cart>& turn, shop::CheckOut::Reader check_out) {
+  turn.cancel_reminder("abandoned");
+  turn.cancel_timer("hourly");
+  turn.send<shop::Charge>(check_out.getOrder().cStr(),
+                          [&turn](auto charge) { charge.setAmount(turn.state().getCents()); });
+}
+
+posthorn::durable<shop::Cart> carts() {
+  return posthorn::durable<shop::Cart>("cart")
+      .snapshot_every(10)
+      .on<shop::Put>(on_put)
+      .on<shop::CheckOut>(on_check_out)
+      .on_event<shop::Put>([](shop::Cart::Builder cart, shop::Put::Reader put) {
+        cart.setPieces(cart.getPieces() + put.getPieces());
+        cart.setCents(cart.getCents() + put.getPieces() * put.getPrice().getCents());
+      });
+}
+
 caf::behavior idle() {
   return {[](int) {}};
 }
@@ -59,6 +98,7 @@ int main(int argc, char** argv) {
   const auto node = must(posthorn::node::start({.data_directory = argv[1]}));
   must(node->add(
       posthorn::durable<shop::Order>("order").on<shop::Charge>(on_charge).idle_after(std::chrono::hours{1})));
+  if (std::getenv("SHOP_HAS_CARTS") != nullptr) must(node->add(carts()));
   const auto workers = must(node->supervise(posthorn::group("workers", posthorn::strategy::one_for_all)
                                                 .intensity(5, 10s)
                                                 .with(worker("parser"))
