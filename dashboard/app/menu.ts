@@ -25,5 +25,6 @@ export const entries: (Entry | null)[] = [
   { path: '/access', name: 'Access', key: 'a', isSeen: () => isAdministrator.value },
   { path: '/policies', name: 'Policies', key: 'p', isSeen: all },
   { path: '/events', name: 'Events', key: 'v', isSeen: monitoring },
+  { path: '/trace', name: 'Trace', key: 'r', isSeen: () => isAdministrator.value },
 ];
 export const seenEntries = (): Entry[] => entries.filter(entry => entry?.isSeen()) as Entry[];

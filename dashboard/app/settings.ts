@@ -14,6 +14,8 @@ function stored<T extends string>(name: string, fallback: T) {
 export const themeChoice = stored<'system' | 'dark' | 'light'>('theme', 'system');
 export const letterKeys = stored<'on' | 'off'>('letters', 'on');
 export const zone = stored<'local' | 'utc'>('zone', 'local');
+/** A traced message links to this address, in which `{id}` stands for its trace. */
+export const tracerAddress = stored<string>('tracer', '');
 export const isUtc = computed(() => zone.value === 'utc');
 
 const lightQuery = matchMedia('(prefers-color-scheme: light)');

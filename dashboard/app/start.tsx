@@ -4,6 +4,7 @@ import '../style/shell.css';
 import '../style/parts.css';
 import '../style/pages.css';
 import '../style/supervision.css';
+import '../style/following.css';
 import 'uplot/dist/uPlot.min.css';
 import { effect, signal } from '@preact/signals';
 import { type ComponentType, render } from 'preact';
@@ -53,6 +54,8 @@ const ExchangePage = later(() => tables().then(module => module.ExchangePage));
 const Connections = later(() => tables().then(module => module.Connections));
 const ConnectionPage = later(() => tables().then(module => module.ConnectionPage));
 const Streams = later(() => tables().then(module => module.Streams));
+const StreamPage = later(() => tables().then(module => module.StreamPage));
+const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
 const Access = later(() => tables().then(module => module.AccessPage));
 const Policies = later(() => tables().then(module => module.Policies));
@@ -74,7 +77,9 @@ function Page() {
     case 'connections':
       return second === undefined ? <Connections /> : <ConnectionPage key={address.value.path} />;
     case 'streams':
-      return <Streams />;
+      return second === undefined ? <Streams /> : <StreamPage key={address.value.path} />;
+    case 'trace':
+      return needs('administrator', 'Trace', Trace);
     case 'actors':
       return needs('monitoring', 'Durable actors', Actors);
     case 'access':

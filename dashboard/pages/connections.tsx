@@ -8,18 +8,24 @@ import { useList } from '../live/lists';
 import { usePath } from '../live/polled';
 import type { Rate } from '../live/queue';
 import { Open } from '../parts/act';
+import { figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
+import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
-import { bytes, count, counted, duration, printable, shortened } from '../parts/words';
+import { bytes, count, counted, duration, printable, rate, shortened } from '../parts/words';
 
 interface Connection {
   name: string;
   user: string;
   vhost: string;
-  state: string;
+  /** Empty: nothing keeps it from going faster. */
+  waits_for: string;
+  publish_rate: number;
+  deliver_rate: number;
+  messages_unacknowledged: number;
   channels: number;
   connected_at: number;
   peer_host: string;
@@ -37,87 +43,98 @@ const fields = [
   'name',
   'user',
   'vhost',
-  'state',
+  'waits_for',
   'channels',
   'connected_at',
   'peer_host',
   'peer_port',
   'ssl',
-  'recv_oct_details.rate',
-  'send_oct_details.rate',
+  'publish_rate',
+  'deliver_rate',
+  'messages_unacknowledged',
   'client_properties.connection_name',
   'client_properties.product',
 ];
 
 /** What a client calls itself. */
 function clientName({ client_properties: own }: Connection): string {
-  return String(own.connection_name || own.product || 'a client');
+  return String(own?.connection_name || own?.product || 'a client');
 }
 const addressOf = (one: Connection) => `${one.peer_host}:${one.peer_port}`;
 
-const waits: Record<string, string> = {
-  blocked: 'memory or disk: it publishes',
-  blocking: 'memory or disk, once it publishes',
-  flow: 'queues that are slower',
-  closing: 'its end',
+const hindrances: Record<string, string> = {
+  memory: 'The node is low on memory, and takes no publishes until there is room.',
+  'disk space': 'The node is low on disk, and takes no publishes until there is room.',
+  disk: 'It publishes faster than its queues can store.',
+  'its own reading': 'The node has more to send than the client or its network takes.',
 };
-
-const bytesIn = (n: number) => (n >= 1 ? bytes(n) : '');
+const prefetchHindrance = 'A consumer holds all it may while more messages wait: it gets the next when it answers one.';
 
 const columns: Column<Connection>[] = [
   {
     title: 'Client',
-    width: 'minmax(120px, 2fr)',
+    width: 'minmax(90px, 2fr)',
     cell: one => <a href={link('connections', one.name)}>{shortened(clientName(one), 50)}</a>,
   },
-  { title: 'User', sort: 'user', width: 'minmax(70px, 1fr)', cell: one => shortened(one.user, 30) },
+  { title: 'User', sort: 'user', width: 'minmax(50px, 1fr)', cell: one => shortened(one.user, 30) },
   {
     title: 'Address',
     sort: 'peer_host',
-    width: 'minmax(130px, 1fr)',
+    width: 'minmax(116px, 1fr)',
+    from: 800,
     cell: one => <span class="muted">{addressOf(one)}</span>,
   },
-  { title: 'TLS', sort: 'ssl', width: '34px', from: 760, cell: one => <span class="muted">{one.ssl && 'yes'}</span> },
+  { title: 'TLS', sort: 'ssl', width: '28px', from: 1040, cell: one => <span class="muted">{one.ssl && 'yes'}</span> },
   {
-    title: 'For',
+    title: 'Since',
     sort: 'connected_at',
-    width: '92px',
-    isNumber: true,
-    cell: one => <span class="muted">{duration(Date.now() - one.connected_at)}</span>,
+    width: 'minmax(64px, 1fr)',
+    from: 940,
+    cell: one => (
+      <span class="muted">
+        <When at={one.connected_at} />
+      </span>
+    ),
   },
-  { title: 'Channels', sort: 'channels', width: '66px', isNumber: true, cell: one => count(one.channels) },
+  figureColumn('Channels', 'channels', 62, count, 1040),
+  rateColumn('In/s', 'publish_rate'),
+  rateColumn('Out/s', 'deliver_rate'),
+  figureColumn('Unacknowledged', 'messages_unacknowledged', 118, count, 640),
   {
-    title: 'In/s',
-    sort: 'recv_oct_details.rate',
-    width: '70px',
-    isNumber: true,
-    cell: one => bytesIn(one.recv_oct_details.rate),
+    title: 'Waits for',
+    sort: 'waits_for',
+    width: 'minmax(120px, 1fr)',
+    cell: one =>
+      one.waits_for && (
+        <>
+          <Shape kind="trying" word="" /> {one.waits_for}
+        </>
+      ),
   },
-  {
-    title: 'Out/s',
-    sort: 'send_oct_details.rate',
-    width: '70px',
-    isNumber: true,
-    cell: one => bytesIn(one.send_oct_details.rate),
-  },
-  { title: 'Waits for', sort: 'state', width: 'minmax(90px, 1fr)', from: 1000, cell: one => waits[one.state] },
 ];
 
 export function Connections() {
   const vhostColumn = useVhostColumn<Connection>();
-  const sort = address.value.query.get('sort') ?? '-recv_oct_details.rate';
+  const sort = address.value.query.get('sort') ?? '-waits_for';
   const name = filterOf();
   const vhost = vhostOf();
   const path = vhost === null ? apiPath('connections') : apiPath('vhosts', vhost, 'connections');
   const list = useList<Connection>({ path, sort, name, columns: fields }, one => one.name);
   const slice = list.answer.value.value;
+  const slowest = sort === '-waits_for' && !name && slice?.rows.get(0);
   return (
     <>
       <div class="bar">
         <h1>Connections</h1>
         <Filter label="Filter by address" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
-        <span class="muted">{slice && !name && counted(slice.total, 'client')}</span>
+        <span class="muted">
+          {slice && !name && counted(slice.total, 'client')}
+          {slowest &&
+            (slowest.waits_for
+              ? `; ${shortened(clientName(slowest), 30)} waits for ${slowest.waits_for}`
+              : '; none has to wait')}
+        </span>
       </div>
       <Table
         label="Connections"
@@ -132,7 +149,7 @@ export function Connections() {
         phone={one => ({
           title: shortened(clientName(one), 30),
           figure: <span class="muted">{duration(Date.now() - one.connected_at)}</span>,
-          detail: waits[one.state] ? `waits for ${waits[one.state]}` : `${one.user}, from ${addressOf(one)}`,
+          detail: one.waits_for ? `waits for ${one.waits_for}` : `${one.user}, from ${addressOf(one)}`,
         })}
         empty={
           <Empty title="Nobody is connected">
@@ -160,6 +177,7 @@ interface Channel {
 
 interface Consumer {
   consumer_tag: string;
+  messages_unacknowledged: number;
   queue: { name: string; vhost: string };
   prefetch_count: number;
   channel_details: { connection_name: string; number: number };
@@ -204,24 +222,24 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
           </div>
         )}
       </div>
-      {waits[connection.state] && <p class="why">It waits for {waits[connection.state]}.</p>}
-      <dl class="strip">
-        <div>
-          <dd>{bytes(connection.recv_oct_details.rate)}</dd>
-          <dt>in per second</dt>
-        </div>
-        <div>
-          <dd>{bytes(connection.send_oct_details.rate)}</dd>
-          <dt>out per second</dt>
-        </div>
-        <div>
-          <dd>{connection.timeout > 0 ? `${connection.timeout} s` : 'off'}</dd>
-          <dt>heartbeat</dt>
-        </div>
-      </dl>
+      {connection.waits_for && (
+        <p class="why waits">
+          <b>It waits for {connection.waits_for}.</b> {hindrances[connection.waits_for] ?? prefetchHindrance}
+        </p>
+      )}
+      <Strip
+        figures={{
+          'messages in/s': rate(connection.publish_rate),
+          'messages out/s': rate(connection.deliver_rate),
+          unacknowledged: count(connection.messages_unacknowledged),
+          'received/s': bytes(connection.recv_oct_details.rate),
+          'sent/s': bytes(connection.send_oct_details.rate),
+          heartbeat: connection.timeout > 0 ? `${connection.timeout} s` : 'off',
+        }}
+      />
       <h2 class="above">Channels</h2>
       <Channels connection={connection} />
-      <h2 class="above">It consumes from</h2>
+      <h2 class="above">Consumers</h2>
       <Consumers connection={connection} />
       <h2 class="above">What the client says of itself</h2>
       <dl class="facts narrow">
@@ -292,15 +310,34 @@ function Consumers({ connection }: { connection: Connection }) {
     <Answer of={answer.value}>
       {all => {
         const own = all.filter(one => one.channel_details.connection_name === connection.name);
-        if (own.length === 0) return <p class="muted">Nothing.</p>;
+        if (own.length === 0) return <p class="muted">It has none.</p>;
         return (
-          <ul class="chips">
-            {own.map(one => (
-              <li key={`${one.channel_details.number} ${one.consumer_tag}`}>
-                <a href={link('queues', one.queue.vhost, one.queue.name)}>{shortened(one.queue.name, 60)}</a>
-              </li>
-            ))}
-          </ul>
+          <div class="wide-table">
+            <table class="plain" aria-label="Consumers">
+              <thead>
+                <tr>
+                  <th>Queue</th>
+                  <th>Tag</th>
+                  <th class="number">Channel</th>
+                  <th class="number">Prefetch</th>
+                  <th class="number">Unacknowledged</th>
+                </tr>
+              </thead>
+              <tbody>
+                {own.map(one => (
+                  <tr key={`${one.channel_details.number} ${one.consumer_tag}`}>
+                    <td>
+                      <a href={link('queues', one.queue.vhost, one.queue.name)}>{shortened(one.queue.name, 60)}</a>
+                    </td>
+                    <td class="muted">{shortened(one.consumer_tag, 40)}</td>
+                    <td class="number">{one.channel_details.number}</td>
+                    <td class="number">{one.prefetch_count || ''}</td>
+                    <td class="number">{one.messages_unacknowledged > 0 && count(one.messages_unacknowledged)}</td>
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+          </div>
         );
       }}
     </Answer>
@@ -314,6 +351,7 @@ function Close({ connection }: { connection: Connection }) {
       title={`Close the connection of ${shortened(clientName(connection), 50)}`}
       verb="Close it"
       isDangerous
+      typed={addressOf(connection)}
       isReady={reason.trim() !== ''}
       run={async () => {
         await ask('DELETE', apiPath('connections', connection.name), undefined, {
@@ -323,7 +361,10 @@ function Close({ connection }: { connection: Connection }) {
         return `${addressOf(connection)} is closed: ${reason}`;
       }}
     >
-      <p>What it holds and has not acknowledged goes to other consumers. Most clients connect again by themselves.</p>
+      <p>
+        It holds {counted(connection.messages_unacknowledged, 'message')}; what it has not acknowledged goes to other
+        consumers. Most clients connect again by themselves.
+      </p>
       <label class="field">
         <span>Why? The client reads it.</span>
         <input

@@ -4,18 +4,22 @@ import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { address, go, link, names, setQuery } from '../app/router';
 import { may, openVhosts } from '../app/session';
+import { isNarrow } from '../app/settings';
 import { useList } from '../live/lists';
 import { usePath } from '../live/polled';
-import { Act, Open } from '../parts/act';
+import type { Rate } from '../live/queue';
+import { Open } from '../parts/act';
+import { figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { listPath, useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
-import { counted, shortened } from '../parts/words';
+import { count, counted, rate, shortened } from '../parts/words';
 import { headersOf } from './headers';
 import { Publish } from './queue-sheets';
-import { RoutePicture } from './route';
+import { TryRoute } from './route-form';
+import { StartTrace } from './trace-start';
 
 interface Exchange {
   name: string;
@@ -24,6 +28,8 @@ interface Exchange {
   durable: boolean;
   auto_delete: boolean;
   internal: boolean;
+  binding_count: number;
+  message_stats: Record<'publish_in_details' | 'publish_out_details' | 'unroutable_details', Rate>;
   arguments: Record<string, unknown>;
 }
 
@@ -56,38 +62,60 @@ function traits(one: Exchange): string {
     .join(', ');
 }
 
+function trafficOf({ message_stats: { publish_in_details, unroutable_details } }: Exchange): string {
+  if (publish_in_details.rate < 0.05) return '';
+  return `gets ${rate(publish_in_details.rate)}/s${unroutable_details.rate < 0.05 ? '' : `, and nobody wants ${rate(unroutable_details.rate)}/s`}`;
+}
+
+const unwanted = 'message_stats.unroutable_details.rate';
+
 const columns: Column<Exchange>[] = [
   { title: 'Name', sort: 'name', width: 'minmax(140px, 2fr)', cell: one => <a href={hrefOf(one)}>{titleOf(one)}</a> },
   { title: 'Type', sort: 'type', width: 'minmax(70px, 150px)', cell: one => one.type },
-  {
-    title: 'A message goes',
-    width: 'minmax(140px, 3fr)',
-    from: 760,
-    cell: one => <span class="muted">{one.name === '' ? 'to the queue that its key names' : typeWords[one.type]}</span>,
-  },
   {
     title: 'Also',
     width: 'minmax(80px, 2fr)',
     from: 1000,
     cell: one => <span class="muted">{shortened(traits(one), 80)}</span>,
   },
+  rateColumn('In/s', 'message_stats.publish_in_details.rate'),
+  rateColumn('Out/s', 'message_stats.publish_out_details.rate'),
+  figureColumn('Bindings', 'binding_count', 64, count, 640),
+  rateColumn('Nobody wanted/s', unwanted, 138),
 ];
 
-const fields = ['name', 'vhost', 'type', 'durable', 'auto_delete', 'internal', 'arguments'];
+const fields = [
+  'binding_count',
+  'message_stats',
+  'name',
+  'vhost',
+  'type',
+  'durable',
+  'auto_delete',
+  'internal',
+  'arguments',
+];
 
 export function Exchanges() {
   const vhostColumn = useVhostColumn<Exchange>();
-  const sort = address.value.query.get('sort') ?? 'name';
+  const sort = address.value.query.get('sort') ?? `-${unwanted}`;
   const name = filterOf();
   const list = useList<Exchange>({ path: listPath('exchanges'), sort, name, columns: fields }, keyOf);
   const slice = list.answer.value.value;
+  const worst = sort === `-${unwanted}` && !name && slice?.rows.get(0);
   return (
     <>
       <div class="bar">
         <h1>Exchanges</h1>
         <Filter label="Filter by name" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
-        <span class="muted">{slice && !name && counted(slice.total, 'exchange')}</span>
+        <span class="muted">
+          {slice && !name && counted(slice.total, 'exchange')}
+          {worst &&
+            (worst.message_stats.unroutable_details.rate < 0.05
+              ? '; none drops messages now'
+              : `; ${titleOf(worst)} ${trafficOf(worst)}`)}
+        </span>
         <span class="end">
           {openVhosts.value.length > 0 && (
             <Open run={() => openSheet(<NewExchange vhost={vhostOf() ?? openVhosts.value[0]!} />)}>New exchange…</Open>
@@ -107,11 +135,35 @@ export function Exchanges() {
         phone={one => ({
           title: titleOf(one),
           figure: <span class="muted">{one.type}</span>,
-          detail: typeWords[one.type],
+          detail: trafficOf(one) || typeWords[one.type],
         })}
         empty={<Empty title="You see no virtual host" />}
       />
+      {slice && !isNarrow.value && <TryAny among={[...slice.rows.values()]} />}
     </>
+  );
+}
+
+/** Tries one of the exchanges that the table shows; at first, the one with most bindings. */
+function TryAny({ among }: { among: Exchange[] }) {
+  const [chosen, setChosen] = useState('');
+  const all = [...among].sort((a, b) => b.binding_count - a.binding_count || keyOf(a).localeCompare(keyOf(b)));
+  const exchange = all.find(one => keyOf(one) === chosen) ?? all[0];
+  if (!exchange) return null;
+  return (
+    <TryRoute exchange={exchange}>
+      <label class="field">
+        <span>Where would a message go from</span>
+        <select value={keyOf(exchange)} onChange={event => setChosen(event.currentTarget.value)}>
+          {all.map(one => (
+            <option key={keyOf(one)} value={keyOf(one)}>
+              {titleOf(one)}
+              {one.vhost !== '/' && ` in ${shortened(one.vhost, 30)}`}
+            </option>
+          ))}
+        </select>
+      </label>
+    </TryRoute>
   );
 }
 
@@ -127,7 +179,7 @@ interface Binding {
 
 export function ExchangePage() {
   const [, vhost = '', name = ''] = names.value;
-  const { answer } = usePath<Exchange>(apiPath('exchanges', vhost, name), 5000);
+  const { answer } = usePath<Exchange>(apiPath('exchanges', vhost, name));
   return <Answer of={answer.value}>{exchange => <Shown exchange={exchange} />}</Answer>;
 }
 
@@ -153,6 +205,7 @@ function Shown({ exchange }: { exchange: Exchange }) {
           {may('read', vhost, name) && name !== '' && (
             <Open run={() => openSheet(<Bind exchange={exchange} />)}>Bind…</Open>
           )}
+          <StartTrace watch={{ vhost, exchange: name || 'amq.default' }} />
           {may('configure', vhost, name) && !isOwn && (
             <Open kind="no" run={() => openSheet(<Delete exchange={exchange} />)}>
               Delete…
@@ -160,7 +213,15 @@ function Shown({ exchange }: { exchange: Exchange }) {
           )}
         </div>
       </div>
-      <TryKey exchange={exchange} />
+      <Strip
+        figures={{
+          'in/s': rate(exchange.message_stats.publish_in_details.rate),
+          'out/s': rate(exchange.message_stats.publish_out_details.rate),
+          'nobody wanted/s': rate(exchange.message_stats.unroutable_details.rate),
+        }}
+      />
+      <h2 class="above">Where would a message go?</h2>
+      <TryRoute exchange={exchange} />
       {name === '' ? (
         <Empty title="Every queue is bound to it by its name">
           <p>Nobody can bind or unbind anything here.</p>
@@ -169,41 +230,6 @@ function Shown({ exchange }: { exchange: Exchange }) {
         <Bindings exchange={exchange} />
       )}
     </>
-  );
-}
-
-function TryKey({ exchange }: { exchange: Exchange }) {
-  const [headers, setHeaders] = useState('');
-  const key = address.value.query.get('key') ?? '';
-  const isAsked = key !== '' || headers !== '' || exchange.type === 'fanout';
-  return (
-    <section class="try">
-      <div class="bar">
-        <label>
-          Where would a message go with the key{' '}
-          <input
-            value={key}
-            placeholder="order.new"
-            autocomplete="off"
-            spellcheck={false}
-            onInput={event => setQuery({ key: event.currentTarget.value })}
-          />
-        </label>
-        {exchange.type === 'headers' && (
-          <label>
-            and the headers{' '}
-            <input
-              value={headers}
-              placeholder="kind: invoice"
-              autocomplete="off"
-              spellcheck={false}
-              onInput={event => setHeaders(event.currentTarget.value)}
-            />
-          </label>
-        )}
-      </div>
-      {isAsked && <RoutePicture tried={{ vhost: exchange.vhost, exchange: exchange.name, key, headers }} />}
-    </section>
   );
 }
 
@@ -222,6 +248,13 @@ function Bindings({ exchange }: { exchange: Exchange }) {
     },
     one => `${one.destination_type} ${one.destination}\n${one.properties_key}`,
   );
+  const unbind = (one: Binding) =>
+    may('read', one.vhost, one.source) &&
+    may('write', one.vhost, one.destination) && (
+      <Open kind="link" run={() => openSheet(<Unbind one={one} of={exchange.binding_count} />)}>
+        Unbind…
+      </Open>
+    );
   const bindingColumns: Column<Binding>[] = [
     { title: 'Key', sort: 'routing_key', width: 'minmax(100px, 1fr)', cell: one => shortened(one.routing_key, 80) },
     {
@@ -246,15 +279,9 @@ function Bindings({ exchange }: { exchange: Exchange }) {
       ),
     },
     {
-      title: '',
+      title: 'Action',
       width: '66px',
-      cell: one =>
-        may('read', one.vhost, one.source) &&
-        may('write', one.vhost, one.destination) && (
-          <Act kind="link" run={() => unbind(one)}>
-            Unbind
-          </Act>
-        ),
+      cell: unbind,
     },
   ];
   return (
@@ -270,11 +297,12 @@ function Bindings({ exchange }: { exchange: Exchange }) {
         onSort={to => setQuery({ sort: to })}
         phone={one => ({
           title: shortened(one.destination, 36),
+          figure: unbind(one),
           detail: shortened(one.routing_key, 60) || 'without a key',
         })}
         empty={
           <Empty title="Nothing is bound to it">
-            <p>What is published here now is dropped.</p>
+            <p>What is published here now goes to its alternate exchange, or is dropped if it has none.</p>
           </Empty>
         }
       />
@@ -285,9 +313,24 @@ function Bindings({ exchange }: { exchange: Exchange }) {
 const bindingPath = (one: Pick<Binding, 'vhost' | 'source' | 'destination' | 'destination_type'>) =>
   apiPath('bindings', one.vhost, 'e', one.source, one.destination_type === 'queue' ? 'q' : 'e', one.destination);
 
-async function unbind(one: Binding): Promise<string> {
-  await ask('DELETE', `${bindingPath(one)}/${encodeURIComponent(one.properties_key)}`);
-  return `${shortened(one.destination)} no longer gets messages with the key ${shortened(one.routing_key) || '(none)'}`;
+function Unbind({ one, of }: { one: Binding; of: number }) {
+  const outcome = `${shortened(one.destination)} no longer gets messages with the key ${shortened(one.routing_key) || '(none)'}`;
+  return (
+    <Sheet
+      title={`Unbind ${shortened(one.destination)}`}
+      verb={`Unbind 1 of ${count(of)}`}
+      isDangerous
+      run={async () => {
+        await ask('DELETE', `${bindingPath(one)}/${encodeURIComponent(one.properties_key)}`);
+        return outcome;
+      }}
+    >
+      <p>
+        From then on, {outcome}. It keeps those that it has, and {shortened(one.source)} keeps{' '}
+        {counted(of - 1, 'binding')}.
+      </p>
+    </Sheet>
+  );
 }
 
 function Bind({ exchange }: { exchange: Exchange }) {
@@ -414,16 +457,18 @@ function Delete({ exchange }: { exchange: Exchange }) {
   return (
     <Sheet
       title={`Delete ${titleOf(exchange)}`}
-      verb="Delete it"
+      verb={`Delete it with ${counted(exchange.binding_count, 'binding')}`}
       isDangerous
-      typed={exchange.name}
       run={async () => {
         await ask('DELETE', apiPath('exchanges', exchange.vhost, exchange.name));
         go('/exchanges');
         return `${titleOf(exchange)} is deleted`;
       }}
     >
-      <p>Its bindings go with it, and who publishes to it gets an error. Queues and their messages stay.</p>
+      <p>
+        It gets {rate(exchange.message_stats.publish_in_details.rate)} messages a second now, and who publishes to it
+        afterwards gets an error. Queues and their messages stay.
+      </p>
     </Sheet>
   );
 }

@@ -19,6 +19,8 @@ export interface Plan {
   queues: string[];
   bindings: Binding[];
   alternates: string[];
+  /** An exchange on the way chooses one of these for each message anew. */
+  by_chance: string[];
 }
 
 export interface Tried {
@@ -29,7 +31,7 @@ export interface Tried {
   headers: string;
 }
 
-type Planned = { plan: Plan } | { fault: string } | null;
+type Planned = { plan: Plan; of: Pick<Tried, 'key' | 'headers'> } | { fault: string } | null;
 
 /** Asks anew when what is tried has changed, and not with each letter. */
 export function usePlan({ vhost, exchange, key, headers }: Tried): Planned {
@@ -44,7 +46,7 @@ export function usePlan({ vhost, exchange, key, headers }: Tried): Planned {
           { properties: { headers: headersOf(headers) }, routing_key: key, payload: '', payload_encoding: 'string' },
           { signal: abort.signal },
         );
-        setPlanned({ plan });
+        setPlanned({ plan, of: { key, headers } });
       } catch (error) {
         if (!abort.signal.aborted) setPlanned({ fault: reasonOf(error) });
       }
@@ -86,38 +88,51 @@ export function RoutePicture({ tried }: { tried: Tried }) {
   const exchanges = [
     ...new Set([tried.exchange, ...plan.alternates, ...bindings.map(one => one.source), ...exchangesBehind(bindings)]),
   ];
-  const ends = [...new Set(plan.queues)].slice(0, most);
+  const isDrawn = (name: string) => plan.by_chance.length > 1 && plan.by_chance.includes(name);
+  const isDefault = tried.exchange === '' && plan.routed;
+  const ends = [...new Set([...plan.queues, ...plan.by_chance])].slice(0, most);
   const rows = Math.max(exchanges.length, bindings.length, ends.length, 1);
   const height = rows * rowHeight;
   const middle = (index: number) => (index + 0.5) * rowHeight;
   return (
-    <div class="route">
+    <div class="route" aria-busy={planned.of.key !== tried.key || planned.of.headers !== tried.headers}>
       <ol aria-label="Exchanges">
         {exchanges.map(name => (
           <li key={name}>
-            <b>{shortened(name, 40)}</b>
+            <b>{shortened(name, 40) || 'default exchange'}</b>
             {plan.alternates.includes(name) && <span class="muted"> as nobody else wants it</span>}
           </li>
         ))}
       </ol>
       <Lines
         height={height}
-        lines={bindings.map((one, index) => [middle(exchanges.indexOf(one.source)), middle(index)])}
+        lines={
+          isDefault
+            ? [[middle(0), middle(0)]]
+            : bindings.map((one, index) => [middle(exchanges.indexOf(one.source)), middle(index)])
+        }
       />
       <ol aria-label="Bindings that fit">
+        {bindings.length === 0 && <li class="muted">{isDefault ? 'the key is its name' : 'no binding fits'}</li>}
         {bindings.map(one => (
-          <li key={`${one.source} ${one.destination_type} ${one.destination} ${one.routing_key}`}>
-            <span class="mono">{whyOf(one)}</span>
+          <li key={`${one.source} ${one.destination_type} ${one.destination} ${whyOf(one)}`}>
+            <span class="mono">{isDrawn(one.destination) ? 'one of them, by chance' : whyOf(one)}</span>
             {one.destination_type === 'exchange' && <span class="muted"> to {shortened(one.destination, 30)}</span>}
           </li>
         ))}
       </ol>
       <Lines
         height={height}
-        lines={bindings.flatMap((one, index) => {
-          const end = one.destination_type === 'queue' ? ends.indexOf(one.destination) : -1;
-          return end < 0 ? [] : [[middle(index), middle(end)]];
-        })}
+        lines={
+          isDefault
+            ? ends.map((_, end) => [middle(0), middle(end)])
+            : bindings.flatMap((one, index) => {
+                if (isDrawn(one.destination))
+                  return ends.flatMap((name, end) => (isDrawn(name) ? [[middle(index), middle(end)]] : []));
+                const end = one.destination_type === 'queue' ? ends.indexOf(one.destination) : -1;
+                return end < 0 ? [] : [[middle(index), middle(end)]];
+              })
+        }
       />
       <ol aria-label="Queues that get it">
         {ends.map(name => (
@@ -125,7 +140,9 @@ export function RoutePicture({ tried }: { tried: Tried }) {
             <a href={link('queues', tried.vhost, name)}>{shortened(name, 60)}</a>
           </li>
         ))}
-        {ends.length === 0 && <li class="fault">Nobody gets it: it is dropped</li>}
+        {ends.length === 0 && (
+          <li class={tried.key || tried.headers ? 'fault' : 'muted'}>Nobody gets it: it is dropped</li>
+        )}
       </ol>
       {plan.queues.length > most && <p class="hint">And {plan.queues.length - most} more.</p>}
     </div>
@@ -142,7 +159,7 @@ function whyOf(one: Binding): string {
 
 function Lines({ height, lines }: { height: number; lines: number[][] }) {
   return (
-    <svg width="48" height={height} viewBox={`0 0 48 ${height}`} aria-hidden="true">
+    <svg width="48" height={height} viewBox={`0 0 48 ${height}`} preserveAspectRatio="none" aria-hidden="true">
       {lines.map(([from, to]) => (
         <path key={`${from} ${to}`} d={`M0 ${from}C24 ${from} 24 ${to} 48 ${to}`} />
       ))}

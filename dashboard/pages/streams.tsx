@@ -1,129 +1,80 @@
 // How far behind are the readers?
 
-import { ask } from '../app/api';
 import { address, link, setQuery } from '../app/router';
-import { useWhole } from '../live/lists';
-import { usePoll } from '../live/polled';
-import type { Rate, StreamState } from '../live/queue';
+import { useList } from '../live/lists';
+import { figureColumn, rateColumn } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
 import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { listPath, useVhostColumn, VhostChoice } from '../parts/vhost';
-import { bytes, count, counted, rate, shortened } from '../parts/words';
+import { bytes, count, counted, duration, shortened } from '../parts/words';
 
-interface Answered {
+export interface Stream {
   name: string;
   vhost: string;
-  type: string;
-  message_bytes: number;
-  message_stats: { publish_details: Rate };
-  stream?: StreamState;
-}
-interface Row extends StreamState {
-  name: string;
-  vhost: string;
+  first_offset: number;
+  next_offset: number;
   bytes: number;
-  publishRate: number;
-  readers: number;
+  segments: number;
+  age_ms: number;
+  publish_rate: number;
+  reader_count: number;
+  /** The slowest reader has so many messages to go, and the next of them has waited so long. */
+  lag: number;
+  lag_ms: number;
 }
 
-const columns: Column<Row>[] = [
+const hrefOf = (row: Stream) => link('streams', row.vhost, row.name);
+const keyOf = (row: Stream) => `${row.vhost}\n${row.name}`;
+
+export function lagOf({ reader_count, lag, lag_ms }: Stream): string {
+  if (reader_count === 0) return 'no reader';
+  const behind = `${reader_count > 1 ? 'the slowest ' : 'who is '}${counted(lag, 'message')} and ${duration(lag_ms)} behind`;
+  return `${counted(reader_count, 'reader')}, ${lag > 0 ? behind : 'up to date'}`;
+}
+
+const columns: Column<Stream>[] = [
   {
     title: 'Name',
     sort: 'name',
-    width: 'minmax(140px, 3fr)',
+    width: 'minmax(110px, 3fr)',
     cell: row => <a href={hrefOf(row)}>{shortened(row.name, 90)}</a>,
   },
-  {
-    title: 'First offset',
-    sort: 'first_offset',
-    width: '90px',
-    isNumber: true,
-    from: 700,
-    cell: row => count(row.first_offset),
-  },
-  { title: 'Next offset', sort: 'next_offset', width: '90px', isNumber: true, cell: row => count(row.next_offset) },
-  {
-    title: 'In/s',
-    sort: 'publishRate',
-    width: '70px',
-    isNumber: true,
-    cell: row => (row.publishRate >= 0.05 ? rate(row.publishRate) : ''),
-  },
-  { title: 'Size', sort: 'bytes', width: '74px', isNumber: true, cell: row => bytes(row.bytes) },
-  { title: 'Segments', sort: 'segments', width: '72px', isNumber: true, from: 900, cell: row => count(row.segments) },
-  {
-    title: 'Readers',
-    sort: 'readers',
-    width: '64px',
-    isNumber: true,
-    cell: row => (row.readers > 0 ? count(row.readers) : ''),
-  },
-  {
-    title: 'Greatest lag',
-    sort: 'reader_lag_max',
-    width: '110px',
-    isNumber: true,
-    cell: row =>
-      row.readers === 0 ? '' : row.reader_lag_max === 0 ? 'nothing' : counted(row.reader_lag_max, 'message'),
-  },
+  { ...figureColumn('First offset', 'first_offset', 84, count, 900), cell: row => count(row.first_offset) },
+  figureColumn('Next offset', 'next_offset', 84),
+  { ...rateColumn('In/s', 'publish_rate'), from: 1150 },
+  figureColumn('Size', 'bytes', 64, bytes, 680),
+  figureColumn('Segments', 'segments', 68, count, 1000),
+  figureColumn('Age', 'age_ms', 84, duration, 780),
+  figureColumn('Readers', 'reader_count', 60),
+  figureColumn('Lag, messages', 'lag', 116),
+  figureColumn('Lag, time', 'lag_ms', 84, duration),
 ];
-const hrefOf = (row: Row) => link('queues', row.vhost, row.name);
-
-interface Page {
-  items: Answered[];
-  page_count: number;
-}
-
-// By type from the last, streams come first.
-async function readStreams(path: string, signal: AbortSignal): Promise<Row[]> {
-  const rows: Row[] = [];
-  for (let page = 1; ; page++) {
-    const query = new URLSearchParams({
-      page: `${page}`,
-      page_size: '500',
-      sort: 'type',
-      sort_reverse: 'true',
-      columns: 'name,vhost,type,message_bytes,message_stats.publish_details.rate,stream',
-    });
-    const { items, page_count } = await ask<Page>('GET', `${path}?${query}`, undefined, { signal });
-    const streams = items.filter(one => one.type === 'stream');
-    for (const one of streams) {
-      if (!one.stream) continue;
-      rows.push({
-        ...one.stream,
-        name: one.name,
-        vhost: one.vhost,
-        bytes: one.message_bytes,
-        publishRate: one.message_stats.publish_details.rate,
-        readers: one.stream.reader_lags.length,
-      });
-    }
-    if (streams.length < items.length || page >= page_count) return rows;
-  }
-}
+const fields = ['vhost', ...columns.map(column => column.sort!)];
 
 export function Streams() {
-  const vhostColumn = useVhostColumn<Row>();
-  const sort = address.value.query.get('sort') ?? '-reader_lag_max';
+  const vhostColumn = useVhostColumn<Stream>();
+  const sort = address.value.query.get('sort') ?? '-lag';
   const name = filterOf();
-  const path = listPath('queues');
-  const { answer } = usePoll(signal => readStreams(path, signal), path, 2000);
-  const list = useWhole<Row>(answer.value, { sort, name, textOf: row => row.name });
+  const list = useList<Stream>({ path: listPath('streams'), sort, name, columns: fields }, keyOf);
   const slice = list.answer.value.value;
+  const furthest = sort === '-lag' && !name ? slice?.rows.get(0) : undefined;
   return (
     <>
       <div class="bar">
         <h1>Streams</h1>
         <Filter label="Filter by name" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
-        <span class="muted">{slice && !name && counted(slice.total, 'stream')}</span>
+        <span class="muted">
+          {slice && !name && counted(slice.total, 'stream')}
+          {furthest?.lag ? `; ${shortened(furthest.name, 30)} has ${lagOf(furthest)}` : ''}
+        </span>
       </div>
       <Table
         label="Streams"
         columns={[columns[0]!, ...vhostColumn, ...columns.slice(1)]}
         list={list}
-        keyOf={row => `${row.vhost}\n${row.name}`}
+        keyOf={keyOf}
         hrefOf={hrefOf}
         sort={sort}
         onSort={to => setQuery({ sort: to })}
@@ -132,10 +83,7 @@ export function Streams() {
         phone={row => ({
           title: shortened(row.name, 34),
           figure: count(row.next_offset),
-          detail:
-            row.readers === 0
-              ? 'no readers'
-              : `${counted(row.readers, 'reader')}, the last one ${counted(row.reader_lag_max, 'message')} behind`,
+          detail: lagOf(row),
         })}
         empty={
           <Empty title="No stream yet">

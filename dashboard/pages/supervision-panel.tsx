@@ -9,6 +9,7 @@ import { usePath } from '../live/polled';
 import type { Actor } from '../live/protocol';
 import { useWatched, watchOne } from '../live/stores';
 import { Act, Open } from '../parts/act';
+import { Fields } from '../parts/fields';
 import { kindOf, Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Loading, When } from '../parts/states';
@@ -16,10 +17,10 @@ import { bytes, count, counted, duration, micros, printable } from '../parts/wor
 import type { Followed } from '../picture/follow';
 import { lastName, parentOf, type Supervisor, severityOf } from '../picture/tree';
 import { nameOf, type Reason } from '../picture/troubles';
-import { Fields } from './actors';
 import { choose } from './supervision-address';
 import { consumersOf, giveOrder, type Order, whyOff } from './supervision-orders';
 import type { PastView } from './supervision-past';
+import { StartTrace, watchOfPath } from './trace-start';
 
 interface Props {
   path: string;
@@ -342,6 +343,7 @@ function Orders({ actor, followed }: { actor: Actor; followed: Followed }) {
           </Act>
         );
       })}
+      <StartTrace watch={watchOfPath(actor.path)} />
       {whyOff('kill', actor) && <p class="hint">{whyOff('kill', actor)}</p>}
     </div>
   );

@@ -8,4 +8,6 @@ export { ExchangePage, Exchanges } from './exchanges';
 export { Policies } from './policies';
 export { Queue } from './queue';
 export { Queues } from './queues';
+export { StreamPage } from './stream';
 export { Streams } from './streams';
+export { Trace } from './trace';

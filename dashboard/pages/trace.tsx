@@ -1,0 +1,306 @@
+// Where did this message go?
+
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { ask, reasonOf } from '../app/api';
+import { address, setQuery } from '../app/router';
+import { isNarrow, tracerAddress } from '../app/settings';
+import { useWhole } from '../live/lists';
+import { refresh, usePoll } from '../live/polled';
+import { isOnline } from '../live/socket';
+import { type Station, type TraceAnswer, type Traced, traceIdOf, tracerLink } from '../live/trace';
+import { Act } from '../parts/act';
+import { Filter, filterOf } from '../parts/filter';
+import { Shape } from '../parts/shapes';
+import { Command, Empty, Loading, When } from '../parts/states';
+import { type Column, Table } from '../parts/table';
+import { useVhosts } from '../parts/vhost';
+import { bytes, count, counted, micros, printable, shortened } from '../parts/words';
+
+type Row = Traced & { took: number };
+
+const wordOf = ({ station }: Station): string =>
+  ({ sent_on: 'sent on', dead_lettered: 'dead-lettered' })[station] ?? station;
+const shapeOf = ({ station }: Station) =>
+  /dropped|rejected|dead/.test(station) ? 'bad' : /failed|returned/.test(station) ? 'trying' : 'calm';
+const chosenMessage = (): number => Math.min(1000, Math.max(0, Number(address.value.query.get('message')) | 0));
+const choose = (number: number) => setQuery({ message: `${number}` }, chosenMessage() ? 'replace' : 'push');
+
+const lastOf = ({ last }: Row) => (
+  <>
+    <Shape kind={shapeOf(last)} word="" /> {wordOf(last)} <span class="muted">{shortened(last.where, 40)}</span>
+  </>
+);
+
+const columns: Column<Row>[] = [
+  { title: 'No.', sort: 'number', width: '40px', isNumber: true, cell: row => row.number },
+  { title: 'Published', width: '92px', from: 720, cell: row => <When at={row.at} /> },
+  {
+    title: 'Exchange',
+    sort: 'exchange',
+    width: 'minmax(70px, 1fr)',
+    cell: row => shortened(row.exchange) || <span class="muted">default</span>,
+  },
+  { title: 'Key', sort: 'routing_key', width: 'minmax(80px, 1fr)', cell: row => shortened(row.routing_key) },
+  { title: 'Last station', width: 'minmax(150px, 2fr)', cell: lastOf },
+  { title: 'After', sort: 'took', width: '80px', isNumber: true, cell: row => micros(row.took) },
+];
+
+export function Trace() {
+  const chosen = chosenMessage();
+  const poll = usePoll(
+    signal => ask<TraceAnswer>('GET', `/api/trace?stations=${chosenMessage() || 'none'}`, undefined, { signal }),
+    'trace',
+  );
+  useEffect(poll.again, [chosen]);
+  const trace = poll.answer.value.value;
+  const sort = address.value.query.get('sort') ?? 'number';
+  const list = useWhole<Row>(
+    { ...poll.answer.value, value: trace?.messages.map(one => ({ ...one, took: one.last.at_us })) },
+    {
+      sort,
+      name: filterOf(),
+      textOf: row =>
+        [row.exchange, row.routing_key, row.message_id, row.traceparent, wordOf(row.last), row.last.where].join(' '),
+    },
+  );
+  const message = trace?.messages[chosen - 1];
+  if (message && isNarrow.value) return <Way message={message} />;
+  const isRunning = trace?.state === 'watching' || trace?.state === 'following';
+  const slice = list.answer.value.value;
+  return (
+    <>
+      <div class="bar">
+        <h1>Trace</h1>
+        {!!slice?.total && (
+          <Filter label="Filter by key, id or station" matching={slice.matching} total={slice.total} />
+        )}
+        <span class="muted name">{trace && <Summary trace={trace} />}</span>
+        <span class="end">
+          {!!slice?.total && <Act run={save}>Save</Act>}
+          {isRunning && <Act run={stop}>Stop</Act>}
+        </span>
+      </div>
+      {trace && !isRunning && <Watch last={trace.watch ?? {}} />}
+      <div class={message ? 'beside' : 'whole'}>
+        <div class="whole">
+          <Table
+            label="Traced messages"
+            columns={columns}
+            list={list}
+            keyOf={row => `${row.number}`}
+            open={row => choose(row.number)}
+            isChosen={row => row.number === chosen}
+            sort={sort}
+            onSort={to => setQuery({ sort: to })}
+            filter={filterOf()}
+            onClear={() => setQuery({ name: null })}
+            phone={row => ({
+              title: shortened(row.routing_key, 30) || 'without a key',
+              figure: micros(row.took),
+              detail: lastOf(row),
+            })}
+            empty={
+              trace?.state === 'none' ? (
+                <Empty title="No trace yet">
+                  <p>Say above which messages to follow, and each shows its stations. The same from a terminal:</p>
+                  <Command text="posthorn trace start --queue orders" />
+                </Empty>
+              ) : (
+                <Empty title={isRunning ? 'No such message has come yet' : 'No such message came'}>
+                  <p>A trace follows messages that are published while it runs, not those that wait already.</p>
+                </Empty>
+              )
+            }
+          />
+        </div>
+        {message && <Way message={message} />}
+      </div>
+    </>
+  );
+}
+
+async function stop(): Promise<string> {
+  await ask('DELETE', '/api/trace');
+  return 'The trace is stopped, and stays until the next one starts';
+}
+
+async function save(): Promise<string> {
+  const trace = await ask<TraceAnswer>('GET', '/api/trace');
+  const anchor = document.createElement('a');
+  anchor.href = URL.createObjectURL(new Blob([JSON.stringify(trace)], { type: 'application/octet-stream' }));
+  anchor.download = 'trace.json';
+  anchor.click();
+  URL.revokeObjectURL(anchor.href);
+  return `trace.json has ${counted(trace.messages.length, 'message')}`;
+}
+
+const conditions = [
+  ['exchange', 'Exchange', 'any', 'through'],
+  ['key', 'Key', 'any, or order.*', 'with the key'],
+  ['queue', 'Queue or actor', 'any', 'to'],
+  ['header', 'Header', 'name=value', 'with the header'],
+] as const;
+
+function Summary({ trace: { state, watch, messages, ends_at, stations_lost } }: { trace: TraceAnswer }) {
+  if (!watch) return <>Nothing is followed.</>;
+  const own = messages.filter(one => !one.cause).length;
+  return (
+    <>
+      {counted(own, 'message')}
+      {conditions.map(([name, , , word]) => name in watch && ` ${word} ${shortened(`${watch[name]}`, 30)}`)}
+      {watch.vhost !== '/' && ` in ${shortened(`${watch.vhost}`, 30)}`}
+      {own < messages.length && `, and ${count(messages.length - own)} sent on`}.{' '}
+      {state === 'ended' ? (
+        'It has ended.'
+      ) : (
+        <>
+          It {state === 'watching' ? 'watches' : 'follows these'} until <When at={ends_at!} />.
+        </>
+      )}
+      {stations_lost > 0 && ` The oldest ${count(stations_lost)} stations have made room.`}
+    </>
+  );
+}
+
+/** The address may say what to watch; else the form begins as the last trace did. */
+function Watch({ last }: { last: Record<string, string | number> }) {
+  const { query } = address.value;
+  const isGiven = conditions.some(([name]) => query.has(name));
+  const first = (name: string) => `${(isGiven ? query.get(name) : last[name]) ?? ''}`;
+  const vhosts = useVhosts();
+  const [vhost, setVhost] = useState(first('vhost') || '/');
+  const where = vhosts.includes(vhost) ? vhost : (vhosts[0] ?? vhost);
+  const [fault, setFault] = useState('');
+  const form = useRef<HTMLFormElement>(null);
+  async function start(event: Event) {
+    event.preventDefault();
+    const given = [...new FormData(form.current!)].filter(([, value]) => value !== '');
+    try {
+      await ask('POST', '/api/trace', { ...Object.fromEntries(given), vhost: where });
+      setQuery(Object.fromEntries([...query.keys()].map(name => [name, null])));
+      refresh();
+    } catch (error) {
+      setFault(reasonOf(error));
+    }
+  }
+  return (
+    <form ref={form} class="asks" aria-label="What to watch" onSubmit={start}>
+      {vhosts.length > 1 && (
+        <label class="field">
+          <span>Virtual host</span>
+          <select value={where} onChange={event => setVhost(event.currentTarget.value)}>
+            {vhosts.map(one => (
+              <option key={one} value={one}>
+                {shortened(one, 30)}
+              </option>
+            ))}
+          </select>
+        </label>
+      )}
+      {conditions.map(([name, title, example]) => (
+        <label key={name} class="field">
+          <span>{title}</span>
+          <input name={name} defaultValue={first(name)} placeholder={example} autocomplete="off" spellcheck={false} />
+        </label>
+      ))}
+      <label class="field short">
+        <span>Messages</span>
+        <input name="count" type="number" min={1} max={1000} defaultValue="1000" />
+      </label>
+      <label class="field short">
+        <span>For</span>
+        <select name="seconds">
+          <option value="600">10 min</option>
+          <option value="60">1 min</option>
+          <option value="10">10 s</option>
+        </select>
+      </label>
+      <button type="submit" class="go" disabled={!isOnline.value}>
+        Start
+      </button>
+      {fault && (
+        <p class="fault" role="alert">
+          {fault}
+        </p>
+      )}
+    </form>
+  );
+}
+
+const stationsShown = 200;
+
+function Way({ message }: { message: Traced }) {
+  const { stations, cause } = message;
+  const longest = stations?.reduce((most, one) => Math.max(most, one.after_us), 1) ?? 1;
+  const other = (number: number) => (
+    <button type="button" class="link" onClick={() => choose(number)}>
+      message {number}
+    </button>
+  );
+  return (
+    <section class="panel" aria-label="Its way">
+      <header>
+        <h2>Message {message.number}</h2>
+        <button type="button" class="quiet" aria-label="Close" onClick={() => setQuery({ message: null })}>
+          ×
+        </button>
+      </header>
+      <p class="muted name">
+        {bytes(message.payload_bytes)} at <When at={message.at} />
+        {message.routing_key && `, key ${printable(message.routing_key)}`}
+        {message.message_id && `, id ${printable(message.message_id)}`}
+        {cause && <>, because of {other(cause)}</>}
+      </p>
+      {!stations && <Loading />}
+      <ol class="stations" aria-label="Stations">
+        {stations?.slice(0, stationsShown).map((one, index) => (
+          <li key={index}>
+            <Shape kind={shapeOf(one)} word="" />
+            <div class="name">
+              <b>{wordOf(one)}</b> {shortened(one.where)}
+              <p class="hint">{one.message ? <>as {other(one.message)}</> : printable(one.detail)}</p>
+            </div>
+            {index > 0 && (
+              <span>
+                +{one.after_us < 1e6 ? `${count(one.after_us)} µs` : micros(one.after_us)}
+                <i style={{ width: `${(100 * one.after_us) / longest}%` }} />
+              </span>
+            )}
+          </li>
+        ))}
+      </ol>
+      {stations && stations.length > stationsShown && (
+        <p class="hint">Save has {count(stations.length - stationsShown)} more.</p>
+      )}
+      {traceIdOf(message.traceparent) && <Tracer traceparent={message.traceparent} />}
+    </section>
+  );
+}
+
+function Tracer({ traceparent }: { traceparent: string }) {
+  const link = tracerLink(tracerAddress.value, traceparent);
+  return (
+    <section class="field">
+      <h3>
+        <span>It is part of the trace</span>
+        {link && (
+          <a href={link} target="_blank" rel="noreferrer">
+            Open in your tracer
+          </a>
+        )}
+      </h3>
+      <code>{traceIdOf(traceparent)}</code>
+      <label class="field">
+        <span>Your tracer’s address, with {'{id}'} for the trace</span>
+        <input
+          value={tracerAddress.value}
+          placeholder="http://localhost:16686/trace/{id}"
+          spellcheck={false}
+          onInput={event => {
+            tracerAddress.value = event.currentTarget.value;
+          }}
+        />
+      </label>
+    </section>
+  );
+}

@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Field, messageOf } from '../live/schema';
+
+const fields: Field[] = [
+  { name: 'small', type: 'Int8' },
+  { name: 'weight', type: 'Float64' },
+  { name: 'notes', type: 'List(Text)' },
+  { name: 'price', type: 'Price', fields: [{ name: 'cents', type: 'UInt64' }] },
+  { name: 'pickUp', type: 'Void', in_union: true },
+  { name: 'shipTo', type: 'Text', in_union: true },
+];
+
+test('empty fields are left out, and a union has only the member that is chosen', () => {
+  assert.deepEqual(messageOf(fields, { small: '', shipTo: 'Berlin' }), {});
+  assert.deepEqual(messageOf(fields, { '': 'pickUp', shipTo: 'Berlin' }), { pickUp: null });
+});
+
+test('whole numbers keep all their digits', () => {
+  assert.deepEqual(messageOf(fields, { small: '-128', 'price.cents': '18446744073709551615' }), {
+    small: -128,
+    price: { cents: '18446744073709551615' },
+  });
+});
+
+test('a text that does not fit its type names the field', () => {
+  assert.throws(() => messageOf(fields, { small: '128' }), /small is a whole number from -128 to 127/);
+  assert.throws(() => messageOf(fields, { 'price.cents': '1.5' }), /price\.cents is a whole number/);
+  assert.throws(() => messageOf(fields, { weight: '1,5' }), /weight is a number/);
+  assert.throws(() => messageOf(fields, { notes: 'fragile' }), /notes is a List\(Text\)/);
+});
