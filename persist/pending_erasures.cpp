@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <limits>
 
 namespace posthorn {
@@ -68,6 +69,14 @@ result<std::vector<sequence_range>> pending_erasures::of_mailbox(const read_tran
 // --- in a transaction -------------------------------------------------------------------------------------------
 
 result<void> pending_erasures::add(write_transaction& txn, mailbox_id mailbox, sequence_range range) {
+  // Ranges that overlap become one, because `covers` looks at the nearest one alone.
+  for (auto behind = messages_.upper_bound({mailbox, range.last}); behind != messages_.begin();) {
+    const auto [key, last] = *std::prev(behind);
+    if (key.first != mailbox || last < range.first) break;
+    range = {std::min(range.first, key.second), std::max(range.last, last)};
+    if (auto r = txn.erase(table_, message_key{mailbox, key.second}); !r) return r;
+    change(key, std::nullopt);
+  }
   if (auto r = txn.put(table_, message_key{mailbox, range.first}, id_key{range.last.value}); !r) return r;
   change({mailbox, range.first}, range.last);
   return {};

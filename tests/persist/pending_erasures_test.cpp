@@ -67,6 +67,16 @@ TEST_CASE("an erasure that the end of the node interrupted is finished by the ne
   CHECK(verify(directory.path()).value().messages == 2);
 }
 
+TEST_CASE("an erasure within a wider one brings nothing back at the next start", "[persist]") {
+  scratch_directory directory;
+  {
+    auto s = store_with_messages(directory, 6000);
+    REQUIRE(write(*s, one, {{}, {{{100}, {5000}}}}));
+    REQUIRE(write(*s, one, {{}, {{{1}, {5999}}}}));
+  }
+  CHECK(recover(*open_store(directory)).message_count == 1);
+}
+
 TEST_CASE("who reads while an erasure goes on never sees what is gone", "[persist]") {
   constexpr std::uint64_t count = 6000;
   scratch_directory directory;
