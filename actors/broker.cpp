@@ -199,6 +199,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.last_mailbox = recovered.last_mailbox.value;
   node.last_event = recovered.last_event;
   node.last_binding = recovered.last_binding.value;
+  for (const auto& entry : recovered.bin) node.bin.add(entry);
   listen_to_actors();
   node.committer = std::make_shared<committer_port>(node);
   node.journal = std::make_unique<local_journal>(node);
@@ -237,6 +238,7 @@ void broker::listen_to_actors() {
   node.on_watch = [this] {
     runtime_->numbers.watch();
     watch_clock();
+    sweep_bin(*this);
     if (settings_.memory_high_watermark != 0) watch_memory();
   };
   node.on_supervision_event = [this](const supervision_event& event) { on_supervision_event(event); };

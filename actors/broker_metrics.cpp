@@ -104,6 +104,17 @@ struct mailbox_totals {
   }
 };
 
+void add_bin(const message_bin& bin, metric_lines& lines) {
+  std::uint64_t count = 0, size = 0;
+  bin.for_each([&](const bin_entry& entry) {
+    count += entry.count;
+    size += entry.size;
+  });
+  lines.gauge("posthorn_bin_messages", "Messages that operators took out of queues, and can bring back.",
+              count);
+  lines.gauge("posthorn_bin_bytes", "Bodies of the messages in the bin.", size);
+}
+
 void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_registry& actors,
                    std::int64_t now, metric_lines& lines) {
   mailbox_totals all;
@@ -201,6 +212,7 @@ std::string broker::metrics() const {
   metric_lines lines{out};
   add_mailboxes(vhosts(), *shared().actors, shared().now(), lines);
   add_publishes(shared(), lines);
+  add_bin(shared().bin, lines);
   add_kinds(shared(), out);
   const auto s = store_->space(false);
   lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);

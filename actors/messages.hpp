@@ -196,19 +196,10 @@ struct ask_exchange {
   std::shared_ptr<exchange_order> order;
 };
 
-// An operator sends dead letters of a queue back to where each died, the oldest first.
-struct send_back_order {
-  struct outcome {
-    std::uint64_t sent = 0;  // these are durable there, and gone here
-    std::uint64_t kept = 0;  // there was no way for these
-    std::string why;         // of the first one that was kept
-  };
-  std::uint64_t count_max = 0;
-  outcome so_far{};
-  std::function<void(result<outcome>)> answer;  // called once, on any thread
-};
-struct send_back {
-  std::shared_ptr<send_back_order> order;
+// An operator looks into a mailbox, or takes messages out of it: actors/queues/repair_order.hpp.
+struct repair_order;
+struct repair {
+  std::shared_ptr<repair_order> order;
 };
 
 // The answers of a journal to `write_batch`, one for each: header journal/journal.hpp.
@@ -226,7 +217,7 @@ using queue_message =
     std::variant<publish_batch, answer_held, journal_written, journal_unwritten, journal_lead_lost, consume,
                  cancel_consumer, fetch_message, release_holders, purge_queue, await_erased, inspect_queue,
                  delete_queue, finish_queue, queue_removed_now, queue_not_removed, arrived, change_rules,
-                 ask_exchange, share_limit, send_back>;
+                 ask_exchange, share_limit, repair>;
 
 // --- to a connection --------------------------------------------------------------------------------------------
 
@@ -279,6 +270,7 @@ struct topology_request {
 struct queue_removal {
   std::shared_ptr<queue_port> queue;
   remove_queue command;
+  connection_actor from{};  // hears of it beside the queue; may be null
 };
 // The connection is gone, or about to be: its exclusive queues go with it.
 struct release_owner {

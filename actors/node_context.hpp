@@ -8,6 +8,7 @@
 #include "actors/message_tracer.hpp"
 #include "actors/messages.hpp"
 #include "actors/node_figures.hpp"
+#include "actors/queues/bin.hpp"
 #include "actors/queues/publish_budget.hpp"
 #include "actors/runtime/line_budget.hpp"
 #include "actors/runtime/node_clock.hpp"
@@ -149,6 +150,7 @@ struct node_context {
   std::atomic<bool> disk_low{false};
   std::atomic<bool> removals_wait{false};  // acknowledgements and the like found no room on the disk
   std::shared_ptr<committer_port> committer;
+  message_bin bin;
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
   // none waits long for another's commit.
   std::atomic<bool> is_store_shared{false};

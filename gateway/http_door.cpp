@@ -30,6 +30,7 @@ struct http_door::impl {
   ~impl() {
     clients.detach();
     durable.detach();
+    messages.stop();
     if (live_door) live_door->stop();
     if (server) server->stop();
     work.reset();

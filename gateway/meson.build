@@ -14,6 +14,8 @@ amqp091_dep = declare_dependency(link_with: amqp091, include_directories: root_i
 doors = static_library('doors',
   'asker.cpp', 'http_door.cpp', 'node_actors.cpp', 'node_administration.cpp', 'node_clients.cpp', 'node_live.cpp', 'node_mail.cpp', 'node_messages.cpp', 'node_metrics.cpp', 'node_queues.cpp', 'node_status.cpp', 'node_topology.cpp',
   'awaited_answers.cpp', 'node_durable.cpp', 'node_streams.cpp',
+  'repair/errands.cpp', 'repair/looking.cpp', 'repair/moved_copy.cpp', 'repair/moving.cpp', 'repair/node_repairs.cpp',
+  'repair/queue_handle.cpp', 'repair/undoing.cpp',
   include_directories: root_inc, cpp_args: version_args, cpp_pch: broker_pch,
   dependencies: [amqp091_dep, http_dep, actors_dep, boost_dep, caf_dep])
 doors_dep = declare_dependency(link_with: doors, include_directories: root_inc, compile_args: version_args,

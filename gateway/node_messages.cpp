@@ -3,10 +3,8 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
 #include "gateway/node_status.hpp"
-#include "mailbox/field_table.hpp"
-#include "mailbox/properties.hpp"
+#include "gateway/repair/looking.hpp"
 
-#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -16,9 +14,6 @@ namespace posthorn {
 namespace {
 
 constexpr std::size_t body_shown_max = 2048, size_read_max = std::size_t{8} << 20;
-// A search gives its thread back after so long, and reads so many messages at once.
-constexpr std::chrono::milliseconds search_slice{20};
-constexpr std::size_t searched_at_once = 200, size_searched_max = std::size_t{2} << 20;
 
 error no_queue(std::string_view vhost, std::string_view queue) {
   return {errc::unreachable,
@@ -46,42 +41,6 @@ result<mailbox_id> mailbox_of(const broker& running, const std::string& vhost, c
   return no_queue(vhost, queue);
 }
 
-std::string text_in(const field_table& headers, std::string_view name) {
-  const auto* found = headers.find(name);
-  return std::string{found == nullptr ? std::string_view{} : as_string(*found).value_or("")};
-}
-
-http::message_summary summary_of(const loaded_message& m, const actor_registry& actors,
-                                 std::size_t body_max = body_shown_max) {
-  const auto& message = *m.message;
-  const auto properties = message.properties();
-  const auto text = [&](property which) {
-    return std::string{text_property(properties, which).value_or("")};
-  };
-  http::message_summary out;
-  out.place = m.at.value;
-  out.exchange = message.exchange();
-  out.routing_key = message.routing_key();
-  out.type = text(property::type);
-  out.content_type = text(property::content_type);
-  out.message_id = text(property::message_id);
-  out.size = message.body().size();
-  out.body = actors.print_message(out.type, message.body());
-  out.is_printed = !out.body.empty();
-  if (!out.is_printed) {
-    const auto shown = message.body().first(std::min(message.body().size(), body_max));
-    out.body.assign(reinterpret_cast<const char*>(shown.data()), shown.size());
-  }
-  const auto headers =
-      message.dead_lettered() ? decode_table(headers_of(properties)) : result<field_table>{field_table{}};
-  if (headers) {
-    out.death_reason = text_in(*headers, "x-last-death-reason");
-    out.death_text = text_in(*headers, "x-last-death-text");
-    out.death_queue = text_in(*headers, "x-last-death-queue");
-  }
-  return out;
-}
-
 }  // namespace
 
 result<std::vector<http::message_summary>> node_messages::list_messages(const std::string& vhost,
@@ -100,57 +59,8 @@ result<std::vector<http::message_summary>> node_messages::list_messages(const st
   if (!found) return found.error();
   std::vector<http::message_summary> out;
   out.reserve(found->size());
-  for (const auto& m : *found) out.push_back(summary_of(m, *node.actors));
+  for (const auto& m : *found) out.push_back(summary_of(seen_message{m.at, m.message}, node, body_shown_max));
   return out;
-}
-
-result<http::found_messages> node_messages::search_messages(
-    const std::string& vhost, const std::string& queue, std::uint64_t from, std::size_t count_max,
-    const std::function<bool(const http::message_summary&)>& fits) const {
-  broker* const running = broker_;
-  if (running == nullptr) return not_yet();
-  const auto mailbox = mailbox_of(*running, vhost, queue);
-  if (!mailbox) return mailbox.error();
-  const auto& node = running->context();
-  const auto until = std::chrono::steady_clock::now() + search_slice;
-  http::found_messages out;
-  out.next = from;
-  while (out.messages.size() < count_max && std::chrono::steady_clock::now() < until) {
-    const auto read = node.journal->load(*mailbox, {.where = {{*out.next}, {UINT64_MAX}},
-                                                    .count_max = searched_at_once,
-                                                    .size_max = size_searched_max,
-                                                    .may_find_none = true});
-    if (!read) return read.error();
-    if (read->empty()) {
-      out.next.reset();
-      break;
-    }
-    for (const auto& m : *read) {
-      ++out.read;
-      out.next = m.at.value + 1;
-      auto one = summary_of(m, *node.actors, SIZE_MAX);
-      if (!fits(one)) continue;
-      if (!one.is_printed && one.body.size() > body_shown_max) one.body.resize(body_shown_max);
-      out.messages.push_back(std::move(one));
-      if (out.messages.size() == count_max) break;
-    }
-  }
-  return out;
-}
-
-void node_messages::send_back(const std::string& vhost, const std::string& queue, std::uint64_t count_max,
-                              std::function<void(result<http::sent_back_summary>)> answer) {
-  broker* const running = broker_;
-  if (running == nullptr) return answer(not_yet());
-  const auto port = queue_port_of(*running, vhost, queue);
-  if (!port) return answer(no_queue(vhost, queue));
-  auto order = std::make_shared<send_back_order>();
-  order->count_max = count_max;
-  order->answer = [answer = std::move(answer)](const result<send_back_order::outcome>& done) {
-    if (!done) return answer(done.error());
-    answer(http::sent_back_summary{done->sent, done->kept, done->why});
-  };
-  port->post(posthorn::send_back{std::move(order)});
 }
 
 result<std::vector<std::string>> node_messages::find_actors(std::string_view prefix, std::string_view after,

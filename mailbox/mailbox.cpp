@@ -45,34 +45,26 @@ mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& r
       held_max_{limits.resident_max},
       fresh_{std::max(recovered.used, recovered.last).value + 1},
       next_{fresh_} {
-  if (rules != mailbox_rules{}) {
+  if (rules != mailbox_rules{} || !recovered.binned.empty()) {
     book_ = std::make_unique<rule_book>();
     book_->rules = std::move(rules);
+    book_->binned = recovered.binned;
   }
   if (book_ && (book_->rules.quorum || book_->rules.priority_max)) levels_ = std::make_unique<level_book>();
   if (book_ && (book_->rules.single_active || book_->rules.dispatch != balance_algorithm::round_robin))
     make_order();
-  if (book_ && book_->rules.deduplicates) {
-    book_->kept = std::make_shared<kept_messages>();
-    if (recovered.keys) {
-      for (const auto& [at, key] : recovered.keys->all) book_->kept->add(key, at);
-    }
-  }
+  if (book_ && book_->rules.deduplicates) book_->kept = std::make_shared<kept_messages>();
+  // Nobody has noted which messages of the bin were delivered before.
+  doubtful_up_to_ = recovered.binned.last();
   if (recovered.count == 0) return;
-  expects(recovered.first <= recovered.last, "what was recovered has a first and a last message");
-  may_expire_ = recovered.expires || (book_ && book_->rules.message_ttl);
-  ready_size_ = size_of(recovered);
-  if (levels_) {
-    recover_levels(recovered);
-  } else {
-    lane_.hole = {recovered.count, ready_size_, recovered.first, recovered.last, may_expire_};
-  }
-  doubtful_up_to_ = sent_last_ = recovered.last;
+  add_stored(recovered);
+  sent_last_ = recovered.last;
+  doubtful_up_to_ = std::max(doubtful_up_to_, recovered.last);
   if (keeps_counts() && (!recovered.deliveries || recovered.deliveries->interrupted))
     book_->suspects = static_cast<std::uint32_t>(std::min<std::uint64_t>(recovered.count, suspects_max));
   if (!recovered.deliveries) return;
   // Sequences behind the last message are given anew.
-  doubtful_up_to_ = std::min(recovered.last, recovered.deliveries->doubtful_up_to);
+  doubtful_up_to_ = std::min(doubtful_up_to_, recovered.deliveries->doubtful_up_to);
   for (const auto& m : recovered.deliveries->returned) {
     auto& counts = return_counts_[m.at];
     counts = {.attempts = m.attempts, .returns = m.returns, .stored = true};
@@ -88,19 +80,30 @@ mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& r
   }
 }
 
+void mailbox::stored_part::join(const stored_part& more) noexcept {
+  first = count == 0 ? more.first : std::min(first, more.first);
+  last = std::max(last, more.last);
+  count += more.count;
+  size += more.size;
+  expires = expires || more.expires;
+}
+
+// The messages that the store has counted become a part of the holes.
+void mailbox::add_stored(const recovered_mailbox& recovered) {
+  expects(recovered.first <= recovered.last, "what was recovered has a first and a last message");
+  if (book_ && book_->kept && recovered.keys) {
+    for (const auto& [at, key] : recovered.keys->all) book_->kept->add(key, at);
+  }
+  may_expire_ = may_expire_ || recovered.expires || (book_ && book_->rules.message_ttl);
+  ready_size_ += size_of(recovered);
+  if (levels_) return recover_levels(recovered);
+  lane_.hole.join({recovered.count, size_of(recovered), recovered.first, recovered.last, may_expire_});
+}
+
 // Several priorities may share a level, and nothing is known of what has none but what is left of all.
 void mailbox::recover_levels(const recovered_mailbox& recovered) {
   stored_part rest{recovered.count, size_of(recovered), recovered.first, recovered.last, may_expire_};
-  const auto join = [this](std::uint8_t level, const stored_part& more) {
-    auto& its = levels_->lanes[level].hole;
-    const auto before = its;
-    its = more;
-    if (before.count == 0) return;
-    its.count += before.count;
-    its.size += before.size;
-    its.first = std::min(its.first, before.first);
-    its.last = std::max(its.last, before.last);
-  };
+  const auto join = [this](std::uint8_t level, const stored_part& more) { lane_of(level).hole.join(more); };
   const auto most = book_->rules.quorum ? quorum_level_max : *book_->rules.priority_max;
   for (const auto& [priority, its] : recovered.priorities) {
     const auto size = size_of(its);

@@ -43,7 +43,7 @@
 //
 // The code stands in parts: mailbox.cpp has how a mailbox begins and how messages come in; _dispatch how they go out;
 // _holders has consumers, their answers, and how long they may take; _aside has messages that are neither ready nor held;
-// _journal what becomes durable; _memory what is only in the store for want of memory.
+// _journal what becomes durable; _memory what is only in the store for want of memory; _repair what operators do.
 //
 // Time      is told by the caller, in milliseconds since 1970. A message that expires in the very millisecond in which it
 //           comes reaches a consumer that waits for it; nobody gets it later, in that millisecond or after it.
@@ -61,6 +61,7 @@
 #include "mailbox/past_deliveries.hpp"
 #include "mailbox/recovered_mailbox.hpp"
 #include "mailbox/ring.hpp"
+#include "mailbox/seen_message.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -189,6 +190,25 @@ public:
 
   // Forgets all ready messages and those that stand aside for a time, and says how many they were.
   std::uint64_t purge(effects& out);
+
+  // Gives up to `count_max` messages from this sequence on, whatever their state, and about 1 MiB at most. Changes nothing.
+  using store_reader = std::function<std::vector<loaded_message>(const load_request&)>;
+  [[nodiscard]] message_page look(sequence from, std::size_t count_max, const store_reader& read) const;
+  // These messages, which `look` has just shown as waiting, leave; the next batch `moves`. Messages in the bin stay in the
+  // store, or get there, and the mailbox neither reads nor erases them.
+  enum class keep : bool { nowhere, in_bin };
+  taken_messages take_out(std::span<const seen_message> messages, keep where, effects& out);
+  // The messages that `purge` would forget go into the bin.
+  taken_messages bin_all();
+  // Messages of the bin are ready again, in the order of their sequences; `counted` is what the store has of them. False:
+  // something has to be written first, and the caller asks again after the next batch.
+  [[nodiscard]] bool restore_from_bin(const sequence_set& which, const recovered_mailbox& counted);
+  // Messages of the bin are erased with the next batch. No batch may be under way.
+  void erase_from_bin(const sequence_set& which, effects& out);
+  // The ready messages that need not survive are written all the same.
+  void store_ready();
+  // No batch is under way, and no message up to this one waits for a batch.
+  [[nodiscard]] bool is_written_up_to(sequence last) const noexcept;
 
   // The owner has something to write with the next batch, which therefore `moves`, even if nothing else is in it.
   void demand_batch();
@@ -331,6 +351,8 @@ private:
     std::uint64_t count = 0, size = 0;
     sequence first{}, last{};
     bool expires = false;  // some of it may
+
+    void join(const stored_part& more) noexcept;
   };
   // Ready messages in order: all that were not returned, or those of one level.
   struct lane {
@@ -393,6 +415,9 @@ private:
     std::size_t over_limit_count = 0;             // of return_counts_, those that are
     std::uint32_t suspects = 0;        // so many deliveries of what stood here before a crash are noted
     std::uint32_t prefetch_later = 0;  // without suspects, of the consumer that may end the node
+    // The store has these, perhaps within the range of a hole, which does not count them: the messages in the bin, and
+    // others that an operator's work has left between ready ones.
+    sequence_set binned, skipped;
   };
 
   void give_away(sequence end);
@@ -417,10 +442,13 @@ private:
   [[nodiscard]] lane& lane_of(std::uint8_t level) { return levels_ ? levels_->lanes[level] : lane_; }
   template <class Each>
   void for_each_lane(Each each);
+  template <class Each>
+  void for_each_lane(Each each) const;
   [[nodiscard]] const lane* first_lane() const noexcept;
   [[nodiscard]] lane* first_lane() noexcept;
   [[nodiscard]] bool returned_first() const noexcept;
   [[nodiscard]] std::map<return_position, entry>::iterator find_returned(sequence at);
+  void add_stored(const recovered_mailbox& recovered);
   void recover_levels(const recovered_mailbox& recovered);
   [[nodiscard]] sequence first_unreturned() const noexcept;
   [[nodiscard]] bool stored(const entry& e) const noexcept;
@@ -495,6 +523,18 @@ private:
   void fold(lane& its);
   void spill(lane& its, std::size_t from);
   void shed_held();
+  void sort_spills();
+  [[nodiscard]] seen_message seen_as(const entry& e, message_state state, consumer_id by = {}) const;
+  [[nodiscard]] std::vector<seen_message> entries_from(sequence from, std::size_t count_max) const;
+  [[nodiscard]] std::optional<sequence_range> unread_between(sequence first, sequence last) const;
+  [[nodiscard]] bool is_unread(const loaded_message& m) const;
+  [[nodiscard]] sequence first_not_left_out(sequence from) const noexcept;
+  [[nodiscard]] sequence_set outside_of_lanes() const;
+  void forget_skipped();
+  entry unpark(sequence at);
+  void leave_to_store(const entry& e);
+  void add_to_bin(const sequence_set& which);
+  void fold_up_to(lane& its, sequence last);
 
   // fixed after construction
   bool durable_;
@@ -553,6 +593,11 @@ template <class Each>
 void mailbox::for_each_lane(Each each) {
   if (!levels_) return each(lane_);
   for (auto& [level, its] : levels_->lanes) each(its);
+}
+template <class Each>
+void mailbox::for_each_lane(Each each) const {
+  if (!levels_) return each(lane_);
+  for (const auto& [level, its] : levels_->lanes) each(its);
 }
 
 [[gnu::always_inline]] inline void mailbox::hold(holder& h, entry&& e) {

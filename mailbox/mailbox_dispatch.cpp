@@ -479,6 +479,7 @@ void mailbox::on_loaded(std::span<loaded_message> messages) {
   if (!claimed_.empty()) {
     claimed_.erase(claimed_.begin(), std::lower_bound(claimed_.begin(), claimed_.end(), first_unreturned()));
   }
+  if (book_ && !book_->skipped.empty()) forget_skipped();
   for (auto& m : messages) {
     const auto footprint = m.message->footprint();
     if (!levels_ || !levels_->asked) {
@@ -492,6 +493,10 @@ void mailbox::on_loaded(std::span<loaded_message> messages) {
       if (levels_) continue;
     }
     auto& [head, hole, tail, passed] = levels_ ? levels_->lanes.at(*levels_->asked) : lane_;
+    if (const auto next = first_not_left_out(m.at); next != m.at) {
+      hole.first = next;
+      continue;
+    }
     expects(hole.count > 0 && hole.first <= m.at && m.at <= hole.last,
             "a message that was asked for is loaded");
     hole.first = {m.at.value + 1};

@@ -138,22 +138,14 @@ void mailbox::erase_holes() {
 }
 
 void mailbox::erase_between(sequence_range part, std::span<const sequence> spared) {
-  auto first = part.first;
-  const auto erase_but_given = [this](sequence_range which) {
-    for (const auto& g : given_) {
-      if (g.last < which.first || which.last < g.first) continue;
-      if (which.first < g.first) erase_unread({which.first, {g.first.value - 1}});
-      which.first = {g.last.value + 1};
-    }
-    if (which.first <= which.last) erase_unread(which);
-  };
-  for (const auto at : spared) {
-    if (at < first) continue;
-    if (part.last < at) break;
-    if (first < at) erase_but_given({first, {at.value - 1}});
-    first = {at.value + 1};
+  sequence_set unread{part};
+  for (const auto at : spared) unread.remove({at, at});
+  for (const auto& range : given_) unread.remove(range);
+  if (book_) {
+    unread.remove(book_->binned);
+    unread.remove(book_->skipped);
   }
-  if (first <= part.last) erase_but_given({first, part.last});
+  for (const auto& range : unread.ranges()) erase_unread(range);
 }
 
 // A message goes, and not because somebody has dealt with it: with a dead-letter exchange, a copy of it goes on.
@@ -445,6 +437,7 @@ void mailbox::on_not_committed(journal_batch unwritten, effects& out) {
   spills.insert(spills.end(), std::make_move_iterator(spills_.begin()),
                 std::make_move_iterator(spills_.end()));
   spills_ = std::move(spills);
+  sort_spills();
   erasures_ = std::move(unwritten.erasures);
   erasures_.insert(erasures_.end(), erasures.begin(), erasures.end());
   tell_duplicates(out);

@@ -57,10 +57,12 @@ void mailbox::keep_within_memory() {
       spills_.push_back({e.at, e.message, true, e.expires_at});
     }
   }
-  if (levels_) {
-    std::sort(spills_.begin(), spills_.end(),
-              [](const journal_append& a, const journal_append& b) { return a.at < b.at; });
-  }
+  if (levels_) sort_spills();
+}
+
+void mailbox::sort_spills() {
+  std::sort(spills_.begin(), spills_.end(),
+            [](const journal_append& a, const journal_append& b) { return a.at < b.at; });
 }
 
 // Messages behind the hole that are in the store become a part of it.

@@ -13,8 +13,8 @@ mailbox = static_library('mailbox',
   'delivered_properties.cpp', 'envelope.cpp', 'erlang_term.cpp', 'exchange_arguments.cpp', 'exchange_type.cpp',
   'expiration.cpp', 'field_table.cpp', 'headers_index.cpp', 'journal_feed.cpp', 'mailbox.cpp', 'mailbox_aside.cpp',
   'mailbox_dispatch.cpp', 'mailbox_effects.cpp', 'mailbox_holders.cpp', 'mailbox_journal.cpp', 'mailbox_memory.cpp',
-  'mailbox_rules.cpp', 'properties.cpp', 'queue_arguments.cpp', 'readable_text.cpp', 'recent_history.cpp',
-  'recovered_mailbox.cpp', 'result.cpp', 'saved_text.cpp', 'stream_arguments.cpp', 'stream_log.cpp',
+  'mailbox_repair.cpp', 'mailbox_rules.cpp', 'properties.cpp', 'queue_arguments.cpp', 'readable_text.cpp', 'recent_history.cpp',
+  'recovered_mailbox.cpp', 'result.cpp', 'saved_text.cpp', 'sequence_set.cpp', 'stream_arguments.cpp', 'stream_log.cpp',
   'stream_segments.cpp', 'topic_patterns.cpp', 'topology.cpp', 'topology_checks.cpp', 'topology_routing.cpp',
   'trace_book.cpp',
   include_directories: root_inc, dependencies: [boost_dep, mailbox_schema_dep, xxhash_dep],
@@ -23,11 +23,11 @@ mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_i
   dependencies: [boost_dep, mailbox_schema_dep])
 
 mailbox_headers = files(
-  'arrival_times.hpp', 'balance.hpp', 'binding_arguments.hpp', 'binding_choice.hpp', 'carbon_copies.hpp', 'consumer_arguments.hpp',
+  'arrival_times.hpp', 'balance.hpp', 'bin_entry.hpp', 'binding_arguments.hpp', 'binding_choice.hpp', 'carbon_copies.hpp', 'consumer_arguments.hpp',
   'consumer_order.hpp', 'dead_letter.hpp', 'deduplication.hpp', 'delayed.hpp', 'delivered_properties.hpp', 'duration_counts.hpp',
   'envelope.hpp', 'erlang_term.hpp', 'exchange_arguments.hpp', 'exchange_figures.hpp', 'exchange_type.hpp', 'expiration.hpp',
   'field_table.hpp', 'headers_index.hpp', 'ids.hpp', 'journal_feed.hpp', 'mailbox.hpp', 'mailbox_commands.hpp',
   'mailbox_effects.hpp', 'mailbox_rules.hpp', 'past_deliveries.hpp', 'persistent_map.hpp', 'properties.hpp',
   'queue_arguments.hpp', 'random.hpp', 'recent_change.hpp', 'recent_history.hpp', 'recovered_mailbox.hpp', 'refusal.hpp', 'result.hpp', 'ring.hpp',
-  'shared_value.hpp', 'stream_arguments.hpp', 'stream_log.hpp', 'stream_segments.hpp', 'topic_patterns.hpp',
+  'seen_message.hpp', 'sequence_set.hpp', 'shared_value.hpp', 'stream_arguments.hpp', 'stream_log.hpp', 'stream_segments.hpp', 'topic_patterns.hpp',
   'topology.hpp', 'trace_book.hpp')

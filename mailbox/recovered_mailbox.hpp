@@ -4,6 +4,7 @@
 #include "mailbox/envelope.hpp"
 #include "mailbox/ids.hpp"
 #include "mailbox/past_deliveries.hpp"
+#include "mailbox/sequence_set.hpp"
 #include "mailbox/stream_segments.hpp"
 
 #include <cstddef>
@@ -45,6 +46,7 @@ struct recovered_mailbox {
   // Null: nobody knows, and each of them may have been delivered.
   std::shared_ptr<const past_deliveries> deliveries{};
   std::uint64_t properties_size = 0;  // bytes of all properties with their flags
+  sequence_set binned{};              // messages that lie in the bin, and are not counted here
 
   // Adds the next message, in order, to all of the above but `used`.
   void count_message(sequence at, const envelope& message, std::int64_t expires_at);

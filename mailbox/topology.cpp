@@ -153,7 +153,7 @@ void topology::on(const remove_queue& c, changes& out) {
   if (found == nullptr || (*found)->id != c.id) return;
   const queue_ptr queue = *found;
   erase_queue(c.name);
-  out.emplace_back(queue_removed{queue});
+  out.emplace_back(queue_removed{queue, c.into_bin});
   remove_exchanges(remove_bindings_to(destination_kind::queue, c.name, out), out);
 }
 

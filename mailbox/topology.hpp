@@ -9,6 +9,7 @@
 // Threads   a copy may be read by any number of threads.
 #pragma once
 
+#include "mailbox/bin_entry.hpp"
 #include "mailbox/binding_choice.hpp"
 #include "mailbox/exchange_arguments.hpp"
 #include "mailbox/exchange_figures.hpp"
@@ -134,6 +135,7 @@ struct declare_queue {
 struct remove_queue {
   mailbox_id id{};
   std::string name;
+  std::shared_ptr<const bin_entry> into_bin{};  // null: its messages are erased
 };
 struct bind {
   binding_id id{};  // of the new binding, if it comes to one; never used before on this node
@@ -155,6 +157,7 @@ struct queue_added {
 };
 struct queue_removed {
   queue_ptr queue;
+  std::shared_ptr<const bin_entry> into_bin{};  // null: its messages are erased
 };
 struct exchange_added {
   exchange_definition exchange;

@@ -516,6 +516,7 @@ private:
   void close_http() {
     clients_.detach();
     durable_.detach();
+    messages_.stop();
     live_door_->stop();
     http_->stop();
     if (metrics_ != nullptr) metrics_->stop();

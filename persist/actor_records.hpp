@@ -4,6 +4,7 @@
 // Plain values. docs/store.md has how they stand on disk, persist/actor_tables.hpp reads and writes them.
 #pragma once
 
+#include "mailbox/bin_entry.hpp"
 #include "mailbox/deduplication.hpp"
 #include "mailbox/envelope.hpp"
 #include "mailbox/ids.hpp"
@@ -106,6 +107,8 @@ struct atomic_writes {
   std::vector<std::pair<std::string, std::uint64_t>> prune_events;
   std::vector<mailbox_use> uses;
   std::vector<seen_write> seen;
+  std::vector<bin_entry> binned{};  // parts of entries that come into the bin
+  std::vector<bin_id> unbinned{};   // entries of the batch's mailbox that leave it
 };
 
 [[nodiscard]] result<void> check_actor_path(std::string_view path);

@@ -73,6 +73,8 @@ result<void> commit_writer::write_change(const std::string&, const queue_removed
     if (auto r = txn_.erase(tables_.queues, id_key{queue.id.value}); !r) return r;
   }
   if (auto r = tables_.deliveries.forget(txn_, queue.id, erased_at_once_max); !r) return r;
+  if (change.into_bin) return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
+  if (auto r = tables_.bin.erase(txn_, queue.id); !r) return r;
   return erasures_.add_mailbox(txn_, queue.id);
 }
 
@@ -133,6 +135,12 @@ result<void> commit_writer::write_actors(mailbox_writes mailboxes) {
     if (m.with == nullptr) continue;
     if (auto r = tables_.actors.write(txn_, *m.with); !r) return r;
     if (auto r = tables_.seen.write(txn_, m.with->seen); !r) return r;
+    for (const auto& part : m.with->binned) {
+      if (auto r = tables_.bin.write(txn_, part); !r) return r;
+    }
+    for (const auto entry : m.with->unbinned) {
+      if (auto r = tables_.bin.erase(txn_, m.mailbox, entry); !r) return r;
+    }
     for (const auto& s : m.with->states) {
       if (!s.forget) continue;
       if (auto r = tables_.deliveries.forget(txn_, s.now.mailbox, erased_at_once_max); !r) return r;

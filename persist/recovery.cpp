@@ -40,6 +40,7 @@ result<void> store::read_all(const read_transaction& txn, recovered_store& out, 
   if (auto r = recover_definitions(txn, tables_, out); !r) return r;
   if (auto r = recover_last_numbers(txn, tables_, erasures, out); !r) return r;
   if (auto r = recover_seen(txn, tables_, out, remains); !r) return r;
+  if (auto r = recover_bin(txn, tables_, out); !r) return r;
   auto deliveries = tables_.deliveries.read(txn.handle());
   if (!deliveries) return deliveries.error();
   remains.deliveries = std::move(*deliveries);

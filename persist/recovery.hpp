@@ -40,6 +40,9 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
 result<void> recover_seen(const read_transaction& txn, const store_tables& tables, recovered_store& out,
                           recovery_remains& remains);
 
+// The entries of the bin, without their counts.
+result<void> recover_bin(const read_transaction& txn, const store_tables& tables, recovered_store& out);
+
 // Messages, mailbox by mailbox, after all of the above. `on_progress` may be empty.
 result<void> recover_messages(const read_transaction& txn, const store_tables& tables,
                               const erasure_map& erasures,

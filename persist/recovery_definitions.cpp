@@ -135,6 +135,20 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
   return {};
 }
 
+result<void> recover_bin(const read_transaction& txn, const store_tables& tables, recovered_store& out) {
+  auto entries = tables.bin.read(txn.handle());
+  if (!entries) return entries.error();
+  out.bin = std::move(*entries);
+  for (const auto& entry : out.bin) {
+    out.last_mailbox = std::max(out.last_mailbox, entry.mailbox);
+    const auto found = out.mailboxes.find(entry.mailbox);
+    if (found == out.mailboxes.end()) continue;
+    found->second.binned.add(entry.sequences);
+    found->second.used = std::max(found->second.used, entry.sequences.last());
+  }
+  return {};
+}
+
 result<void> recover_seen(const read_transaction& txn, const store_tables& tables, recovered_store& out,
                           recovery_remains& remains) {
   auto seen = tables.seen.read(txn.handle());

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 
 namespace posthorn {
@@ -41,8 +42,8 @@ public:
       out_.last_mailbox = std::max(out_.last_mailbox, mailbox);
       const auto found = find_mailbox(mailbox);
       if (!found) return found.error();
-      if (*found != nullptr) {
-        item = read_mailbox(*c, item, mailbox, **found);
+      if (*found != nullptr || !bin_of(mailbox).empty()) {
+        item = read_mailbox(*c, item, mailbox, *found);
         continue;
       }
       // Its queue is gone. The rest of it needs no look.
@@ -86,8 +87,25 @@ private:
     return &found->second;
   }
 
+  [[nodiscard]] std::span<bin_entry> bin_of(mailbox_id mailbox) const {
+    auto& all = out_.bin;
+    return {
+        std::partition_point(all.begin(), all.end(), [&](const auto& e) { return e.mailbox < mailbox; }),
+        std::partition_point(all.begin(), all.end(), [&](const auto& e) { return e.mailbox <= mailbox; })};
+  }
+
+  static void count_in_bin(std::span<bin_entry> bin, sequence at, const envelope& message) {
+    const auto found =
+        std::find_if(bin.begin(), bin.end(), [at](const auto& e) { return e.sequences.contains(at); });
+    if (found == bin.end()) return;
+    ++found->count;
+    found->size += message.body().size();
+  }
+
   // Begins with the mailbox's first record, at which the cursor stands, and gives the first one of the next mailbox.
-  found_item read_mailbox(cursor& c, found_item item, mailbox_id mailbox, recovered_mailbox& into) {
+  // `into` is null for a deleted queue that lies in the bin.
+  found_item read_mailbox(cursor& c, found_item item, mailbox_id mailbox, recovered_mailbox* into) {
+    const auto bin = bin_of(mailbox);
     const auto exchange = out_.stateful_exchanges.find(mailbox);
     auto* const waiting = exchange == out_.stateful_exchanges.end() ? nullptr : &exchange->second.waiting;
     for (; item && *item; item = c.next()) {
@@ -115,7 +133,11 @@ private:
         remains_.unfinished.emplace_back(mailbox, at);
         continue;
       }
-      into.count_message(at, *r->message, r->expires_at);
+      if (into == nullptr || into->binned.contains(at)) {
+        count_in_bin(bin, at, *r->message);
+        continue;
+      }
+      into->count_message(at, *r->message, r->expires_at);
       if (waiting != nullptr) waiting->push_back({r->expires_at, at});
       ++out_.message_count;
     }

@@ -56,3 +56,25 @@ struct TreeEventRecord {  # something happened in the tree of actors; stands und
   restarts @4 :UInt64;
   count @5 :UInt64 = 1;  # how often it happened within that second, to this actor or to its siblings
 }
+
+struct BinRecord {  # a part of an entry of the bin; stands under its mailbox, the entry's id and its last sequence
+  vhost @0 :Data;
+  queue @1 :Data;
+  user @2 :Data;
+  reason @3 :UInt8;  # 0: emptied, 1: moved, 2: deleted
+  since @4 :Int64;  # milliseconds since 1970
+  ranges @5 :List(Range);
+  targets @6 :List(Target);  # where a move sent the copies
+  autoDelete @7 :Bool;  # this and the following describe a deleted queue
+  arguments @8 :Data;
+  bindings @9 :List(BindingRecord);
+
+  struct Range {
+    first @0 :UInt64;
+    last @1 :UInt64;
+  }
+  struct Target {
+    queue @0 :Data;
+    first @1 :UInt64;
+  }
+}

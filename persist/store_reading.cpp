@@ -104,8 +104,12 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   const auto actor = tables_.actors.actor_of(txn->handle(), mailbox);
   if (!actor) return actor.error();
   if (*actor) out.used = std::max(out.used, (*actor)->used);
+  const auto bin = tables_.bin.read(txn->handle(), mailbox);
+  if (!bin) return bin.error();
+  for (const auto& entry : *bin) out.binned.add(entry.sequences);
+  out.used = std::max(out.used, out.binned.last());
   const auto count_recent = [&](const journal_append& a) {
-    out.count_message(a.at, *a.message, a.expires_at);
+    if (!out.binned.contains(a.at)) out.count_message(a.at, *a.message, a.expires_at);
   };
   auto c = cursor::open(txn->handle(), tables_.messages);
   if (!c) return c.error();
@@ -113,7 +117,7 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   for (; item && *item && message_key::mailbox_of((*item)->key) == mailbox; item = c->next()) {
     const auto at = message_key::sequence_of((*item)->key);
     if ((*item)->key.size() != message_key::size || lies_in(*erasures, at) || recent.has_erased(at)) continue;
-    if (recent.visit_before(at, count_recent)) continue;
+    if (recent.visit_before(at, count_recent) || out.binned.contains(at)) continue;
     const auto r = read_message(*c, **item);
     if (!r) return r.error();
     out.count_message(at, *r->message, r->expires_at);

@@ -49,7 +49,7 @@ result<environment_ptr> new_environment() {
   MDB_env* made = nullptr;
   if (auto r = check_lmdb(mdb_env_create(&made), "creating an environment"); !r) return r.error();
   environment_ptr environment{made, mdb_env_close};
-  mdb_env_set_maxdbs(made, 16);
+  mdb_env_set_maxdbs(made, 32);
   mdb_env_set_maxreaders(made, readers_max);
   // A damaged file breaks LMDB's own assertions. It would print where in its source; a damage_guard says what to do.
   mdb_env_set_assert(made, [](MDB_env*, const char*) { std::abort(); });

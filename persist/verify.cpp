@@ -3,6 +3,7 @@
 #include "mailbox/envelope.hpp"
 #include "persist/access_table.hpp"
 #include "persist/actor_tables.hpp"
+#include "persist/bin_table.hpp"
 #include "persist/commit_log.hpp"
 #include "persist/definitions.hpp"
 #include "persist/directory_lock.hpp"
@@ -71,6 +72,7 @@ public:
     read_access();
     read_seen();
     read_deliveries();
+    read_bin();
     read_messages();
     return std::move(report_);
   }
@@ -299,6 +301,15 @@ private:
     each("deliveries", [&](const cursor::item& item) {
       if (const auto r = read_past_deliveries(item.key, item.value); !r)
         problem("table deliveries: " + r.error().text);
+    });
+  }
+
+  // The messages of a deleted queue are not to be erased while it lies in the bin.
+  void read_bin() {
+    each("bin", [&](const cursor::item& item) {
+      const auto r = read_bin_record(item);
+      if (!r) return problem("table bin: " + r.error().text);
+      mailboxes_.insert(r->mailbox);
     });
   }
 

@@ -229,7 +229,7 @@ stage_dashboard() {
   dashboard_tests unit || status=$?
   if (($(node -p 'parseInt(process.versions.node)') >= 20)); then
     POSTHORN_PREFIX=$installed POSTHORN_SHOP=$(realpath "$build_dir/tests/dashboard/dashboard_shop") \
-      dashboard_tests browser || status=$?
+      POSTHORN_LOADER=$(realpath "$build_dir/tests/e2e/loader") dashboard_tests browser || status=$?
   else
     echo 'skipped: the browser tests need Node.js 20 or newer'
   fi

@@ -146,6 +146,17 @@ private:
     purge(request);
   }
 
+  // An operator may take out what waits for its turn, too. The actor may have failed on just that, and tries again at once.
+  void handle(repair& message) {
+    if (std::holds_alternative<take_messages>(message.order->what)) {
+      noted_.give_all_back(box_);
+      turns_.give_back_all(fx());
+      turns_.give_back_unknown(fx());
+      turns_.end_pause();
+    }
+    mailbox_actor::handle(message);
+  }
+
   // A mailbox that does not outlive its node, such as a client's, is not needed any more.
   void handle(queue_removed_now& message) {
     const auto until_done = std::move(message.self);

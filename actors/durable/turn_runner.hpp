@@ -57,6 +57,8 @@ public:
   void give_back_all(effects& fx);
   // The same for those whose type nobody knows.
   void give_back_unknown(effects& fx);
+  // The next turn does not wait because of the last failure.
+  void end_pause() noexcept { from_ = 0; }
   // A message was given up, and its dead letter is on its way.
   void tell_of_death(const dead_letter& dead, const mailbox_rules& rules);
   // Everything that the turns so far have changed is in a batch.

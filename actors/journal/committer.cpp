@@ -302,7 +302,7 @@ private:
     for (const auto& t : topologies_) {
       for (const auto& change : t.changes) {
         const auto* removed = std::get_if<queue_removed>(&change);
-        if (removed == nullptr) continue;
+        if (removed == nullptr || removed->into_bin) continue;
         for (auto& w : batches_) {
           if (w.batch.mailbox != removed->queue->id || !w.batch.from || w.batch.with) continue;
           w.batch.batch.appends.clear();

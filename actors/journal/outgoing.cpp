@@ -45,6 +45,8 @@ void outgoing::append(outgoing&& later) {
   move_all(writes.prune_events, later.writes.prune_events);
   move_all(writes.uses, later.writes.uses);
   move_all(writes.seen, later.writes.seen);
+  move_all(writes.binned, later.writes.binned);
+  move_all(writes.unbinned, later.writes.unbinned);
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);

@@ -98,6 +98,15 @@ void mailbox_actor::handle(change_rules&) {
   run();
 }
 
+void mailbox_actor::handle(repair& message) {
+  if (!repairs_) {
+    repairs_ = std::make_unique<mailbox_repairs>(
+        mailbox_repairs::parts{port_, box_, writer_, arrivals_, next_, letters_});
+  }
+  repairs_->add(std::move(message.order));
+  run();
+}
+
 void mailbox_actor::purge(const purge_queue& request) {
   const auto count = box_.purge(fx());
   purges_.push_back({{request.from, request.token}, count});
@@ -128,6 +137,7 @@ void mailbox_actor::handle(inspect_queue& request) {
 
 void mailbox_actor::remove() {
   for (const auto& p : purges_) self_->send(p.who.from, reply{p.who.token, messages_removed{p.count}});
+  repairs_.reset();
   peers_.tell_cancelled(self_);
   // A queue that goes while a publish is pending counts as one that has it [amqp 26].
   box_.settle_all(fx());
@@ -159,6 +169,8 @@ void mailbox_actor::write() {
   }
   ++batch_count_;
   auto with = take_outgoing(batch);
+  if (repairs_) [[unlikely]]
+    repairs_->on_batch_taken();
   writer_.write(std::move(batch), std::move(with));
 }
 
@@ -174,6 +186,8 @@ void mailbox_actor::handle(journal_written&) {
     box_.on_committed(fx());
   }
   release_noted(batch_count_);
+  if (repairs_) [[unlikely]]
+    repairs_->on_batch_answered(true);
   answer_purges();
   run();
 }
@@ -189,6 +203,7 @@ void mailbox_actor::handle(journal_unwritten& message) {
   }
   box_.on_not_committed(std::move(message.batch), fx());
   release_noted(UINT64_MAX);
+  if (repairs_) repairs_->on_batch_answered(message.with_written);
   if (erased) answer_purges();
   for (auto& p : purges_) p.sent = false;
   if (writer_.is_finishing() && !box_.has_unsent_erasures() && next_.empty()) {
@@ -216,6 +231,8 @@ void mailbox_actor::finish() {
 // --- the steps of `run` -----------------------------------------------------------------------------------------
 
 void mailbox_actor::run(std::int64_t now) {
+  if (repairs_) [[unlikely]]
+    repairs_->go_on(fx());
   dispatch(now);
   hold_back_noted();
   take_effects(now);

@@ -10,6 +10,7 @@
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/dead_letter_sender.hpp"
+#include "actors/queues/mailbox_repairs.hpp"
 #include "actors/queues/noted_deliveries.hpp"
 #include "actors/queues/queue_peers.hpp"
 #include "actors/queues/queue_port.hpp"
@@ -74,9 +75,7 @@ protected:
   void handle(publish_batch& message);
   void handle(arrived& message);
   void handle(ask_exchange&) {}
-  void handle(send_back& message) {
-    message.order->answer(refused(port_.described + " keeps no dead letters of others"));
-  }
+  void handle(repair& message);
   void handle(change_rules&);
   void handle(await_erased& request);
   void handle(inspect_queue& request);
@@ -138,6 +137,7 @@ protected:
       letters_;             // from which messages the dead letters in `next_` come; empty for a durable actor
   std::int64_t last_used_;  // milliseconds since 1970
   arrival_times arrivals_;
+  std::unique_ptr<mailbox_repairs> repairs_;  // null until an operator gives an order
   bool removed_ = false;
 
 private:

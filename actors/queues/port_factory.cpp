@@ -120,7 +120,7 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
   port->is_quorum = port->rules()->quorum;
   if (port->rules()->stream) port->stream = std::make_unique<stream_figures>();
   auto child = child_of(node, port, queue_supervision, queue.name, "queue");
-  if (recovered.count == 0 && !port->rules()->expires) {
+  if (recovered.count == 0 && recovered.binned.empty() && !port->rules()->expires) {
     port->is_wanted = false;
     child.is_wanted = [weak = std::weak_ptr<queue_port>{port}] {
       const auto alive = weak.lock();

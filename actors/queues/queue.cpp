@@ -18,9 +18,6 @@ namespace posthorn {
 
 namespace {
 
-// Dead letters that go back in one batch.
-constexpr std::uint64_t letters_at_once = 256;
-
 class queue_actor final : public mailbox_actor {
 public:
   using mailbox_actor::mailbox_actor;
@@ -78,8 +75,6 @@ private:
     if (!late_.empty()) [[unlikely]] {
       for (const auto id : std::exchange(late_, {})) tell_timeout(id);
     }
-    if (!sent_back_.empty() || !go_on_.empty()) [[unlikely]]
-      tell_of_letters();
     constexpr std::uint64_t few = 8;
     const bool hands_out_little = box_.ready_count() <= few || box_.consumer_count() == 0;
     port_.is_brief.store(hands_out_little && !box_.may_load(), std::memory_order_relaxed);
@@ -90,10 +85,10 @@ private:
     peers_.send(self_, fx(), &port_.figures());
   }
 
-  // Dead letters wait for room together with the erasures of their messages.
+  // Dead letters wait for room together with the erasures of their messages. A move into the bin is written whole.
   outgoing take_outgoing(journal_batch& batch) override {
-    return node_.disk_low ? letters_.take_some(next_, batch.erasures)
-                          : letters_.take_all(next_, batch.erasures);
+    return node_.disk_low && next_.writes.binned.empty() ? letters_.take_some(next_, batch.erasures)
+                                                         : letters_.take_all(next_, batch.erasures);
   }
 
   // --- consumers answer ---
@@ -167,58 +162,6 @@ private:
   }
 
   void handle(purge_queue& request) { purge(request); }
-
-  // --- dead letters go back ---
-
-  void handle(send_back& message) {
-    auto& order = *message.order;
-    const auto holder = node_context::next_id<consumer_id>(node_.last_consumer);
-    last_used_ = node_.now();
-    std::uint64_t looked_at = 0;
-    for (; looked_at < letters_at_once && order.so_far.sent + order.so_far.kept < order.count_max;
-         ++looked_at) {
-      while (!box_.fetch(holder, true, fx(), last_used_) && fx().load) load();
-      if (fx().deliveries.empty()) break;
-      const auto letter = std::move(fx().deliveries.back());
-      fx().deliveries.pop_back();
-      if (const auto why = send_letter_back(letter, holder); !why.empty()) {
-        ++order.so_far.kept;
-        if (order.so_far.why.empty()) order.so_far.why = why;
-      } else {
-        ++order.so_far.sent;
-      }
-    }
-    // Those that were kept stand in front again.
-    const bool has_more = order.so_far.kept == 0 && looked_at == letters_at_once &&
-                          order.so_far.sent + order.so_far.kept < order.count_max;
-    box_.release(holder);  // those that were kept
-    (has_more ? go_on_ : sent_back_).push_back(std::move(message.order));
-    run();
-  }
-
-  // Why there is no way for it; empty: it goes with the next batch, in which it is erased here.
-  std::string send_letter_back(const delivery& letter, consumer_id holder) {
-    const auto queue = last_queue_of(*letter.message);
-    if (!queue) return "a message is no dead letter: it was published to " + port_.described;
-    const auto vhost = origin_.vhost.lock();
-    if (!vhost || *queue == origin_.name) return "a message died in this very queue";
-    const auto copy = make_returned_letter(*letter.message, *queue);
-    const auto targets = node_.actors->route(*vhost->snapshot(), *copy, {.chance = node_.next_chance()});
-    if (targets.empty()) return "nothing has the name '" + *queue + "' any more";
-    if (targets.front()->is_full()) return "'" + *queue + "' is full";
-    if (!next_.add(*targets.front(), copy, last_used_)) return "'" + *queue + "' takes nothing just now";
-    letters_.note(next_, letter.at);
-    const sequence_range which[] = {{letter.at, letter.at}};
-    box_.finish(holder, which, fx());
-    return {};
-  }
-
-  // What went is on disk, or the order goes on.
-  void tell_of_letters() {
-    if (box_.has_unsent_erasures() || box_.batch_under_way()) return;
-    for (auto& order : std::exchange(sent_back_, {})) order->answer(std::move(order->so_far));
-    for (auto& order : std::exchange(go_on_, {})) port_.post(send_back{std::move(order)});
-  }
 
   // --- consumers come and go ---
 
@@ -361,6 +304,7 @@ private:
 
   // Whoever publishes or consumes here is told nothing: the queue's next leader answers.
   void handle(journal_lead_lost&) {
+    repairs_.reset();
     box_ = mailbox{false, {}};
     limits_.take_room();  // nobody is left to have some
     fx().clear();
@@ -368,7 +312,6 @@ private:
   }
 
   std::optional<consumer_id> exclusive_consumer_;
-  std::vector<std::shared_ptr<send_back_order>> sent_back_, go_on_;  // these are written, or have more to do
   std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
   bool had_consumer_ = false;
   struct watched_delivery {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/messages.hpp"
+#include "actors/queues/repair_order.hpp"
 
 #include <string>
 #include <utility>
@@ -17,7 +18,7 @@ struct removed_queue {
   void operator()(const arrived&) const {}
   void operator()(const change_rules&) const {}
   void operator()(const ask_exchange&) const {}
-  void operator()(const send_back& message) const {
+  void operator()(const repair& message) const {
     message.order->answer(error{errc::unreachable, "there is no " + described});
   }
   void operator()(const publish_batch& message) const {

@@ -122,7 +122,7 @@ private:
   }
 
   void handle(ask_exchange&) {}
-  void handle(send_back& message) {
+  void handle(repair& message) {
     message.order->answer(refused(port_.described + " is a stream: it keeps its messages"));
   }
   void handle(share_limit& request) { self_->send(request.from, reply{request.token, done{}}); }

@@ -156,6 +156,7 @@ private:
   void handle(queue_removal& message) { add(std::move(message)); }
   void handle(empty_vhost& message) {
     is_closing_ = true;
+    node_.bin.expire_all_of(port_->name());
     add(emptying{std::move(message.when_empty)});
   }
   // The queues get their policies in slices, for there may be many.
@@ -272,6 +273,7 @@ private:
     note_removed(before);
     // It was removed already, with its owner or by another request of its own.
     if (step_->changes.size() == before) step_->removed.push_back(message.queue);
+    if (message.from) step_->answers.push_back({message.from, {0, done{}}, {}});
   }
 
   void change(release& message) {
@@ -410,9 +412,8 @@ private:
         const auto* still = s.next.find_queue(q.name);
         if (still == nullptr || (*still)->id != q.id) continue;  // removed again in the same step
         s.next.attach(q.id, q.name, add_queue(node_, port_->shared_from_this(), q, {}));
-      } else if (const auto* removed = std::get_if<queue_removed>(&change);
-                 removed && removed->queue->owner) {
-        forget_owned(*removed->queue->owner, removed->queue->name);
+      } else if (const auto* removed = std::get_if<queue_removed>(&change)) {
+        if (removed->queue->owner) forget_owned(*removed->queue->owner, removed->queue->name);
       } else if (const auto* bound = std::get_if<binding_added>(&change)) {
         histories_.replay(*bound->binding, s.next);
       } else if (const auto* gone = std::get_if<exchange_removed>(&change)) {
@@ -432,7 +433,21 @@ private:
     apply_policies_to_exchanges(s);
     s.next.count_version();
     port_->publish(std::make_shared<const topology>(std::move(s.next)));
+    tell_bin(s.changes);
     announce(node_, port_->name(), s.changes);
+  }
+
+  // The snapshot must be without the queue before the bin has it: whoever erases an entry looks there for its actor.
+  void tell_bin(const topology::changes& changes) {
+    for (const auto& change : changes) {
+      const auto* removed = std::get_if<queue_removed>(&change);
+      if (removed == nullptr) continue;
+      if (removed->into_bin) {
+        node_.bin.add(*removed->into_bin);
+      } else {
+        node_.bin.remove_all_of(removed->queue->id);
+      }
+    }
   }
 
   void answer(topology_step& s) override {
@@ -505,6 +520,7 @@ private:
         self_->send(asked->from, reply{asked->token, text});
       } else if (const auto* removal = std::get_if<queue_removal>(&r)) {
         removal->queue->post(queue_not_removed{text});
+        if (removal->from) self_->send(removal->from, reply{0, text});
       } else if (const auto* import = std::get_if<importing_ptr>(&r)) {
         // The rest of the file may need what was not written.
         (*import)->failed = overloaded(text.text);

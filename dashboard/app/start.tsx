@@ -3,6 +3,7 @@ import '../style/base.css';
 import '../style/shell.css';
 import '../style/parts.css';
 import '../style/pages.css';
+import '../style/repair.css';
 import '../style/supervision.css';
 import '../style/following.css';
 import 'uplot/dist/uPlot.min.css';
@@ -49,6 +50,7 @@ const Supervision = later(() => import('../pages/supervision').then(module => mo
 const tables = () => import('../pages/tables');
 const Queues = later(() => tables().then(module => module.Queues));
 const Queue = later(() => tables().then(module => module.Queue));
+const Bin = later(() => tables().then(module => module.Bin));
 const Exchanges = later(() => tables().then(module => module.Exchanges));
 const ExchangePage = later(() => tables().then(module => module.ExchangePage));
 const Connections = later(() => tables().then(module => module.Connections));
@@ -72,6 +74,8 @@ function Page() {
       return needs('monitoring', 'Supervision', Supervision);
     case 'queues':
       return second === undefined ? <Queues /> : <Queue key={address.value.path} />;
+    case 'bin':
+      return <Bin />;
     case 'exchanges':
       return second === undefined ? <Exchanges /> : <ExchangePage key={address.value.path} />;
     case 'connections':

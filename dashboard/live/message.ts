@@ -14,6 +14,12 @@ export interface Message {
   payload: unknown;
   payload_encoding: 'json' | 'string' | 'base64';
   death?: { reason: string; text: string; queue: string };
+  payload_cut?: boolean;
+  state?: 'ready' | 'held' | 'delayed' | 'dead';
+  consumer_id?: number;
+  failures?: number;
+  age_ms?: number;
+  properties?: { headers?: Record<string, unknown> };
 }
 
 export interface Body {
@@ -54,7 +60,7 @@ export function bodyOf(message: Message): Body {
   const given = String(message.payload);
   const isText = message.payload_encoding === 'string';
   const octets = isText ? new TextEncoder().encode(given) : octetsOf(given);
-  const isCut = octets.length < message.payload_bytes;
+  const isCut = message.payload_cut ?? octets.length < message.payload_bytes;
   const cutAt = isCut ? octets.length : 0;
   const text = isText ? given : textOf(octets, isCut);
   // Texts have no zeros; what has them is shown with them.
@@ -83,6 +89,8 @@ export interface DeathGroup {
   queue: string;
   text: string;
   count: number;
+  /** Chooses its messages. */
+  filter: string;
 }
 
 const deathWords: Record<string, string> = {
@@ -93,15 +101,13 @@ const deathWords: Record<string, string> = {
 };
 export const deathWord = (reason: string): string => deathWords[reason] ?? reason;
 
-/** Why messages died, the most frequent reason first. Reasons are equal without their digits and quoted words. */
-export function groupDeaths(messages: Message[]): DeathGroup[] {
-  const groups = new Map<string, DeathGroup>();
-  for (const { death } of messages) {
-    if (!death) continue;
-    const key = JSON.stringify([death.reason, death.queue, death.text.replace(/\d+|'[^']*'|"[^"]*"/g, '')]);
-    const group = groups.get(key);
-    if (group) group.count++;
-    else groups.set(key, { ...death, count: 1 });
-  }
-  return [...groups.values()].sort((a, b) => b.count - a.count);
+/** Nothing is said of a message that is simply ready. */
+export const stateWord = (message: Message): string =>
+  ({ ready: '', held: 'held', delayed: 'waits for a retry', dead: 'finds no way' })[message.state ?? 'ready'];
+
+/** The body as it is written, for an editor; null: it is no whole text. */
+export function editableText(message: Message): string | null {
+  const body = bodyOf(message);
+  if (body.kind === 'octets' || body.cutAt > 0) return null;
+  return message.payload_encoding === 'json' ? body.text : String(message.payload);
 }

@@ -18,8 +18,11 @@ export interface Poll<T> {
 }
 
 const running = new Set<() => void>();
+/** Counts the calls of `refresh`, for what is read once and not again and again. */
+export const refreshCount = signal(0);
 /** Everything on the screen is asked for anew: the node is back, or something was changed. */
 export const refresh = (): void => {
+  refreshCount.value = refreshCount.peek() + 1;
   for (const again of running) again();
 };
 

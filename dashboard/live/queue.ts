@@ -15,6 +15,8 @@ export interface QueueRow {
   message_bytes: number;
   consumers: number;
   policy: string | null;
+  exclusive?: boolean;
+  oldest_message_since: number | null;
   message_stats: { publish_details: Rate; deliver_get_details: Rate };
 }
 
@@ -29,6 +31,7 @@ export const queueColumns = [
   'message_bytes',
   'consumers',
   'policy',
+  'oldest_message_since',
   'message_stats.publish_details.rate',
   'message_stats.deliver_get_details.rate',
 ];
@@ -51,4 +54,17 @@ export interface QueueDetail extends QueueRow {
   messages_delayed: number;
   messages_dead_waiting: number;
   stream?: StreamState;
+}
+
+export interface Consumer {
+  id: number;
+  /** The messages that it holds. */
+  messages_unacknowledged: number;
+  consumer_tag: string;
+  queue: { name: string; vhost: string };
+  ack_required: boolean;
+  exclusive: boolean;
+  prefetch_count: number;
+  active: boolean;
+  channel_details: { name: string; user: string; connection_name: string; peer_host: string; peer_port: number };
 }

@@ -4,6 +4,7 @@ import { type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { ApiError, ask, reasonOf } from '../app/api';
 import type { Message } from './message';
+import { refreshCount } from './polled';
 
 export interface Scan {
   found: Message[];
@@ -31,9 +32,9 @@ interface Found {
 const foundAtOnce = 100;
 
 export function useScan(path: string, filter: string): Scanner {
-  const scanner = useMemo(() => makeScanner(path, filter), [path, filter]);
+  const scanner = useMemo(() => makeScanner(path, filter), [path, filter, refreshCount.value]);
   useEffect(() => {
-    scanner.goOn();
+    if (filter) scanner.goOn();
     return scanner.stop;
   }, [scanner]);
   return scanner;
@@ -53,7 +54,9 @@ function makeScanner(path: string, filter: string): Scanner {
     try {
       while (!mine.signal.aborted && state.value.found.length < wanted && !state.value.isDone) {
         const query = new URLSearchParams({ from: `${next}`, count: `${foundAtOnce}`, filter });
-        const some = await ask<Found>('GET', `${path}?${query}`, undefined, { signal: mine.signal });
+        const some = await ask<Found>('GET', `${path}?${query.toString().replaceAll('+', '%20')}`, undefined, {
+          signal: mine.signal,
+        });
         next = some.next ?? next;
         state.value = {
           ...state.value,

@@ -1,14 +1,14 @@
-// What one can do to a queue. Each sheet says in numbers what will happen.
+// These sheets make a queue, publish a message, and take one.
 
 import { useState } from 'preact/hooks';
-import { apiPath, ask, reasonOf } from '../app/api';
+import { apiPath, ask } from '../app/api';
 import { go, link } from '../app/router';
 import { openVhosts } from '../app/session';
 import { bodyOf, type Message } from '../live/message';
 import { usePath } from '../live/polled';
 import type { QueueRow } from '../live/queue';
 import { Sheet } from '../parts/sheet';
-import { bytes, counted, printableText, shortened } from '../parts/words';
+import { bytes, printableText, shortened } from '../parts/words';
 import { headersOf } from './headers';
 import { Destination } from './route';
 
@@ -267,108 +267,6 @@ export function TakeOne({ queue }: { queue: QueueRow }) {
       <p>
         The oldest one that waits is shown here, and leaves the queue for good. To look without taking, open it in the
         list.
-      </p>
-    </Sheet>
-  );
-}
-
-interface SentBack {
-  sent: number;
-  kept: number;
-  why?: string;
-}
-
-const toldSentBack = ({ sent, kept, why }: SentBack): string =>
-  `${counted(sent, 'message')} ${sent === 1 ? 'is' : 'are'} back where ${sent === 1 ? 'it' : 'they'} died` +
-  (kept > 0 ? `, ${counted(kept, 'message')} stayed${why ? `: ${why}` : ''}` : '');
-
-export function SendBack({ queue }: { queue: QueueRow }) {
-  const [tried, setTried] = useState('');
-  const path = apiPath('queues', queue.vhost, queue.name, 'send-back');
-  return (
-    <Sheet
-      title={`Send back what died into ${shortened(queue.name)}`}
-      verb={`Send back ${counted(queue.messages_ready, 'message')}`}
-      run={async () => toldSentBack(await ask<SentBack>('POST', path))}
-    >
-      <p>
-        Each goes to the queue or actor that gave it up, the oldest first, in one step: stopping in between neither
-        loses nor doubles one.
-      </p>
-      <p>
-        <button
-          type="button"
-          data-first
-          onClick={() =>
-            ask<SentBack>('POST', `${path}?count=1`).then(
-              outcome => setTried(toldSentBack(outcome)),
-              error => setTried(reasonOf(error)),
-            )
-          }
-        >
-          Try with one
-        </button>{' '}
-        {tried && `${tried}.`}
-      </p>
-    </Sheet>
-  );
-}
-
-export function EmptyQueue({ queue }: { queue: QueueRow }) {
-  const messages = counted(queue.messages_ready, 'message');
-  return (
-    <Sheet
-      title={`Empty ${shortened(queue.name)}`}
-      verb={`Delete ${messages}`}
-      isDangerous
-      isReady={queue.messages_ready > 0}
-      {...(queue.messages_ready > 0 ? { typed: queue.name } : {})}
-      run={async () => {
-        await ask('DELETE', apiPath('queues', queue.vhost, queue.name, 'contents'));
-        return `${shortened(queue.name)} is empty: ${messages} deleted`;
-      }}
-    >
-      {queue.messages_ready > 0 ? (
-        <p>
-          <b>
-            {messages}, {bytes(queue.message_bytes)}
-          </b>
-          , are deleted.
-          {queue.messages_unacknowledged > 0 &&
-            ` ${counted(queue.messages_unacknowledged, 'message')} that consumers hold stay.`}
-        </p>
-      ) : (
-        <p>No message waits in it.</p>
-      )}
-    </Sheet>
-  );
-}
-
-export function DeleteQueue({ queue }: { queue: QueueRow }) {
-  return (
-    <Sheet
-      title={`Delete ${shortened(queue.name)}`}
-      verb={queue.messages > 0 ? `Delete it with ${counted(queue.messages, 'message')}` : 'Delete it'}
-      isDangerous
-      {...(queue.messages > 0 || queue.consumers > 0 ? { typed: queue.name } : {})}
-      run={async () => {
-        await ask('DELETE', apiPath('queues', queue.vhost, queue.name));
-        go('/queues');
-        return `${shortened(queue.name)} is deleted`;
-      }}
-    >
-      <p>
-        The queue, its bindings
-        {queue.messages > 0 && (
-          <>
-            {' '}
-            and{' '}
-            <b>
-              {counted(queue.messages, 'message')}, {bytes(queue.message_bytes)}
-            </b>
-          </>
-        )}{' '}
-        are deleted. {queue.consumers > 0 && `${counted(queue.consumers, 'consumer')} will be told that it is gone.`}
       </p>
     </Sheet>
   );

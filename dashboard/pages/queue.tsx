@@ -5,14 +5,18 @@ import { apiPath } from '../app/api';
 import { address, link, names, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import { usePath } from '../live/polled';
-import type { QueueDetail } from '../live/queue';
+import type { Consumer, QueueDetail } from '../live/queue';
 import { settingsOf } from '../live/settings-of';
 import { Open } from '../parts/act';
+import { filterOf } from '../parts/filter';
 import { openSheet } from '../parts/sheet';
 import { Answer, Empty } from '../parts/states';
 import { bytes, count, counted, rate, shortened, trend } from '../parts/words';
-import { Messages } from './messages';
-import { DeleteQueue, EmptyQueue, Publish, TakeOne } from './queue-sheets';
+import { useRunningMoves } from './bin';
+import { DeleteQueue, EmptyQueue } from './bin-sheets';
+import { Messages, mayMove, mayTake } from './messages';
+import { MoveSheet } from './move-sheet';
+import { Publish, TakeOne } from './queue-sheets';
 
 const parts = ['messages', 'consumers', 'bindings', 'settings'] as const;
 type Part = (typeof parts)[number];
@@ -28,8 +32,12 @@ function Shown({ queue }: { queue: QueueDetail }) {
   const part = parts.includes(wanted) ? wanted : 'messages';
   const { vhost, name } = queue;
   const order = address.value.query.get('do');
+  useRunningMoves();
   useEffect(() => {
     if (order === 'empty') openSheet(<EmptyQueue queue={queue} />);
+    if (order === 'delete') openSheet(<DeleteQueue queue={queue} />);
+    if (order === 'send-back' || order === 'move')
+      openSheet(<MoveSheet vhost={vhost} queue={name} way={order === 'move' ? 'queue' : 'back'} />);
     if (order === 'publish') openSheet(<Publish vhost={vhost} exchange="" routingKey={name} />);
     if (order) setQuery({ do: null });
   }, [order]);
@@ -86,22 +94,27 @@ function about(queue: QueueDetail): string {
 
 function Actions({ queue }: { queue: QueueDetail }) {
   const { vhost, name } = queue;
-  const isRead = may('read', vhost, name);
+  const filter = filterOf();
   const isStream = queue.type === 'stream';
   return (
     <div class="acts">
       {may('write', vhost, 'amq.default') && (
         <Open run={() => openSheet(<Publish vhost={vhost} exchange="" routingKey={name} />)}>Publish…</Open>
       )}
-      {isRead && !isStream && queue.messages_ready > 0 && (
+      {mayTake(queue) && !isStream && queue.messages_ready + queue.messages_delayed > 0 && (
         <>
-          <Open run={() => openSheet(<TakeOne queue={queue} />)}>Take one…</Open>
-          <Open kind="no" run={() => openSheet(<EmptyQueue queue={queue} />)}>
+          {may('read', vhost, name) && <Open run={() => openSheet(<TakeOne queue={queue} />)}>Take one…</Open>}
+          {mayMove(queue) && (
+            <Open run={() => openSheet(<MoveSheet vhost={vhost} queue={name} way="queue" filter={filter} />)}>
+              Move…
+            </Open>
+          )}
+          <Open kind="no" run={() => openSheet(<EmptyQueue queue={queue} filter={filter} />)}>
             Empty…
           </Open>
         </>
       )}
-      {may('configure', vhost, name) && (
+      {mayTake(queue) && (
         <Open kind="no" run={() => openSheet(<DeleteQueue queue={queue} />)}>
           Delete…
         </Open>
@@ -150,16 +163,6 @@ function Figures({ queue }: { queue: QueueDetail }) {
   );
 }
 
-interface Consumer {
-  consumer_tag: string;
-  queue: { name: string; vhost: string };
-  ack_required: boolean;
-  exclusive: boolean;
-  prefetch_count: number;
-  active: boolean;
-  channel_details: { name: string; user: string; connection_name: string; peer_host: string; peer_port: number };
-}
-
 function Consumers({ queue }: { queue: QueueDetail }) {
   const { answer } = usePath<Consumer[]>(apiPath('consumers', queue.vhost), 2000);
   return (
@@ -184,6 +187,7 @@ function Consumers({ queue }: { queue: QueueDetail }) {
                 <th>Client</th>
                 <th>User</th>
                 <th>Tag</th>
+                <th class="number">Holds</th>
                 <th class="number">Prefetch</th>
                 <th>Acknowledges</th>
               </tr>
@@ -200,6 +204,7 @@ function Consumers({ queue }: { queue: QueueDetail }) {
                   </td>
                   <td>{shortened(one.channel_details.user, 30)}</td>
                   <td class="mono muted">{shortened(one.consumer_tag, 40)}</td>
+                  <td class="number">{one.messages_unacknowledged > 0 && count(one.messages_unacknowledged)}</td>
                   <td class="number">{one.prefetch_count === 0 ? 'no limit' : count(one.prefetch_count)}</td>
                   <td>{one.ack_required ? 'yes' : 'no'}</td>
                 </tr>
@@ -278,7 +283,7 @@ function Settings({ queue }: { queue: QueueDetail }) {
   );
   if (all.length === 0) {
     return (
-      <Empty title="Nothing is laid down for it">
+      <Empty title="It has no settings">
         <p>
           It was declared without arguments, and no <a href="/policies">policy</a> matches its name.
         </p>

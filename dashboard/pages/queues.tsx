@@ -10,7 +10,7 @@ import { openSheet } from '../parts/sheet';
 import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { listPath, useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
-import { bytes, count, counted, rate, shortened, trend } from '../parts/words';
+import { bytes, count, counted, duration, rate, shortened, trend } from '../parts/words';
 import { NewQueue } from './queue-sheets';
 
 const figure = (n: number, format: (n: number) => string = count) => (n > 0 ? format(n) : '');
@@ -53,6 +53,14 @@ const columns: Column<QueueRow>[] = [
     from: 820,
     cell: row => <span class="muted">{trend(row.messages_ready, row.messages_ready_details.rate)}</span>,
   },
+  {
+    title: 'Oldest',
+    sort: 'oldest_message_since',
+    width: '84px',
+    isNumber: true,
+    from: 920,
+    cell: row => row.oldest_message_since && duration(Math.max(0, Date.now() - row.oldest_message_since)),
+  },
   { title: 'Consumers', sort: 'consumers', width: '76px', isNumber: true, cell: row => figure(row.consumers) },
   {
     title: 'Size',
@@ -66,7 +74,7 @@ const columns: Column<QueueRow>[] = [
     title: 'Policy',
     sort: 'policy',
     width: 'minmax(60px, 1fr)',
-    from: 980,
+    from: 1040,
     cell: row => <span class="muted">{shortened(row.policy ?? '', 40)}</span>,
   },
 ];

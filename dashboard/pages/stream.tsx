@@ -14,7 +14,8 @@ import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { bytes, count, duration, printableText, rate, shortened } from '../parts/words';
-import { DeleteQueue, Publish } from './queue-sheets';
+import { DeleteQueue } from './bin-sheets';
+import { Publish } from './queue-sheets';
 import { lagOf, type Stream } from './streams';
 
 interface Reader {

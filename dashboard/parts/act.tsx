@@ -8,7 +8,7 @@ import { isOnline } from '../live/socket';
 import { say } from './toasts';
 
 interface Props {
-  /** Says what came of it. */
+  /** Says what came of it; nothing, if that is told elsewhere or nothing has changed. */
   run: () => Promise<string>;
   kind?: string;
   children: ComponentChildren;
@@ -24,8 +24,9 @@ export function Act({ run, kind = '', children }: Props) {
       onClick={async () => {
         setRunning(true);
         try {
-          say(await run());
-          refresh();
+          const outcome = await run();
+          say(outcome);
+          if (outcome !== '') refresh();
         } catch (error) {
           say(reasonOf(error), true);
         }

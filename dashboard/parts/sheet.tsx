@@ -58,6 +58,8 @@ interface Props {
   verb?: string;
   /** It takes something away: Enter does nothing until the button has the focus. */
   isDangerous?: boolean;
+  /** The same care, for something that takes nothing away. */
+  isCareful?: boolean;
   /** It cannot be undone: this has to be typed first. */
   typed?: string;
   isReady?: boolean;
@@ -67,7 +69,8 @@ interface Props {
   children: ComponentChildren;
 }
 
-export function Sheet({ title, verb, isDangerous, typed, isReady = true, isWide, run, children }: Props) {
+export function Sheet(props: Props) {
+  const { title, verb, isDangerous, isCareful = isDangerous, typed, isReady = true, isWide, run, children } = props;
   const form = useRef<HTMLFormElement>(null);
   const [isRunning, setRunning] = useState(false);
   const [error, setError] = useState('');
@@ -97,7 +100,7 @@ export function Sheet({ title, verb, isDangerous, typed, isReady = true, isWide,
       class={isWide ? 'wide' : ''}
       onSubmit={event => {
         event.preventDefault();
-        if (!isDangerous) void carryOut();
+        if (!isCareful) void carryOut();
       }}
     >
       <h2 id="sheet-title">{title}</h2>
@@ -123,15 +126,15 @@ export function Sheet({ title, verb, isDangerous, typed, isReady = true, isWide,
         )}
       </div>
       <footer>
-        <button type="button" onClick={closeSheet} {...(isDangerous || !verb ? { 'data-first': true } : {})}>
+        <button type="button" onClick={closeSheet} {...(isCareful || !verb ? { 'data-first': true } : {})}>
           {verb ? 'Cancel' : 'Close'}
         </button>
         {verb && (
           <button
-            type={isDangerous ? 'button' : 'submit'}
+            type={isCareful ? 'button' : 'submit'}
             class={isDangerous ? 'go bad' : 'go'}
             disabled={isOff}
-            onClick={isDangerous ? () => void carryOut() : undefined}
+            onClick={isCareful ? () => void carryOut() : undefined}
           >
             {verb}
           </button>

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bodyOf, groupDeaths, type Message } from '../live/message';
+import { bodyOf, type Message } from '../live/message';
 
 const aMessage = (change: Partial<Message> = {}): Message => {
   const payload = change.payload ?? '{"order": 7, "amount": -12.5, "note": null}';
@@ -35,18 +35,4 @@ test('a text that was cut in the middle of a letter is a text', () => {
   assert.equal(body.kind, 'text');
   assert.equal(body.text, 'grüße ');
   assert.equal(body.cutAt, 9);
-});
-
-test('the same reason with other digits is one group', () => {
-  const dead = (text: string) => aMessage({ death: { reason: 'delivery_limit', text, queue: 'orders' } });
-  const groups = groupDeaths([
-    dead('order 7 has no currency'),
-    dead('order 8 has no currency'),
-    dead('other'),
-    aMessage(),
-  ]);
-  assert.deepEqual(
-    groups.map(group => group.count),
-    [2, 1],
-  );
 });

@@ -97,6 +97,7 @@ json::object consumer_as_json(const client_report& one, const channel_report& ch
                               const consumer_report& consumer, const std::string& node) {
   json::object out;
   out["consumer_tag"] = text_of(consumer.tag);
+  out["id"] = consumer.id;
   out["queue"] = json::object{{"name", text_of(consumer.queue)}, {"vhost", text_of(one.vhost)}};
   out["ack_required"] = consumer.acknowledges;
   out["exclusive"] = consumer.exclusive;

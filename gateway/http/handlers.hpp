@@ -108,9 +108,26 @@ response restart_actor(const call& asked);
 void publish_message(const call& asked, const responder& answer);
 void fetch_messages(const call& asked, const responder& answer);
 
-// messages.cpp
-response list_messages(const call& asked);
+// moves.cpp
 void send_back(const call& asked, const responder& answer);
+void move_messages(const call& asked, const responder& answer);
+void park_messages(const call& asked, const responder& answer);
+void empty_into_bin(const call& asked, const responder& answer);
+void delete_into_bin(const call& asked, const responder& answer);
+response list_moves(const call& asked);
+response show_move(const call& asked);
+response pause_move(const call& asked);
+response resume_move(const call& asked);
+response stop_move(const call& asked);
+response list_bin(const call& asked);
+void undo_from_bin(const call& asked, const responder& answer);
+void erase_from_bin(const call& asked, const responder& answer);
+
+// messages.cpp
+void list_messages(const call& asked, const responder& answer);
+void show_message(const call& asked, const responder& answer);
+void save_message_body(const call& asked, const responder& answer);
+void list_death_reasons(const call& asked, const responder& answer);
 response list_actor_names(const call& asked);
 response show_actor_state(const call& asked);
 

@@ -108,18 +108,6 @@ result<basic_properties> properties_of(const json::object& from) {
   return out;
 }
 
-json::object as_json(const basic_properties& properties) {
-  json::object out;
-  for (const auto& [name, where] : text_fields) {
-    if (const auto& value = properties.*where) out[name] = text_of(*value);
-  }
-  if (properties.delivery_mode) out["delivery_mode"] = *properties.delivery_mode;
-  if (properties.priority) out["priority"] = *properties.priority;
-  if (properties.timestamp) out["timestamp"] = *properties.timestamp;
-  if (properties.headers) out["headers"] = to_json(*properties.headers);
-  return out;
-}
-
 struct how_to_show {
   bool always_base64 = false;
   std::size_t size_max = std::numeric_limits<std::size_t>::max();
@@ -133,7 +121,7 @@ json::object as_json(const fetched_message& message, const how_to_show& how) {
           {"exchange", text_of(message.exchange)},
           {"routing_key", text_of(message.routing_key)},
           {"message_count", message.remaining},
-          {"properties", as_json(message.properties)},
+          {"properties", properties_as_json(message.properties)},
           {"payload", text_of(is_text ? std::string{payload} : base64_of(payload))},
           {"payload_encoding", is_text ? "string" : "base64"}};
 }
@@ -203,6 +191,18 @@ response plan_response(const call& asked, const publish_order& order) {
 }
 
 }  // namespace
+
+json::object properties_as_json(const basic_properties& properties) {
+  json::object out;
+  for (const auto& [name, where] : text_fields) {
+    if (const auto& value = properties.*where) out[name] = text_of(*value);
+  }
+  if (properties.delivery_mode) out["delivery_mode"] = *properties.delivery_mode;
+  if (properties.priority) out["priority"] = *properties.priority;
+  if (properties.timestamp) out["timestamp"] = *properties.timestamp;
+  if (properties.headers) out["headers"] = to_json(*properties.headers);
+  return out;
+}
 
 void publish_message(const call& asked, const responder& answer) {
   auto order = publish_order_of(asked);

@@ -6,6 +6,8 @@
 #include "mailbox/properties.hpp"
 #include "mailbox/refusal.hpp"
 
+#include <boost/json/object.hpp>
+
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -40,6 +42,9 @@ struct fetched_message {
   basic_properties properties;
   std::string body;
 };
+
+// The properties as RabbitMQ's management API shows them.
+[[nodiscard]] boost::json::object properties_as_json(const basic_properties& properties);
 
 class mail_view {
 public:

@@ -51,9 +51,9 @@ std::optional<double> number_in_words(std::string_view text) {
   return out;
 }
 
-std::optional<double> size_in_words(std::string_view text) {
-  constexpr std::array<std::pair<std::string_view, double>, 7> units{
-      {{"KiB", 1024}, {"MiB", 1048576}, {"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"B", 1}, {"", 1}}};
+// The first unit counts with which the text ends.
+std::optional<double> amount_in_words(std::string_view text,
+                                      std::initializer_list<std::pair<std::string_view, double>> units) {
   for (const auto& [unit, factor] : units) {
     if (!text.ends_with(unit)) continue;
     const auto number = number_in_words(text.substr(0, text.size() - unit.size()));
@@ -79,26 +79,43 @@ std::string next_word(std::string_view& rest) {
 
 }  // namespace
 
+// `rest` begins with the sign.
+result<message_filter::term> message_filter::comparison_of(part what, std::string_view rest) {
+  const auto text = rest.substr(1);
+  std::optional<double> amount;
+  if (what == part::size) {
+    amount = amount_in_words(
+        text, {{"KiB", 1024}, {"MiB", 1048576}, {"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"B", 1}, {"", 1}});
+    if (!amount) return refused("size needs a number of bytes, such as size>10kB");
+  } else if (what == part::age) {
+    amount =
+        amount_in_words(text, {{"ms", 1}, {"s", 1e3}, {"min", 6e4}, {"m", 6e4}, {"h", 36e5}, {"d", 864e5}});
+    if (!amount) return refused("age needs a time in ms, s, min, h or d, such as age>1h");
+  } else {
+    amount = number_in_words(text);
+    if (!amount) return refused("failures needs a number, such as failures>0");
+  }
+  return term{
+      .what = what, .how = rest.front() == '<' ? relation::below : relation::above, .number = *amount};
+}
+
 result<message_filter::term> message_filter::term_of(std::string_view word) {
+  using named = std::pair<std::string_view, part>;
+  for (const auto& [prefix, what] : {named{"key:", part::key},
+                                     {"reason:", part::reason},
+                                     {"from:", part::from},
+                                     {"cause:", part::cause},
+                                     {"state:", part::state},
+                                     {"move:", part::move}}) {
+    if (word.starts_with(prefix)) return term{.what = what, .text = std::string{word.substr(prefix.size())}};
+  }
+  for (const auto& [name, what] :
+       {named{"size", part::size}, {"age", part::age}, {"failures", part::failures}}) {
+    if (word.starts_with(name) && word.find_first_of("<>") == name.size())
+      return comparison_of(what, word.substr(name.size()));
+  }
   term out;
-  const auto takes = [&](std::string_view prefix) {
-    if (!word.starts_with(prefix)) return false;
-    word.remove_prefix(prefix.size());
-    return true;
-  };
-  if (takes("key:")) {
-    out.what = part::key;
-    out.text = word;
-  } else if (takes("reason:")) {
-    out.what = part::reason;
-    out.text = word;
-  } else if (word.starts_with("size<") || word.starts_with("size>")) {
-    const auto size = size_in_words(word.substr(5));
-    if (!size) return refused("size needs a number of bytes, such as size>10kB");
-    out.what = part::size;
-    out.how = word[4] == '<' ? relation::below : relation::above;
-    out.number = *size;
-  } else if (word.starts_with('/') && word.find_first_of("<>=:") != std::string_view::npos) {
+  if (word.starts_with('/') && word.find_first_of("<>=:") != std::string_view::npos) {
     const auto sign = word.find_first_of("<>=:");
     out.what = part::field;
     out.pointer = word.substr(0, sign);
@@ -149,15 +166,23 @@ bool message_filter::fits(const message_summary& message) const {
     return body->find_pointer(pointer, failed);
   };
   return std::all_of(terms_.begin(), terms_.end(), [&](const term& one) {
+    const auto compares = [&](auto amount) {
+      const auto number = static_cast<double>(amount);
+      return one.how == relation::below ? number < one.number : number > one.number;
+    };
     switch (one.what) {
       case part::key: return fits_wildcard(message.routing_key, one.text);
       case part::reason: return message.death_reason == one.text;
-      case part::size:
-        return one.how == relation::below ? static_cast<double>(message.size) < one.number
-                                          : static_cast<double>(message.size) > one.number;
+      case part::from: return fits_wildcard(message.death_queue, one.text);
+      case part::cause: return message.cause == one.text;
+      case part::state: return message.state == one.text;
+      case part::move: return std::to_string(message.move) == one.text;
+      case part::size: return compares(message.size);
+      case part::age: return message.age && compares(*message.age);
+      case part::failures: return compares(message.failures);
       case part::anywhere:
         return is_in(message.body, one.text) || is_in(message.routing_key, one.text) ||
-               is_in(message.exchange, one.text);
+               is_in(message.exchange, one.text) || is_in(message.properties, one.text);
       case part::field: break;
     }
     const auto* const found = field(one.pointer);

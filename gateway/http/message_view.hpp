@@ -3,6 +3,7 @@
 // Threads   plain values; the interface is called on the HTTP server's threads, several at a time.
 #pragma once
 
+#include "mailbox/envelope.hpp"
 #include "mailbox/result.hpp"
 
 #include <cstddef>
@@ -22,15 +23,26 @@ struct message_summary {
   std::string
       body;  // as far as it is shown: octets, or JSON made of a Cap'n Proto message that the program knows
   bool is_printed = false;  // the latter
-  // Of a dead letter: why, in a word and in words, and which queue or actor gave it up.
+  bool is_cut = false;      // the body is longer than what stands here
+  // A dead letter says why it died, in a word and in words, and which queue or actor gave it up.
   std::string death_reason, death_text, death_queue;
+  std::string cause;       // a number that all deaths share whose words differ only in digits and quotations
+  std::string properties;  // encoded as in AMQP, without blind copies
+  std::string state = "ready";  // or "held", "delayed", "dead"
+  std::uint64_t holder = 0;     // the id of the consumer that holds it
+  std::uint64_t move = 0;       // the id of the move that sent it last
+  std::uint16_t failures = 0;   // deliveries that failed here
+  bool redelivered = false;
+  std::optional<std::int64_t>
+      age;  // in milliseconds; a message from before the node's start counts from that start
 };
 
-// What a search has come upon so far.
+// A search has come upon these so far.
 struct found_messages {
   std::vector<message_summary> messages;
   std::uint64_t read = 0;               // messages that were looked at
   std::optional<std::uint64_t> next{};  // the place from which it goes on; nothing: it has seen all
+  envelope_ptr single{};                // the message itself, if one place was asked for
 };
 
 struct actor_state_summary {
@@ -42,10 +54,7 @@ struct actor_state_summary {
   std::string state;       // JSON; empty: this program cannot read it
 };
 
-struct sent_back_summary {
-  std::uint64_t sent = 0, kept = 0;
-  std::string why;  // of the first one that was kept
-};
+class repair_view;
 
 // `unreachable`: there is no such thing.
 class message_view {
@@ -57,13 +66,8 @@ public:
                                                                            const std::string& queue,
                                                                            std::uint64_t from,
                                                                            std::size_t count_max) const = 0;
-  // The same of those that fit. It looks at as many as it can in a moment, and says from where to go on. `fits` gets whole bodies.
-  [[nodiscard]] virtual result<found_messages> search_messages(
-      const std::string& vhost, const std::string& queue, std::uint64_t from, std::size_t count_max,
-      const std::function<bool(const message_summary&)>& fits) const = 0;
-  // Sends the oldest dead letters back to where each died. Answers once, on any thread, when it is durable.
-  virtual void send_back(const std::string& vhost, const std::string& queue, std::uint64_t count_max,
-                         std::function<void(result<sent_back_summary>)> answer) = 0;
+  // Everything that has to ask the mailbox itself is reached through this.
+  [[nodiscard]] virtual repair_view& repairs() = 0;
   // Durable actors whose names begin so, awake or not, in order and behind `after`.
   [[nodiscard]] virtual result<std::vector<std::string>> find_actors(std::string_view prefix,
                                                                      std::string_view after,

@@ -3,15 +3,18 @@
 //   GET  /api/queues/VHOST/QUEUE/messages?from=PLACE&count=50   an array, the oldest first; a durable actor's name is a queue's
 //   GET  …/messages?filter=key:order.* /amount<0                {"messages": [], "read": 40000, "next": PLACE}, by the words of
 //                                                               message_filter.hpp; `next` is null when all were looked at
-//   POST /api/queues/VHOST/QUEUE/send-back?count=N              {"sent": N, "kept": N}: dead letters go to where each died, the
-//                                                               oldest first; without `count`, all
+//   GET  /api/queues/VHOST/QUEUE/reasons                        its dead letters, counted by why they died
+//   GET  /api/messages/VHOST/QUEUE/PLACE                        one, with up to 1 MiB of its body
+//   GET  /api/messages/VHOST/QUEUE/PLACE/body                   all of its body, as a file
 //   GET  /api/actors/names?prefix=order/2026&after=NAME&count=100
 //   GET  /api/actors/state?name=order/7
 //
 // Who sees a message or a state may read the queue, or has the tag administrator.
 #include "gateway/http/base64.hpp"
+#include "gateway/http/errand.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
+#include "gateway/http/mail_view.hpp"
 #include "gateway/http/message_filter.hpp"
 #include "gateway/http/query.hpp"
 #include "mailbox/readable_text.hpp"
@@ -83,6 +86,14 @@ json::object to_json(const message_summary& m) {
                    {"content_type", text_of(m.content_type)},
                    {"message_id", text_of(m.message_id)},
                    {"payload_bytes", m.size}};
+  const auto properties = decode_properties(std::as_bytes(std::span{m.properties}));
+  out["properties"] = properties ? properties_as_json(*properties) : json::object{};
+  out["payload_cut"] = m.is_cut;
+  out["state"] = m.state;
+  out["failures"] = m.failures;
+  out["redelivered"] = m.redelivered;
+  if (m.holder != 0) out["consumer_id"] = m.holder;
+  if (m.age) out["age_ms"] = *m.age;
   if (m.is_printed) {
     out["payload"] = parsed(m.body);
     out["payload_encoding"] = "json";
@@ -101,59 +112,80 @@ json::object to_json(const message_summary& m) {
   return out;
 }
 
-// Nothing: the user may.
-std::optional<response> refusal_to_read(const call& asked, const std::string& vhost,
-                                        const std::string& queue) {
-  if (asked.node.messages == nullptr) return error_response(404, "nothing is here");
-  if (asked.who && asked.who->may_administer()) return std::nullopt;
-  const vhost_access permissions{
-      asked.access && asked.who ? asked.access->users().permissions(asked.who->name, vhost) : nullptr};
-  const auto no = permissions.read_queue(queue);
-  return no ? std::optional{error_response(401, no->text)} : std::nullopt;
+// Answers with what `show` makes of the message at the path's place.
+void with_one_message(const call& asked, const responder& answer, std::size_t body_max,
+                      response (*show)(const found_messages&)) {
+  if (auto no = refusal_to_look(asked, asked["vhost"], asked["queue"])) return answer(std::move(*no));
+  const auto place = whole_number("the place", asked["place"], 0, SIZE_MAX);
+  if (!place) return answer(error_response(place.error()));
+  const message_choice which{asked["vhost"], asked["queue"], {}, *place, *place, 1};
+  answer_by_errand(asked, answer, [which, body_max, show](repair_view& repairs) {
+    const auto found = repairs.look(which, body_max);
+    if (!found) return error_response(found.error());
+    return found->single ? show(*found) : error_response(404, "no message is at this place any more");
+  });
 }
 
 }  // namespace
 
-response list_messages(const call& asked) {
-  constexpr std::size_t count_default = 50, count_max = 500;
-  if (auto no = refusal_to_read(asked, asked["vhost"], asked["queue"])) return *no;
+void list_messages(const call& asked, const responder& answer) {
+  constexpr std::size_t count_default = 50, count_max = 500, body_max = 2048;
+  if (auto no = refusal_to_look(asked, asked["vhost"], asked["queue"])) return answer(std::move(*no));
   const auto wanted = page_of(asked, {"from", "count", "filter"}, count_max);
-  if (!wanted) return error_response(wanted.error());
-  if (!wanted->filter.empty()) {
-    const auto filter = message_filter::of(wanted->filter);
-    if (!filter) return error_response(filter.error());
-    const auto some = asked.node.messages->search_messages(
-        asked["vhost"], asked["queue"], wanted->from, wanted->count.value_or(count_default),
-        [&](const message_summary& m) { return filter->fits(m); });
+  if (!wanted) return answer(error_response(wanted.error()));
+  const auto filter = message_filter::of(wanted->filter);
+  if (!filter) return answer(error_response(filter.error()));
+  const message_choice which{asked["vhost"], asked["queue"], *filter,
+                             wanted->from,   UINT64_MAX,     wanted->count.value_or(count_default)};
+  answer_by_errand(asked, answer, [which, is_search = !wanted->filter.empty()](repair_view& repairs) {
+    const auto some = repairs.look(which, body_max);
     if (!some) return error_response(some.error());
     json::array messages;
     for (const auto& m : some->messages) messages.push_back(to_json(m));
+    if (!is_search) return json_response(messages);
     json::object out;
     out["messages"] = std::move(messages);
     out["read"] = some->read;
     out["next"] = some->next ? json::value(*some->next) : json::value(nullptr);
     return json_response(out);
-  }
-  const auto found = asked.node.messages->list_messages(asked["vhost"], asked["queue"], wanted->from,
-                                                        wanted->count.value_or(count_default));
-  if (!found) return error_response(found.error());
-  json::array all;
-  for (const auto& m : *found) all.push_back(to_json(m));
-  return json_response(all);
+  });
 }
 
-void send_back(const call& asked, const responder& answer) {
-  if (auto no = refusal_to_read(asked, asked["vhost"], asked["queue"])) return answer(std::move(*no));
-  constexpr auto any = std::numeric_limits<std::size_t>::max();
-  const auto wanted = page_of(asked, {"count"}, any);
-  if (!wanted) return answer(error_response(wanted.error()));
-  asked.node.messages->send_back(asked["vhost"], asked["queue"], wanted->count.value_or(any),
-                                 [answer](const result<sent_back_summary>& done) {
-                                   if (!done) return answer(error_response(done.error()));
-                                   json::object out{{"sent", done->sent}, {"kept", done->kept}};
-                                   if (!done->why.empty()) out["why"] = text_of(done->why);
-                                   answer(json_response(out));
-                                 });
+void show_message(const call& asked, const responder& answer) {
+  constexpr std::size_t body_max = std::size_t{1} << 20;
+  with_one_message(asked, answer, body_max, [](const found_messages& found) {
+    return json_response(to_json(found.messages.front()));
+  });
+}
+
+void save_message_body(const call& asked, const responder& answer) {
+  with_one_message(asked, answer, 0, [](const found_messages& found) {
+    const auto body = found.single->body();
+    const auto name = "message-" + std::to_string(found.messages.front().place);
+    return response{200,
+                    "application/octet-stream",
+                    {reinterpret_cast<const char*>(body.data()), body.size()},
+                    {{"Content-Disposition", "attachment; filename=" + name}}};
+  });
+}
+
+void list_death_reasons(const call& asked, const responder& answer) {
+  if (auto no = refusal_to_look(asked, asked["vhost"], asked["queue"])) return answer(std::move(*no));
+  answer_by_errand(
+      asked, answer, [which = message_choice{asked["vhost"], asked["queue"]}](repair_view& repairs) {
+        const auto census = repairs.count_deaths(which);
+        if (!census) return error_response(census.error());
+        json::array groups;
+        for (const auto& each : census->groups) {
+          groups.push_back(json::object{{"reason", text_of(each.reason)},
+                                        {"queue", text_of(each.queue)},
+                                        {"text", text_of(each.text)},
+                                        {"filter", text_of(each.filter)},
+                                        {"count", each.count}});
+        }
+        return json_response(json::object{
+            {"groups", std::move(groups)}, {"read", census->read}, {"complete", census->is_complete}});
+      });
 }
 
 response list_actor_names(const call& asked) {
@@ -171,7 +203,7 @@ response show_actor_state(const call& asked) {
   if (!wanted) return error_response(wanted.error());
   if (wanted->name.empty())
     return error_response(400, "which actor? Give its name in the query, such as ?name=order/7");
-  if (auto no = refusal_to_read(asked, "/", wanted->name)) return *no;
+  if (auto no = refusal_to_look(asked, "/", wanted->name)) return *no;
   const auto found = asked.node.messages->show_state(wanted->name);
   if (!found) return error_response(found.error());
   return json_response(

@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import harness  # noqa: E402
 
 TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "live", "following", "closes", "lingering_close",
-          "exchange_types", "behaviours_declaration",
+          "repair", "exchange_types", "behaviours_declaration",
           "behaviours_publishing", "behaviours_consuming", "behaviours_expiry_and_limits", "behaviours_lifecycle", "access",
           "policies", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
           "deliveries", "crash", "fire", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "stored", "backup",

@@ -134,9 +134,8 @@ TEST_CASE("dead letters are looked at, readable, and go back to where they died"
   CHECK_FALSE(shown.list_messages("/", "nobody", 0, 1).has_value());
 
   const auto send_back = [&](const std::string& queue, std::uint64_t count) {
-    std::promise<result<http::sent_back_summary>> done;
-    shown.send_back("/", queue, count, [&](auto outcome) { done.set_value(std::move(outcome)); });
-    return done.get_future().get();
+    const http::message_choice which{.vhost = "/", .queue = queue, .count_max = count};
+    return shown.repairs().start({http::move_kind::send_back, which, "guest"}, std::chrono::minutes{1});
   };
   bank.is_broken = false;
   const auto one = send_back("account.dead", 1);
@@ -147,7 +146,7 @@ TEST_CASE("dead letters are looked at, readable, and go back to where they died"
     const auto state = shown.show_state("account/anna");
     return state && state->state.find("\"balance\":\"-6\"") != std::string::npos;
   }));
-  CHECK(dead().empty());
+  CHECK(shown.repairs().look({"/", "account.dead"}, 0).value().messages.empty());
   CHECK_FALSE(send_back("nobody", 1).has_value());
   REQUIRE(bank.n->declare_queue("jobs"));
   REQUIRE(bank.n->send<bank::Ask>("jobs", [](auto) {}).get());

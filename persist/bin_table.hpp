@@ -1,0 +1,33 @@
+// The table `bin` says which messages of the store an operator has taken out of their queues. docs/store.md has its records.
+//
+// Threads   all but `read` belong to the committer, as all writing does.
+#pragma once
+
+#include "mailbox/bin_entry.hpp"
+#include "mailbox/result.hpp"
+#include "persist/transaction.hpp"
+
+#include <optional>
+#include <vector>
+
+namespace posthorn {
+
+class bin_table {
+public:
+  result<void> open(const write_transaction& txn);
+  // Adds a part to its entry.
+  result<void> write(write_transaction& txn, const bin_entry& part) const;
+  // Erases one entry of the mailbox, or all of them. Their messages stay.
+  result<void> erase(write_transaction& txn, mailbox_id mailbox, std::optional<bin_id> entry = {}) const;
+  // Reads the entries of one mailbox, or of all, in the order of their mailboxes.
+  [[nodiscard]] result<std::vector<bin_entry>> read(MDB_txn* txn,
+                                                    std::optional<mailbox_id> mailbox = {}) const;
+
+private:
+  table_id table_ = 0;
+};
+
+// Reads one record, or says what is wrong with it.
+[[nodiscard]] result<bin_entry> read_bin_record(const cursor::item& item);
+
+}  // namespace posthorn
