@@ -182,6 +182,9 @@ result<void> commit_log::open(const std::filesystem::path& directory, std::uint6
   }
   file_ = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
   if (file_ < 0) return refused("cannot open " + path.string() + ": " + std::strerror(errno));
+  // Nobody reads the log while the node runs, and a write past the page cache takes two fifths less processor time (ADR 10).
+  is_direct_ = sync && ::fcntl(file_, F_SETFL, O_DIRECT) == 0;
+  if (is_direct_) ::posix_fadvise(file_, 0, 0, POSIX_FADV_DONTNEED);
   return {};
 }
 
@@ -196,6 +199,23 @@ bool commit_log::give_up() noexcept {
   ++count_;
   close();
   return false;
+}
+
+// A direct write takes whole sectors, from memory that begins at a page.
+bool commit_log::write_entry(std::size_t size) {
+  pages_.resize(std::max(pages_.size(), size / sizeof(page) + 1));
+  auto* const octets = reinterpret_cast<char*>(pages_.data());
+  std::fill(std::copy(entry_.begin(), entry_.end(), octets), octets + size, '\0');
+  for (std::size_t done = 0; done < size;) {
+    const auto written = ::pwrite(file_, octets + done, size - done, static_cast<off_t>(end_ + done));
+    if (written < 0 && errno == EINTR) continue;
+    // A disk with larger sectors refuses that, and gets the entries through the page cache.
+    if (written < 0 && errno == EINVAL && std::exchange(is_direct_, false) && ::fcntl(file_, F_SETFL, 0) == 0)
+      continue;
+    if (written <= 0) return false;
+    done += static_cast<std::size_t>(written);
+  }
+  return true;
 }
 
 bool commit_log::write(std::span<const mailbox_write> mailboxes,
@@ -214,18 +234,10 @@ bool commit_log::write(std::span<const mailbox_write> mailboxes,
     if (at_point) at_point(point);
   };
   reached("log.begun");
-  for (std::size_t done = 0; done < entry_.size();) {
-    const auto written =
-        ::pwrite(file_, entry_.data() + done, entry_.size() - done, static_cast<off_t>(end_ + done));
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) {
-      return give_up();
-    }
-    done += static_cast<std::size_t>(written);
-  }
+  const auto begin = std::chrono::steady_clock::now();
+  if (!write_entry(taken)) return give_up();
   reached("log.written");
   if (syncs_) {
-    const auto begin = std::chrono::steady_clock::now();
     if (::fdatasync(file_) != 0) return give_up();
     sync_times_.note((std::chrono::steady_clock::now() - begin) / std::chrono::nanoseconds{1});
   }

@@ -16,6 +16,7 @@
 #include "mailbox/result.hpp"
 #include "persist/commit_request.hpp"
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -56,14 +57,21 @@ public:
   [[nodiscard]] const duration_counts& sync_times() const noexcept { return sync_times_; }
 
 private:
+  struct alignas(4096) page {
+    std::array<char, 4096> octets;
+  };
+
   void close() noexcept;
+  [[nodiscard]] bool write_entry(std::size_t size);
   bool give_up() noexcept;
 
   int file_ = -1;
   bool syncs_ = true;
+  bool is_direct_ = false;  // writes go past the page cache
   std::uint64_t size_ = 0, end_ = 0, epoch_ = 0;
   std::uint32_t count_ = 0;
-  std::string entry_;  // keeps its memory
+  std::string entry_;        // keeps its memory
+  std::vector<page> pages_;  // the entry as it is written
   duration_counts sync_times_;
 };
 

@@ -6,6 +6,7 @@
 
 #include <catch2/generators/catch_generators.hpp>
 
+#include <fcntl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -39,7 +40,7 @@ std::unique_ptr<store> store_with_log(const scratch_directory& directory) {
   return s;
 }
 
-bool log_syncs_fail = false;
+bool log_syncs_fail = false, direct_writes_fail = false;
 
 const strings expected{"body 1", "body 3", "body 4", "body 5", "six", "seven"};
 
@@ -56,6 +57,31 @@ extern "C" int fdatasync(int descriptor) {
     }
   }
   return static_cast<int>(::syscall(SYS_fdatasync, descriptor));
+}
+
+// A disk with sectors of 4,096 octets answers so.
+extern "C" ssize_t pwrite(int descriptor, const void* octets, size_t size, off_t at) {
+  if (direct_writes_fail && (::fcntl(descriptor, F_GETFL) & O_DIRECT) != 0) {
+    errno = EINVAL;
+    return -1;
+  }
+  return ::syscall(SYS_pwrite64, descriptor, octets, size, at);
+}
+
+TEST_CASE("a disk that refuses direct writes has a log all the same", "[log]") {
+  const scratch_directory directory, after;
+  store_settings settings{directory.path(), small_map, true};
+  settings.log_size = small_log;
+  auto s = store::open(settings).value();
+  REQUIRE(write(*s, {a_queue(one, "one")}));
+  REQUIRE(write(*s, one, {{append(1, "a")}, {}}));
+  direct_writes_fail = true;
+  const auto written = write(*s, one, {{append(2, "b")}, {}});
+  direct_writes_fail = false;
+  REQUIRE(written);
+  CHECK(s->figures_of_log().commits == 2);
+  crash_into(directory, after);
+  CHECK(bodies(*open_store(after, small_map, small_log), one) == strings{"a", "b"});
 }
 
 TEST_CASE("what the log could not sync is in the tables, and never comes back from the log", "[log]") {
