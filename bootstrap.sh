@@ -217,19 +217,31 @@ fetch_caf() {
     say "There is no source package with CAF 0.18.7 at this mirror; Meson will ask for it upstream"
 }
 
-# The libraries of the dashboard, three small archives, by npm where it is there: installing it for them would take 400 packages.
-# dashboard/package-lock.json says which archives are accepted.
+# The registry that npm would ask: the user's, or the one that Debian's package of npm names. That package is only read, for
+# installing it would take 400 others.
+npm_registry() {
+  if [[ -n ${npm_config_registry:-} ]]; then echo "$npm_config_registry"; return; fi
+  [[ $debian == yes ]] || return 1
+  { read_own_lists <<<"deb $codename" && (cd "$scratch" && apt-get "${apt_own[@]}" download npm); } </dev/null >&2 || return 1
+  dpkg-deb --fsys-tarfile "$scratch"/npm_*.deb | tar -xO --wildcards '*/definitions.js' |
+    sed -n "/('registry', {/ { n; s/^ *default: '\(https:.*\)',$/\1/p }" | grep .
+}
+
+# The libraries of the dashboard are four small archives. dashboard/package-lock.json says which ones are accepted.
 fetch_dashboard() {
   local -a missing
   read -r -a missing < <(dashboard/bundle.py --missing)
   ((${#missing[@]} > 0)) || return 0
+  say "Fetching the libraries of the dashboard"
+  mkdir -p subprojects/packagecache
+  local registry
   if command -v npm >/dev/null; then
-    say "Fetching the libraries of the dashboard"
-    mkdir -p subprojects/packagecache
     (cd subprojects/packagecache && npm pack --silent "${missing[@]}") </dev/null >/dev/null || true
-    read -r -a missing < <(dashboard/bundle.py --missing)
-    ((${#missing[@]} > 0)) || return 0
+  elif registry=$(npm_registry); then
+    dashboard/bundle.py --fetch "$registry"
   fi
+  read -r -a missing < <(dashboard/bundle.py --missing)
+  ((${#missing[@]} > 0)) || return 0
   say "The dashboard is left out: subprojects/packagecache lacks what \`npm pack\` makes of ${missing[*]}"
 }
 

@@ -20,6 +20,7 @@ import subprocess
 import sys
 import tarfile
 import time
+import urllib.request
 
 SOURCE = pathlib.Path(__file__).resolve().parent
 ARCHIVES = SOURCE.parent / "subprojects" / "packagecache"
@@ -62,6 +63,24 @@ def libraries() -> list[Library]:
         for path, package in packages.items()
         if path and not package.get("dev")
     ]
+
+
+def fetch(registry: str) -> None:
+    """Brings the missing archives from a registry of npm, and says which ones did not come."""
+    size_max = 16 << 20
+    for library in libraries():
+        if library.is_there():
+            continue
+        address = f"{registry.rstrip('/')}/{library.name}/-/{library.name.rpartition('/')[2]}-{library.version}.tgz"
+        try:
+            with urllib.request.urlopen(address, timeout=30) as answer:
+                library.archive.write_bytes(answer.read(size_max))
+        except (OSError, ValueError) as failure:
+            print(f"{library.name} did not come: {failure}", file=sys.stderr)
+            continue
+        if not library.is_there():
+            library.archive.unlink()
+            print(f"{library.name} came with another checksum than package-lock.json has", file=sys.stderr)
 
 
 def unpack(target: pathlib.Path) -> None:
@@ -228,7 +247,11 @@ def main() -> None:
     parser.add_argument("--within", type=int, nargs=2, metavar="KIB",
                         help="fail if the first page, or all, takes more than so much, compressed")
     parser.add_argument("--missing", action="store_true", help="print which libraries are missing, as `npm pack` takes them")
+    parser.add_argument("--fetch", metavar="REGISTRY", help="bring the missing libraries from there, without npm")
     options = parser.parse_args()
+    if options.fetch:
+        fetch(options.fetch)
+        return
     if options.missing:
         print(*(f"{library.name}@{library.version}" for library in libraries() if not library.is_there()))
         return
