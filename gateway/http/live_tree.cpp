@@ -87,6 +87,7 @@ result<void> live_tree::look_at_group(group& one, std::int64_t now, const std::s
   const auto path = one.what.path;
   const double seconds = one.looked_at == 0 ? 0 : static_cast<double>(now - one.looked_at) / 1000;
   one.looked_at = now;
+  one.has_news = false;
   one.waiting = one.handled = 0;
   one.named.clear();
   one.down.clear();
@@ -131,7 +132,10 @@ void live_tree::look_below(const std::string& path, std::optional<std::uint32_t>
   if (is_new) one.number = ++last_number_;
   one.parent = parent;
   one.own = own;
-  if (!look_at_group(one, now, unable)) return;  // it has just gone
+  const bool can_wait = one.octets.size() > quick_max && !one.has_news && one.down.empty() &&
+                        now >= one.looked_at &&
+                        static_cast<std::size_t>(now - one.looked_at) < one.octets.size() / calm_slots_per_ms;
+  if (!can_wait && !look_at_group(one, now, unable)) return;  // it has just gone
   order.push_back(path);
   const auto number = one.number;
   const auto groups = one.groups;  // the map may move the group
@@ -174,7 +178,8 @@ void live_tree::look_at(const std::set<std::string>& changed, std::int64_t now,
       note_change(now);
       continue;
     }
-    // Of many, only those who fail are looked at: the rest can wait for a second.
+    one.has_news = true;
+    // In a large group only those who fail are looked at: the rest can wait for a second.
     const auto prefix = path_below(path, "");
     for (auto at = changed.lower_bound(prefix); at != changed.end() && at->starts_with(prefix); ++at) {
       const auto name = at->substr(prefix.size());

@@ -42,6 +42,8 @@ public:
   static constexpr std::size_t few = 40, singles_max = 1000;
   // A group with more slots is not looked at in between, when one of its children has ended.
   static constexpr std::size_t quick_max = 4096;
+  // While nothing happens to its children, such a group is looked at the more seldom the larger it is: each of them takes a microsecond.
+  static constexpr std::size_t calm_slots_per_ms = 4;
 
   live_tree(const live_view& node, const actor_tree_view& actors, std::string path, live_figure figure,
             std::size_t cells_max);
@@ -65,6 +67,7 @@ private:
     live_child own{};  // as its supervisor sees it
     std::uint64_t waiting = 0, handled = 0;
     std::int64_t looked_at = 0;
+    bool has_news = false;  // something has happened to a child since then
     std::vector<std::uint8_t> octets{};
     std::vector<std::uint64_t> handled_before{};  // by slot, for rates
     std::map<std::uint32_t, std::string>

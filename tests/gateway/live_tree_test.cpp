@@ -153,4 +153,17 @@ TEST_CASE("a path without a supervisor has no tree", "[live]") {
   CHECK_FALSE(tree.look(0, {}).has_value());
 }
 
+TEST_CASE("a large group is looked at less often, until something happens in it", "[live]") {
+  forest node;
+  auto& all = node.groups["/"];
+  for (std::uint32_t slot = 0; slot < 20'000; ++slot) all.push_back(child(slot, std::to_string(slot)));
+  no_actors actors;
+  live_tree tree{node, actors, "/", live_figure::waiting, 60'000};
+  for (std::int64_t now = 1000; now <= 6000; now += 1000) REQUIRE(tree.look(now, {}).has_value());
+  CHECK(node.looks == 2);
+  tree.look_at({"/7"}, 6100, {});
+  REQUIRE(tree.look(7000, {}).has_value());
+  CHECK(node.looks == 3);
+}
+
 }  // namespace live_tree_test
