@@ -42,16 +42,23 @@ response only_one(json::array found, const std::string& name) {
   return json_response(found.front().get_object());
 }
 
+// Parameters may hold addresses with passwords, so that reading them needs more than reading a policy does.
+std::optional<response> refusal_of_reader(const call& asked) {
+  if (auto refused = refusal_of(who_may::policymakers_alone, asked)) return refused;
+  return asked.find("vhost") == nullptr ? std::nullopt : refusal_of(who_may::in_vhost, asked);
+}
+
 }  // namespace
 
 response list_parameters(const call& asked) {
-  const auto* const vhost = asked.find("vhost");
-  if (vhost != nullptr && !asked.access->find_vhost(*vhost))
-    return error_response(404, "there is no virtual host '" + *vhost + "'");
+  if (auto refused = refusal_of_reader(asked)) return std::move(*refused);
   return json_response(chosen(asked));
 }
 
-response show_parameter(const call& asked) { return only_one(chosen(asked), asked["name"]); }
+response show_parameter(const call& asked) {
+  if (auto refused = refusal_of_reader(asked)) return std::move(*refused);
+  return only_one(chosen(asked), asked["name"]);
+}
 
 response refuse_parameter(const call& asked) {
   return error_response(
