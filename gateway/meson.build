@@ -11,7 +11,7 @@ amqp091_dep = declare_dependency(link_with: amqp091, include_directories: root_i
   dependencies: [actors_dep, amqp091_codec_dep, net_dep])
 
 # What the HTTP door shows of a broker.
-doors = static_library('doors',
+doors = static_library('doors', 'queue_page.cpp',
   'asker.cpp', 'http_door.cpp', 'node_actors.cpp', 'node_administration.cpp', 'node_clients.cpp', 'node_live.cpp', 'node_mail.cpp', 'node_messages.cpp', 'node_metrics.cpp', 'node_queues.cpp', 'node_status.cpp', 'node_topology.cpp',
   'awaited_answers.cpp', 'node_durable.cpp', 'node_streams.cpp',
   'repair/errands.cpp', 'repair/looking.cpp', 'repair/moved_copy.cpp', 'repair/moving.cpp', 'repair/node_repairs.cpp',

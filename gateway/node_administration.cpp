@@ -60,9 +60,10 @@ void node_administration::warn(const std::string& text) {
   if (running != nullptr) running->context().log(node_context::severity::warning, text);
 }
 
-void node_administration::record(const std::string& text) {
+void node_administration::record(const http::audit_entry& entry) {
+  if (audit_) return audit_(entry);
   broker* const running = broker_;
-  if (running != nullptr) running->context().log(node_context::severity::info, text);
+  if (running != nullptr) running->context().log(node_context::severity::info, entry.sentence());
 }
 
 namespace {

@@ -8,6 +8,8 @@
 #include "gateway/http/delayed_view.hpp"
 
 #include <atomic>
+#include <functional>
+#include <utility>
 
 namespace posthorn {
 
@@ -15,6 +17,8 @@ class node_administration final : public http::administration, public http::dela
 public:
   // From here on there is something to change. It stays until the HTTP server no longer calls its handler.
   void attach(broker& running) noexcept { broker_ = &running; }
+  // Names who writes the audit log, before the first request comes. Without one, its lines go to the broker's log.
+  void audit_by(std::function<void(const http::audit_entry&)> writer) { audit_ = std::move(writer); }
 
   [[nodiscard]] std::shared_ptr<const access_registry> access() const override;
   void change(access_command command, std::function<void(const result<access_answer>&)> answer) override;
@@ -28,7 +32,7 @@ public:
   [[nodiscard]] bool is_traced(const std::string& vhost) const override;
   void trace(const std::string& vhost, bool is_on) override;
   void warn(const std::string& text) override;
-  void record(const std::string& text) override;
+  void record(const http::audit_entry& entry) override;
 
   void list_delayed(const std::string& vhost, const std::string& exchange, const delayed_id& from,
                     std::size_t count_max,
@@ -42,6 +46,7 @@ private:
   [[nodiscard]] result<std::shared_ptr<queue_port>> exchange_port_of(const std::string& vhost,
                                                                      const std::string& exchange) const;
 
+  std::function<void(const http::audit_entry&)> audit_;
   std::atomic<broker*> broker_ = nullptr;  // null while the store is read
 };
 

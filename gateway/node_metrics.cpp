@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/node_context.hpp"
+#include "actors/queues/vhost.hpp"
 #include "actors/runtime/metrics_text.hpp"
 #include "gateway/version.hpp"
 
@@ -50,9 +51,10 @@ struct counted {
   std::int64_t value;
 };
 
-void add_counters(metrics_text& out, std::initializer_list<counted> all, bool by_protocol = false) {
+void add_counters(metrics_text& out, const std::string& prefix, std::initializer_list<counted> all,
+                  bool by_protocol = false) {
   for (const auto& [name, help, value] : all) {
-    out.begin(std::string{"rabbitmq_"} + name, "counter", help);
+    out.begin(prefix + name, "counter", help);
     if (by_protocol) {
       out.add(value_of(value), {{"protocol", protocol}});
     } else {
@@ -61,9 +63,8 @@ void add_counters(metrics_text& out, std::initializer_list<counted> all, bool by
   }
 }
 
-void add_gauges(metrics_text& out, std::initializer_list<counted> all) {
-  for (const auto& [name, help, value] : all)
-    out.gauge(std::string{"rabbitmq_"} + name, help, value_of(value));
+void add_gauges(metrics_text& out, const std::string& prefix, std::initializer_list<counted> all) {
+  for (const auto& [name, help, value] : all) out.gauge(prefix + name, help, value_of(value));
 }
 
 // Messages that went out, by the type of the queue.
@@ -123,43 +124,52 @@ void add_sizes(metrics_text& out, const node_figures& figures) {
   out.add_part("_count", value_of(count), {{"protocol", protocol}});
 }
 
-}  // namespace
+std::int64_t signed_of(std::uint64_t value) { return static_cast<std::int64_t>(value); }
 
-std::string rabbitmq_metrics(const broker& running, const http::node_summary& node,
-                             const std::string& cluster) {
-  const auto& context = running.context();
+void add_churn(metrics_text& out, const std::string& prefix, const node_context& context) {
+  const auto events = [&](node_event what) { return context.figures.count(what); };
+  add_counters(
+      out, prefix,
+      {{"connections_opened_total", "Connections opened.", context.counters.connections_opened->value()},
+       {"connections_closed_total", "Connections closed.", context.counters.connections_closed->value()},
+       {"channels_opened_total", "Channels opened.", events(node_event::channel_opened)},
+       {"channels_closed_total", "Channels closed.", events(node_event::channel_closed)},
+       {"queues_declared_total", "Queues declared, new or not.", events(node_event::queue_declared)},
+       {"queues_created_total", "Queues created.", events(node_event::queue_created)},
+       {"queues_deleted_total", "Queues deleted.", events(node_event::queue_deleted)}});
+}
+
+void add_resources_used(metrics_text& out, const std::string& prefix, const http::node_summary& node) {
+  add_gauges(out, prefix,
+             {{"process_resident_memory_bytes", "Memory of the process.", signed_of(node.memory_used)},
+              {"disk_space_available_bytes", "Free disk space.", signed_of(node.disk_free)},
+              {"process_open_fds", "Files and sockets that are open.", signed_of(node.files_open)}});
+}
+
+void add_resource_limits(metrics_text& out, const std::string& prefix, const http::node_summary& node) {
+  add_gauges(
+      out, prefix,
+      {{"erlang_uptime_seconds", "Time since the node's start.", signed_of(node.uptime_ms / 1000)},
+       {"resident_memory_limit_bytes", "Memory beyond which publishers wait.", signed_of(node.memory_limit)},
+       {"disk_space_available_limit_bytes", "Free disk space below which publishers wait.",
+        signed_of(node.disk_free_min)},
+       {"process_max_fds", "Files and sockets that may be open.", signed_of(node.files_max)}});
+}
+
+// Adds the metrics that /metrics and /metrics/per-object have in common.
+void add_whole_node(metrics_text& out, const node_context& context, const http::node_summary& node) {
   const auto& figures = context.figures;
   const auto events = [&](node_event what) { return figures.count(what); };
-  metrics_text out;
-  add_identity(out, node.name, cluster, "aggregated");
-  add_build(out);
-  add_counters(
-      out, {{"connections_opened_total", "Connections opened.", context.counters.connections_opened->value()},
-            {"connections_closed_total", "Connections closed.", context.counters.connections_closed->value()},
-            {"channels_opened_total", "Channels opened.", events(node_event::channel_opened)},
-            {"channels_closed_total", "Channels closed.", events(node_event::channel_closed)},
-            {"queues_declared_total", "Queues declared, new or not.", events(node_event::queue_declared)},
-            {"queues_created_total", "Queues created.", events(node_event::queue_created)},
-            {"queues_deleted_total", "Queues deleted.", events(node_event::queue_deleted)}});
-  const auto signed_of = [](std::uint64_t value) { return static_cast<std::int64_t>(value); };
+  const std::string prefix = "rabbitmq_";
+  add_churn(out, prefix, context);
+  add_resources_used(out, prefix, node);
+  add_resource_limits(out, prefix, node);
   add_gauges(
-      out,
+      out, prefix,
       {{"connections", "Connections that are open.", signed_of(node.connections)},
        {"channels", "Channels that are open.", signed_of(node.channels)},
        {"consumers", "Consumers.", signed_of(node.consumers)},
        {"queues", "Queues.", signed_of(node.queues)},
-       {"queue_messages_ready", "Messages that wait for a consumer.", signed_of(node.messages_ready)},
-       {"queue_messages_unacked", "Messages that consumers hold.", signed_of(node.messages_unacknowledged)},
-       {"queue_messages", "Both.", signed_of(node.messages_ready + node.messages_unacknowledged)},
-       {"queue_consumers", "Consumers of queues.", signed_of(node.consumers)},
-       {"erlang_uptime_seconds", "Time since the node's start.", signed_of(node.uptime_ms / 1000)},
-       {"process_resident_memory_bytes", "Memory of the process.", signed_of(node.memory_used)},
-       {"resident_memory_limit_bytes", "Memory beyond which publishers wait.", signed_of(node.memory_limit)},
-       {"disk_space_available_bytes", "Free disk space.", signed_of(node.disk_free)},
-       {"disk_space_available_limit_bytes", "Free disk space below which publishers wait.",
-        signed_of(node.disk_free_min)},
-       {"process_open_fds", "Files and sockets that are open.", signed_of(node.files_open)},
-       {"process_max_fds", "Files and sockets that may be open.", signed_of(node.files_max)},
        {"alarms_memory_used_watermark", "1 while publishers wait for memory.", node.memory_alarm ? 1 : 0},
        {"alarms_free_disk_space_watermark", "1 while publishers wait for disk space.",
         node.disk_alarm ? 1 : 0},
@@ -169,7 +179,7 @@ std::string rabbitmq_metrics(const broker& running, const http::node_summary& no
   out.begin("rabbitmq_global_consumers", "gauge", "Consumers.");
   out.add(node.consumers, {{"protocol", protocol}});
   add_counters(
-      out,
+      out, prefix,
       {{"global_messages_received_total", "Messages published by clients.", events(node_event::received)},
        {"global_messages_received_confirm_total", "Of those, the ones that are to be confirmed.",
         events(node_event::received_with_confirm)},
@@ -183,12 +193,15 @@ std::string rabbitmq_metrics(const broker& running, const http::node_summary& no
   add_logins(out, figures);
   add_ways_out(out, figures);
   add_sizes(out, figures);
-  return out.text();
 }
 
-std::string rabbitmq_metrics_of_queues(const std::vector<http::queue_summary>& queues,
-                                       const http::metrics_choice& chosen, const std::string& node,
-                                       const std::string& cluster) {
+bool wants_family(const http::metrics_choice& chosen, std::string_view family) {
+  return !chosen.is_detailed ||
+         std::find(chosen.families.begin(), chosen.families.end(), family) != chosen.families.end();
+}
+
+void add_each_queue(metrics_text& out, const std::string& prefix,
+                    const std::vector<http::queue_summary>& queues, const http::metrics_choice& chosen) {
   using queue = http::queue_summary;
   struct series {
     std::string_view family;
@@ -231,17 +244,88 @@ std::string rabbitmq_metrics_of_queues(const std::vector<http::queue_summary>& q
        [](const queue& q) { return q.passed[6].value; }},
       {"queue_delivery_metrics", "queue_messages_redelivered_total", "counter",
        "Messages that went out again.", [](const queue& q) { return q.passed[7].value; }}};
-  metrics_text out;
-  add_identity(out, node, cluster, chosen.is_detailed ? "detailed" : "per-object");
-  add_build(out);
-  const std::string prefix = chosen.is_detailed ? "rabbitmq_detailed_" : "rabbitmq_";
   for (const auto& each : all) {
-    const auto& families = chosen.families;
-    if (chosen.is_detailed && std::find(families.begin(), families.end(), each.family) == families.end())
-      continue;
+    // RabbitMQ has the count of consumers in both families.
+    const bool is_included = each.family == "queue_consumer_count" && wants_family(chosen, "queue_metrics");
+    if (!wants_family(chosen, each.family) && !is_included) continue;
     out.begin(prefix + each.name, each.type, each.help);
     for (const auto& q : queues) out.add(value_of(each.of(q)), {{"vhost", q.vhost}, {"queue", q.name}});
   }
+}
+
+void add_types_and_ages(metrics_text& out, const std::string& prefix,
+                        const std::vector<http::queue_summary>& queues, const http::metrics_choice& chosen,
+                        std::int64_t now) {
+  if (wants_family(chosen, "queue_coarse_metrics") || wants_family(chosen, "queue_metrics")) {
+    out.begin(prefix + "queue_info", "gauge", "The type of each queue.");
+    for (const auto& q : queues) {
+      const auto type = q.type == "actor" ? std::string{type_names.back()} : "rabbit_" + q.type + "_queue";
+      out.add(1, {{"vhost", q.vhost}, {"queue", q.name}, {"queue_type", type}, {"membership", "leader"}});
+    }
+  }
+  if (wants_family(chosen, "queue_metrics")) {
+    out.begin("posthorn_queue_oldest_message_seconds", "gauge",
+              "How long the message has waited whose turn is next.");
+    for (const auto& q : queues)
+      out.add(q.head_since == 0 ? 0 : value_of(now - q.head_since) / 1000,
+              {{"vhost", q.vhost}, {"queue", q.name}});
+  }
+  if (wants_family(chosen, "stream_consumer_metrics")) {
+    out.begin(prefix + "stream_consumer_max_offset_lag", "gauge",
+              "Messages that the slowest reader has still to read.");
+    for (const auto& q : queues) {
+      if (q.stream) out.add(q.stream->lag_max, {{"vhost", q.vhost}, {"queue", q.name}});
+    }
+  }
+}
+
+void add_each_exchange(metrics_text& out, const std::string& prefix, const broker& running,
+                       const std::vector<std::string>& vhosts) {
+  out.begin(prefix + "exchange_messages_published_total", "counter", "Messages published to an exchange.");
+  for (const auto& vhost : running.vhosts()) {
+    if (!vhosts.empty() && std::find(vhosts.begin(), vhosts.end(), vhost->name()) == vhosts.end()) continue;
+    vhost->snapshot()->for_each_exchange([&](const exchange_state& each) {
+      out.add(value_of(each.figures->numbers().front()),
+              {{"vhost", vhost->name()}, {"exchange", each.definition.name}});
+    });
+  }
+}
+
+}  // namespace
+
+std::string rabbitmq_metrics(const broker& running, const http::node_summary& node,
+                             const std::string& cluster) {
+  metrics_text out;
+  add_identity(out, node.name, cluster, "aggregated");
+  add_build(out);
+  add_whole_node(out, running.context(), node);
+  add_gauges(
+      out, "rabbitmq_",
+      {{"queue_messages_ready", "Messages that wait for a consumer.", signed_of(node.messages_ready)},
+       {"queue_messages_unacked", "Messages that consumers hold.", signed_of(node.messages_unacknowledged)},
+       {"queue_messages", "Both.", signed_of(node.messages_ready + node.messages_unacknowledged)},
+       {"queue_consumers", "Consumers of queues.", signed_of(node.consumers)}});
+  return out.text();
+}
+
+std::string rabbitmq_metrics_of_objects(const broker& running, const http::node_summary& node,
+                                        const std::string& cluster,
+                                        const std::vector<http::queue_summary>& queues,
+                                        const http::metrics_choice& chosen) {
+  metrics_text out;
+  add_identity(out, node.name, cluster, chosen.is_detailed ? "detailed" : "per-object");
+  add_build(out);
+  const std::string prefix = chosen.is_detailed ? "rabbitmq_detailed_" : "rabbitmq_";
+  if (chosen.is_detailed) {
+    if (wants_family(chosen, "connection_churn_metrics")) add_churn(out, prefix, running.context());
+    if (wants_family(chosen, "node_coarse_metrics")) add_resources_used(out, prefix, node);
+    if (wants_family(chosen, "node_metrics")) add_resource_limits(out, prefix, node);
+  } else {
+    add_whole_node(out, running.context(), node);
+  }
+  add_each_queue(out, prefix, queues, chosen);
+  add_types_and_ages(out, prefix, queues, chosen, running.context().now());
+  if (wants_family(chosen, "exchange_metrics")) add_each_exchange(out, prefix, running, chosen.vhosts);
   return out.text();
 }
 

@@ -15,9 +15,10 @@ class broker;
 // Sums over all queues, in Prometheus' text format.
 [[nodiscard]] std::string rabbitmq_metrics(const broker& running, const http::node_summary& node,
                                            const std::string& cluster);
-// A series for each queue; no label grows with connections or channels.
-[[nodiscard]] std::string rabbitmq_metrics_of_queues(const std::vector<http::queue_summary>& queues,
-                                                     const http::metrics_choice& chosen,
-                                                     const std::string& node, const std::string& cluster);
+// These have a series for each queue and exchange in place of the sums. No label grows with connections or channels.
+[[nodiscard]] std::string rabbitmq_metrics_of_objects(const broker& running, const http::node_summary& node,
+                                                      const std::string& cluster,
+                                                      const std::vector<http::queue_summary>& queues,
+                                                      const http::metrics_choice& chosen);
 
 }  // namespace posthorn

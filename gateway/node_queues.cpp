@@ -3,15 +3,14 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "gateway/queue_page.hpp"
 #include "mailbox/field_table.hpp"
 
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <span>
-#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -39,11 +38,6 @@ http::argument_value to_argument(const field_value& value) {
 
 std::uint64_t value_of(const std::atomic<std::uint64_t>& counter) {
   return counter.load(std::memory_order_relaxed);
-}
-
-double rate_of(const queue_port& port, std::int64_t now, queue_event what) {
-  const auto* const figures = port.known_figures();
-  return figures == nullptr ? 0 : figures->rates(now)[static_cast<std::size_t>(what)];
 }
 
 void add_counts(http::queue_summary& out, const queue_port& port) {
@@ -156,6 +150,7 @@ void add_counts(http::queue_summary& out, const http::queue_summary& awake) {
   out.messages_delayed = awake.messages_delayed;
   out.messages_dead_waiting = awake.messages_dead_waiting;
   out.message_bytes = awake.message_bytes;
+  out.head_since = awake.head_since;
   out.consumers = awake.consumers;
   out.memory = awake.memory;
   out.passed = awake.passed;
@@ -163,48 +158,15 @@ void add_counts(http::queue_summary& out, const http::queue_summary& awake) {
   out.unacknowledged_rate = awake.unacknowledged_rate;
 }
 
-// An entry of a list: a queue, an actor that is awake, or one that is bound and awake. Its summary is made only when it is
-// shown, so that a page of 100 out of 100,000 takes little time.
-struct listed {
-  std::string_view vhost, name;
-  const queue_definition* queue = nullptr;
-  const http::queue_summary* awake = nullptr;
-  double key = 0;  // where it stands, if the list is ordered by a number
-};
-
-// A number by which lists are ordered, read where the queue shows it. Null: only the summary has the field.
-using number_of = double (*)(const queue_port&, std::int64_t now);
-number_of number_named(std::string_view field) {
-  struct named {
-    std::string_view field;
-    number_of read;
-  };
-  constexpr named all[] = {
-      {"messages",
-       [](const queue_port& q, std::int64_t) {
-         return static_cast<double>(value_of(q.ready) + value_of(q.held) + value_of(q.delayed) +
-                                    value_of(q.dead_waiting));
-       }},
-      {"messages_ready",
-       [](const queue_port& q, std::int64_t) { return static_cast<double>(value_of(q.ready)); }},
-      {"messages_unacknowledged",
-       [](const queue_port& q, std::int64_t) { return static_cast<double>(value_of(q.held)); }},
-      {"message_bytes",
-       [](const queue_port& q, std::int64_t) { return static_cast<double>(value_of(q.ready_size)); }},
-      {"consumers",
-       [](const queue_port& q, std::int64_t) { return static_cast<double>(value_of(q.consumers)); }},
-      {"memory", [](const queue_port& q, std::int64_t) { return static_cast<double>(value_of(q.resident)); }},
-      {"message_stats.publish_details.rate",
-       [](const queue_port& q, std::int64_t now) { return rate_of(q, now, queue_event::published); }},
-      {"message_stats.ack_details.rate",
-       [](const queue_port& q, std::int64_t now) { return rate_of(q, now, queue_event::acknowledged); }},
-      {"message_stats.deliver_get_details.rate", [](const queue_port& q, std::int64_t now) {
-         return rate_of(q, now, queue_event::delivered) + rate_of(q, now, queue_event::delivered_no_ack) +
-                rate_of(q, now, queue_event::fetched) + rate_of(q, now, queue_event::fetched_no_ack);
-       }}};
-  const auto* const found =
-      std::find_if(std::begin(all), std::end(all), [&](const named& each) { return each.field == field; });
-  return found == std::end(all) ? nullptr : found->read;
+http::queue_summary summary_of(const queue_page::entry& one, broker& running, const access_registry& rules,
+                               bool some_are_given_up, const std::string& node) {
+  if (one.queue == nullptr) return summary_of_actor(std::string{one.name}, *one.awake, node);
+  auto out = summary_of(*one.queue, std::string{one.vhost}, node);
+  add_policies(out, *one.queue, rules);
+  if (some_are_given_up && out.state == "running")
+    out.state = state_of(running.context().problems, path_of(one.vhost, one.name));
+  if (one.awake) add_counts(out, summary_of_actor(out.name, *one.awake, node));
+  return out;
 }
 
 }  // namespace
@@ -213,78 +175,43 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
                                                             std::optional<std::string_view> vhost,
                                                             const http::broker_view::range& which) {
   http::broker_view::listed_queues out;
-  const auto number = number_named(which.sort);
-  const bool is_by_name_alone = which.sort == "name";
-  out.is_ordered = number != nullptr || is_by_name_alone;
-  const auto now = running.context().now();
-  std::vector<listed> all;
-  std::deque<std::pair<std::string, topology_ptr>> looked_at;  // whose names and queues `all` refers to
-  std::deque<http::queue_summary> awake;
+  const auto rules = running.access();
+  queue_page page{which, *rules, running.context().now()};
+  const auto offer = [&](std::string_view where, std::string_view name, const queue_definition* queue,
+                         const queue_port* awake) {
+    ++out.unfiltered;
+    if (which.chosen && !which.chosen(name)) return;
+    ++out.total;
+    page.offer(where, name, queue, awake);
+  };
+  std::vector<topology_ptr> looked_at;  // the page refers to their names and queues
   for (const auto& port : running.vhosts()) {
     if (vhost ? port->name() != *vhost : which.is_seen && !which.is_seen(port->name())) continue;
-    const auto& [name, snapshot] = looked_at.emplace_back(port->name(), port->snapshot());
-    const std::string_view its_name = name;
+    const auto& snapshot = looked_at.emplace_back(port->snapshot());
+    const std::string_view where = snapshot->vhost();
+    std::unordered_map<std::string_view, const queue_definition*> bound;
     snapshot->for_each_queue([&](const queue_ptr& queue) {
-      ++out.unfiltered;
-      if (!which.chosen || which.chosen(queue->name))
-        all.push_back(
-            {its_name, queue->name, queue.get(), nullptr,
-             number != nullptr && !queue->of_actor && queue->port ? number(port_of(*queue), now) : 0});
-    });
-  }
-  if (looked_at.empty() && vhost) return std::nullopt;
-  if (vhost ? *vhost == actors_vhost_name : !which.is_seen || which.is_seen(actors_vhost_name)) {
-    std::unordered_map<std::string_view, std::size_t> bound;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      if (all[i].queue->of_actor) bound.emplace(all[i].name, i);
-    }
-    each_awake_actor(running, [&](const std::string& name, const queue_port& port) {
-      if (which.chosen && !which.chosen(name)) return;
-      const auto& one = awake.emplace_back(summary_of_actor(name, port, node_name));
-      const auto key = number != nullptr ? number(port, now) : 0;
-      if (const auto found = bound.find(name); found != bound.end()) {
-        all[found->second].awake = &one;
-        all[found->second].key = key;
+      if (queue->of_actor) {
+        bound.emplace(queue->name, queue.get());
       } else {
-        all.push_back({one.vhost, one.name, nullptr, &one, key});
+        offer(where, queue->name, queue.get(), nullptr);
       }
     });
-  }
-  out.total = all.size();
-  out.unfiltered = std::max(out.unfiltered, out.total);
-  // Whoever wants an order that is not known here orders the whole list.
-  const bool wants_all = !which.sort.empty() && !out.is_ordered;
-  const auto first = wants_all ? 0 : std::min(which.first, all.size());
-  const auto count = wants_all ? all.size() : std::min(which.count, all.size() - first);
-  const auto in_order = [is_reverse = which.is_reverse && out.is_ordered, is_by_name_alone](const listed& a,
-                                                                                            const listed& b) {
-    if (a.key != b.key) return is_reverse ? b.key < a.key : a.key < b.key;
-    if (is_by_name_alone && a.name != b.name) return is_reverse ? b.name < a.name : a.name < b.name;
-    return std::tie(a.vhost, a.name) < std::tie(b.vhost, b.name);
-  };
-  // A page is put in order without those before and behind it: three looks at each name instead of twenty.
-  const auto begin = all.begin() + static_cast<std::ptrdiff_t>(first);
-  if (first > 0 && count > 0) std::nth_element(all.begin(), begin, all.end(), in_order);
-  if (count == all.size()) {
-    std::sort(all.begin(), all.end(), in_order);
-  } else {
-    std::partial_sort(begin, begin + static_cast<std::ptrdiff_t>(count), all.end(), in_order);
-  }
-  out.queues.reserve(count);
-  const auto vhost_rules = running.access();
-  const bool some_are_given_up = !running.context().problems.of(problem_kind::given_up).empty();
-  for (std::size_t i = first; i < first + count; ++i) {
-    const auto& one = all[i];
-    if (one.queue == nullptr) {
-      out.queues.push_back(*one.awake);
-      continue;
+    if (where == actors_vhost_name) {
+      each_awake_actor(running, [&](const std::string& name, const queue_port& awake) {
+        const auto its = bound.empty() ? decltype(bound)::node_type{} : bound.extract(name);
+        offer(where, name, its ? its.mapped() : nullptr, &awake);
+      });
     }
-    auto& made = out.queues.emplace_back(summary_of(*one.queue, std::string{one.vhost}, node_name));
-    add_policies(made, *one.queue, *vhost_rules);
-    if (some_are_given_up && made.state == "running")
-      made.state = state_of(running.context().problems, path_of(one.vhost, one.name));
-    if (one.awake != nullptr) add_counts(made, *one.awake);
+    for (const auto& [name, asleep] : bound) offer(where, name, asleep, nullptr);
   }
+  if (looked_at.empty() && vhost) return std::nullopt;
+  out.is_ordered = page.knows_order();
+  const auto shown = page.finish();
+  out.queues.reserve(shown.size());
+  const bool some_are_given_up = !running.context().problems.of(problem_kind::given_up).empty();
+  for (const auto& one : shown)
+    out.queues.push_back(summary_of(one, running, *rules, some_are_given_up, node_name));
   return out;
 }
 

@@ -14,6 +14,7 @@
 #include <caf/actor_registry.hpp>
 
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,11 +33,16 @@ struct file_count {
 };
 file_count open_files() {
   file_count out;
+  if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) out.most = limit.rlim_cur;
+  // Since Linux 6.2 the size of the directory is the count, and thousands of sockets need not be listed.
+  if (struct stat found{}; ::stat("/proc/self/fd", &found) == 0 && found.st_size > 0) {
+    out.open = static_cast<std::uint64_t>(found.st_size);
+    return out;
+  }
   std::error_code failed;
   for (std::filesystem::directory_iterator at{"/proc/self/fd", failed}, end; !failed && at != end;
        at.increment(failed))
     ++out.open;
-  if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) out.most = limit.rlim_cur;
   return out;
 }
 
@@ -215,8 +221,9 @@ std::string node_status::metrics_of_queues(const http::metrics_choice& chosen) c
                                         return wanted.empty() ||
                                                std::find(wanted.begin(), wanted.end(), vhost) != wanted.end();
                                       }});
-  return rabbitmq_metrics_of_queues(found ? found->queues : std::vector<http::queue_summary>{}, chosen,
-                                    node_name_, cluster_name(*running));
+  if (!found) return {};
+  return rabbitmq_metrics_of_objects(*running, overview(nullptr), cluster_name(*running), found->queues,
+                                     chosen);
 }
 
 std::string node_status::metrics() const {

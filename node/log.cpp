@@ -42,7 +42,8 @@ std::string json_string(std::string_view text) {
 }  // namespace
 
 node_log::node_log(std::ostream& to, log_level level, log_format format)
-    : format_{format},
+    : level_{level},
+      format_{format},
       logger_{std::make_unique<spdlog::logger>("posthorn",
                                                std::make_shared<spdlog::sinks::ostream_sink_mt>(to, true))} {
   if (format == log_format::json) {
@@ -51,16 +52,22 @@ node_log::node_log(std::ostream& to, log_level level, log_format format)
   } else {
     logger_->set_pattern("%Y-%m-%dT%H:%M:%S.%e%z %-7l %v");
   }
-  set_level(level);
+  logger_->set_level(spdlog::level::debug);
 }
 
 node_log::~node_log() = default;
 
-void node_log::set_level(log_level level) { logger_->set_level(to_spdlog(level)); }
+void node_log::set_level(log_level level) { level_ = level; }
 
 void node_log::write(log_level level, std::string_view message, std::initializer_list<log_field> fields) {
-  const auto spdlog_level = to_spdlog(level);
-  if (!logger_->should_log(spdlog_level)) return;
+  if (to_spdlog(level) >= to_spdlog(level_)) put(level, message, fields);
+}
+
+void node_log::audit(std::string_view message, std::initializer_list<log_field> fields) {
+  put(log_level::info, message, format_ == log_format::json ? fields : std::initializer_list<log_field>{});
+}
+
+void node_log::put(log_level level, std::string_view message, std::initializer_list<log_field> fields) {
   std::string line;
   if (format_ == log_format::json) {
     line = "\"message\":" + json_string(message);
@@ -69,7 +76,7 @@ void node_log::write(log_level level, std::string_view message, std::initializer
     line = one_line(message);
     for (const auto& [key, value] : fields) line += ' ' + std::string{key} + '=' + text_value(value);
   }
-  logger_->log(spdlog_level, spdlog::string_view_t{line.data(), line.size()});
+  logger_->log(to_spdlog(level), spdlog::string_view_t{line.data(), line.size()});
 }
 
 }  // namespace posthorn

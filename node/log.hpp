@@ -1,10 +1,11 @@
 // The node's log: one line for each event, to standard error, as text or as one JSON object.
 //
-// Threads   `write` and `set_level` may be called from any.
+// Threads   all functions may be called from any.
 #pragma once
 
 #include "node/settings.hpp"
 
+#include <atomic>
 #include <initializer_list>
 #include <memory>
 #include <ostream>
@@ -33,9 +34,14 @@ public:
   // text   2026-01-31T12:00:00.000+01:00 info     opened the store messages=5 directory="/a b"
   // json   {"time":"2026-01-31T11:00:00.000Z","level":"info","message":"opened the store","messages":"5",…}
   void write(log_level level, std::string_view message, std::initializer_list<log_field> fields = {});
+  // Writes a line of the audit log, whatever the level is. The message says all; only JSON has the fields beside it.
+  void audit(std::string_view message, std::initializer_list<log_field> fields);
   void set_level(log_level level);
 
 private:
+  void put(log_level level, std::string_view message, std::initializer_list<log_field> fields);
+
+  std::atomic<log_level> level_;
   const log_format format_;
   const std::unique_ptr<spdlog::logger> logger_;
 };

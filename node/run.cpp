@@ -108,7 +108,16 @@ public:
         read_again_{read_again},
         faults_{faults},
         log_{std::cerr, chosen.level, chosen.format},
-        status_{chosen.node_name} {}
+        status_{chosen.node_name} {
+    administration_.audit_by([this](const http::audit_entry& entry) {
+      log_.audit(entry.sentence(), {{"log", "audit"},
+                                    {"user", entry.user},
+                                    {"from", entry.from},
+                                    {"order", entry.order},
+                                    {"details", entry.details},
+                                    {"status", std::to_string(entry.status)}});
+    });
+  }
 
   ~running_node() {
     outside_.stop();
@@ -144,6 +153,9 @@ public:
     const auto management = http::make_management(shown, later, origins);
     http::server_limits limits;
     limits.large_body_size_max = settings_.http_definitions_size_max.bytes;
+    for (const auto& part : std::filesystem::path{settings_.http_path_prefix.text}.relative_path()) {
+      if (!part.empty()) limits.path_prefix += '/' + part.string();
+    }
     auto http =
         http::server::listen(outside_, settings_.http_listen.host, settings_.http_listen.port, management,
                              limits, http::make_body_gate(shown, later, origins),

@@ -61,6 +61,8 @@ std::span<const setting> setting_table() {
        &settings::http_tls_listen},
       {"http", "metrics_listen", "--metrics", "HOST:PORT", "auto", "metrics alone (auto: port 15692)",
        &settings::http_metrics_listen},
+      {"http", "path_prefix", "--http-path-prefix", "PATH", "/", "may stand before /api, for proxies",
+       &settings::http_path_prefix},
       {"http", "allow_origins", "--http-allow-origins", "SITES", "none", "sites whose pages may use the API",
        &settings::http_allow_origins},
       {"http", "definitions_size_max", "--http-definitions-size-max", "SIZE", "16 MiB",

@@ -137,6 +137,7 @@ struct settings {
   listen_address http_listen;
   std::optional<listen_address> http_tls_listen;
   metrics_address http_metrics_listen;
+  object_name http_path_prefix;
   site_list http_allow_origins;
   byte_size http_definitions_size_max;
   std::optional<std::filesystem::path> http_dashboard_dir;

@@ -6,6 +6,7 @@
 
 #include "access/access_registry.hpp"
 #include "access/topology_definitions.hpp"
+#include "gateway/http/audit.hpp"
 #include "mailbox/result.hpp"
 
 #include <functional>
@@ -45,8 +46,8 @@ public:
   virtual void trace(const std::string& /*vhost*/, bool /*is_on*/) {}
   // Writes a line to the node's log.
   virtual void warn(const std::string&) {}
-  // The same, of an order that somebody gave: who, from where, what, and what became of it.
-  virtual void record(const std::string&) {}
+  // Writes a line to the audit log.
+  virtual void record(const audit_entry&) {}
 };
 
 }  // namespace posthorn::http

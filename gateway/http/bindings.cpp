@@ -50,26 +50,41 @@ binding_definition given_to(const std::string& queue) {
   return out;
 }
 
+// A binding in a list refers to the snapshot of its virtual host.
+struct listed_binding {
+  std::tuple<std::string_view, bool, std::string_view, std::string_view>
+      order;  // source, to a queue, destination, key
+  const topology* where;
+  const binding_definition* declared;  // null: it is that of the default exchange
+};
+
 template <class Wanted>
 response bindings_that(const call& asked, Wanted&& is_wanted) {
-  std::vector<json::object> out;
-  for (const auto& where : topologies_of(asked)) {
-    std::vector<std::pair<std::array<std::string, 4>, json::object>> found;
-    const auto look_at = [&](const binding_definition& each) {
-      if (!is_wanted(each)) return;
-      const bool to_exchange = each.kind == destination_kind::exchange;
-      found.emplace_back(std::array{each.source, std::string{to_exchange ? "exchange" : "queue"},
-                                    each.destination, each.routing_key},
-                         shown(each, where->vhost()));
-    };
+  const auto snapshots = topologies_of(asked);
+  std::vector<listed_binding> found;
+  for (const auto& where : snapshots) {
+    const auto first = static_cast<std::ptrdiff_t>(found.size());
+    auto given = given_to({});
     where->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor) look_at(given_to(queue->name));
+      given.destination = given.routing_key = queue->name;
+      if (!queue->of_actor && is_wanted(given))
+        found.push_back({{"", true, queue->name, queue->name}, where.get(), nullptr});
     });
-    where->for_each_binding(look_at);
-    std::sort(found.begin(), found.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
-    for (auto& [key, entry] : found) out.push_back(std::move(entry));
+    where->for_each_binding([&](const binding_definition& each) {
+      if (!is_wanted(each)) return;
+      found.push_back(
+          {{each.source, each.kind != destination_kind::exchange, each.destination, each.routing_key},
+           where.get(),
+           &each});
+    });
+    std::sort(found.begin() + first, found.end(),
+              [](const auto& a, const auto& b) { return a.order < b.order; });
   }
-  return object_list(asked.request.query, std::move(out));
+  const auto entry = [&](std::size_t i) {
+    const auto& [order, where, declared] = found[i];
+    return shown(declared != nullptr ? *declared : given_to(std::string{std::get<2>(order)}), where->vhost());
+  };
+  return object_list(asked.request.query, list_source{found.size(), entry});
 }
 
 // The ends that the path names.

@@ -76,6 +76,15 @@ std::optional<response> refusal_to_see(const call& asked, const std::string& vho
   return no ? std::optional{error_response(401, no->text)} : std::nullopt;
 }
 
+responder audited(administration& to, std::string_view user, const request& asked, responder answer) {
+  if (asked.is_read() || asked.method == "OPTIONS") return answer;
+  return [&to, answer = std::move(answer), entry = audit_entry_of(user, asked)](response told) mutable {
+    entry.status = told.status;
+    to.record(entry);
+    answer(std::move(told));
+  };
+}
+
 void change(const call& asked, access_command command, const responder& answer) {
   asked.node.administration.change(
       std::move(command), [answer](const result<access_answer>& done) { answer(response_to(done)); });

@@ -32,6 +32,7 @@ class durable_view;
 class live_door;
 class stream_view;
 class trace_view;
+class running_imports;
 
 // The parts of the node that the management API shows and changes.
 struct node_parts {
@@ -64,6 +65,7 @@ struct call {
   // For answers that others give, whose threads have other things to do. It stays.
   const run_later* later = nullptr;
   sample_book* samples = nullptr;  // null: none are kept
+  running_imports* imports = nullptr;
 
   // The segment of the path that the pattern gives this name. Null: there is no such name in the pattern.
   [[nodiscard]] const std::string* find(std::string_view name) const;
@@ -78,6 +80,10 @@ struct call {
 // Says why this user may not see what a queue or a durable actor holds; nothing: it may.
 [[nodiscard]] std::optional<response> refusal_to_see(const call& asked, const std::string& vhost,
                                                      const std::string& name);
+
+// Passes the answer on, after it has written the order and its status to the audit log. Requests that only read are not written.
+[[nodiscard]] responder audited(administration& to, std::string_view user, const request& asked,
+                                responder answer);
 
 // Answers when the command is durable and holds.
 void change(const call& asked, access_command command, const responder& answer);

@@ -23,6 +23,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -157,6 +158,18 @@ json::object channel_with_consumers(const client_report& one, const channel_repo
   return out;
 }
 
+// Each name is made once, and each report moves once.
+clients ordered_by_name(clients all) {
+  std::vector<std::pair<std::string, client_report*>> names;
+  names.reserve(all.size());
+  for (auto& each : all) names.emplace_back(connection_name_of(each), &each);
+  std::sort(names.begin(), names.end());
+  clients out;
+  out.reserve(all.size());
+  for (const auto& [name, report] : names) out.push_back(std::move(*report));
+  return out;
+}
+
 // Answers with what `show` makes of the clients that the user may see, ordered by name; or of those that it may close.
 void look_at_clients(const call& asked, const responder& answer,
                      std::function<response(const clients&)> show) {
@@ -172,10 +185,7 @@ void look_at_clients(const call& asked, const responder& answer,
         });
         // Not on the thread of the clients themselves, for there may be thousands.
         (*later)([all = std::move(all), answer, show]() mutable {
-          std::sort(all.begin(), all.end(), [](const client_report& a, const client_report& b) {
-            return connection_name_of(a) < connection_name_of(b);
-          });
-          answer(show(all));
+          answer(show(ordered_by_name(std::move(all))));
         });
       });
 }
@@ -199,12 +209,12 @@ response no_connection(const std::string& name) {
 }  // namespace
 
 void list_connections(const call& asked, const responder& answer) {
-  look_at_clients(asked, answer,
-                  [query = asked.request.query, node = asked.node.broker.node_name()](const clients& all) {
-                    std::vector<json::object> out;
-                    for (const auto& each : all) out.push_back(connection_as_json(each, node));
-                    return object_list(query, std::move(out));
-                  });
+  look_at_clients(
+      asked, answer, [query = asked.request.query, node = asked.node.broker.node_name()](const clients& all) {
+        return object_list(
+            query, list_source{all.size(), [&](std::size_t i) { return connection_as_json(all[i], node); },
+                               [&](std::size_t i) { return connection_name_of(all[i]); }});
+      });
 }
 
 void show_connection(const call& asked, const responder& answer) {
@@ -213,6 +223,13 @@ void show_connection(const call& asked, const responder& answer) {
         const auto* const found = find_client(all, name);
         return found == nullptr ? no_connection(name) : json_response(connection_as_json(*found, node));
       });
+}
+
+void refuse_sessions(const call& asked, const responder& answer) {
+  look_at_clients(asked, answer, [name = asked["connection"]](const clients& all) {
+    if (find_client(all, name) == nullptr) return no_connection(name);
+    return error_response(400, "only AMQP 1.0 has sessions: ask for the channels of this connection");
+  });
 }
 
 void close_connection_named(const call& asked, const responder& answer) {
@@ -251,7 +268,7 @@ void list_connections_of_user(const call& asked, const responder& answer) {
                                      {"user", text_of(each.user)},
                                      {"vhost", text_of(each.vhost)}});
                     }
-                    return object_list(query, std::move(out));
+                    return object_list(query, out);
                   });
 }
 
@@ -262,12 +279,16 @@ void list_channels(const call& asked, const responder& answer) {
       [query = asked.request.query, node = asked.node.broker.node_name(),
        only = connection == nullptr ? std::nullopt : std::optional{*connection}](const clients& all) {
         if (only && find_client(all, *only) == nullptr) return no_connection(*only);
-        std::vector<json::object> out;
+        std::vector<std::pair<const client_report*, const channel_report*>> found;
         for (const auto& each : all) {
           if (only && connection_name_of(each) != *only) continue;
-          for (const auto& channel : each.channels) out.push_back(channel_as_json(each, channel, node));
+          for (const auto& channel : each.channels) found.emplace_back(&each, &channel);
         }
-        return object_list(query, std::move(out));
+        const auto entry = [&](std::size_t i) {
+          return channel_as_json(*found[i].first, *found[i].second, node);
+        };
+        const auto name = [&](std::size_t i) { return name_of(*found[i].first, *found[i].second); };
+        return object_list(query, list_source{found.size(), entry, name});
       });
 }
 
@@ -292,7 +313,9 @@ void add_consumers(const call& asked, json::object to, const responder& answer) 
     answer(wanted ? response{200, "application/json", wanted->text_of(shown), {}}
                   : error_response(wanted.error()));
   };
-  if (asked.node.clients == nullptr) return tell(to);
+  // Autoscalers ask for idle queues all day, and no connection needs to hear of that.
+  to["consumer_details"] = json::array{};
+  if (asked.node.clients == nullptr || to.at("consumers") == 0) return tell(to);
   asked.node.clients->list_clients([tell, to = std::move(to), vhost = asked["vhost"], queue = asked["queue"],
                                     node = asked.node.broker.node_name()](const clients& all) mutable {
     json::array found;
@@ -334,17 +357,20 @@ void list_queues_of_user(const call& asked, const responder& answer) {
 }
 
 void list_consumers(const call& asked, const responder& answer) {
-  look_at_clients(asked, answer,
-                  [query = asked.request.query, node = asked.node.broker.node_name()](const clients& all) {
-                    std::vector<json::object> out;
-                    for (const auto& each : all) {
-                      for (const auto& channel : each.channels) {
-                        for (const auto& consumer : channel.consumers)
-                          out.push_back(consumer_as_json(each, channel, consumer, node));
-                      }
-                    }
-                    return object_list(query, std::move(out));
-                  });
+  look_at_clients(
+      asked, answer, [query = asked.request.query, node = asked.node.broker.node_name()](const clients& all) {
+        std::vector<std::tuple<const client_report*, const channel_report*, const consumer_report*>> found;
+        for (const auto& each : all) {
+          for (const auto& channel : each.channels) {
+            for (const auto& consumer : channel.consumers) found.emplace_back(&each, &channel, &consumer);
+          }
+        }
+        const auto entry = [&](std::size_t i) {
+          const auto [client, channel, consumer] = found[i];
+          return consumer_as_json(*client, *channel, *consumer, node);
+        };
+        return object_list(query, list_source{found.size(), entry});
+      });
 }
 
 }  // namespace posthorn::http

@@ -2,18 +2,25 @@
 //
 // A file is taken as far as it can be (definitions_import.hpp), and answered with 204. What was left out stands in headers called
 // Warning; with `?report=true`, which is Posthorn's own, the answer is 200 and {"taken": NUMBER, "left_out": [TEXT, …],
-// "warnings": [TEXT, …]}. 400: the file is of no use as a whole, and nothing has changed.
+// "warnings": [TEXT, …]}. 400: the file is of no use as a whole, and nothing has changed. `?report=objects` adds "objects"
+// (import_outcomes.hpp). While an import runs, GET /api/imports says how far it is, with the `?id=` that its sender gave.
 #include "gateway/http/definitions_import.hpp"
 #include "gateway/http/handlers.hpp"
+#include "gateway/http/import_outcomes.hpp"
 #include "gateway/http/json_answer.hpp"
+#include "gateway/http/query.hpp"
+#include "gateway/http/running_imports.hpp"
 #include "gateway/version.hpp"
+#include "mailbox/balance.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn::http {
 
@@ -21,7 +28,31 @@ namespace json = boost::json;
 
 namespace {
 
-// The RabbitMQ whose behaviour this is: tools that import definitions look at it.
+// Returns an empty text for a parameter that is not there.
+std::string wish_in_query(const call& asked, std::string_view wanted) {
+  const auto parameters = parse_query(asked.request.query);
+  if (!parameters) return {};
+  for (const auto& [name, value] : *parameters) {
+    if (name == wanted) return value;
+  }
+  return {};
+}
+
+// A client that has these definitions already need not get them again, and a browser may save them as a file.
+response as_download(const call& asked, response out) {
+  const auto tag = '"' + std::to_string(stable_hash(out.body)) + '"';
+  if (asked.request.if_none_match.find(tag) != std::string::npos) out = {304, {}, {}, {}};
+  out.headers.emplace_back("ETag", tag);
+  if (const auto file = wish_in_query(asked, "download"); !file.empty())
+    out.headers.emplace_back("Content-Disposition", "attachment; filename=" + percent_encoded(file));
+  return out;
+}
+
+definitions definitions_now(const administration& node) {
+  auto out = node.access()->exported(std::nullopt);
+  node.export_topology(std::nullopt, out);
+  return out;
+}
 
 std::optional<std::string> vhost_of(const call& asked) {
   const auto* const name = asked.find("vhost");
@@ -39,11 +70,12 @@ void forget_vhost_in(json::object& all) {
   all.erase("global_parameters");
 }
 
+json::object report_as_json(const import_report& done) {
+  return {{"taken", done.taken}, {"left_out", list_of(done.left_out)}, {"warnings", list_of(done.warnings)}};
+}
+
 response report_response(const import_report& done, bool with_report) {
-  if (with_report) {
-    return json_response(json::object{
-        {"taken", done.taken}, {"left_out", list_of(done.left_out)}, {"warnings", list_of(done.warnings)}});
-  }
+  if (with_report) return json_response(report_as_json(done));
   auto out = http::done();
   auto texts = done.left_out;
   texts.insert(texts.end(), done.warnings.begin(), done.warnings.end());
@@ -78,15 +110,40 @@ response export_definitions(const call& asked) {
     const auto given = asked.access->cluster_name();
     out["original_cluster_name"] = text_of(given.empty() ? asked.node.broker.node_name() : given);
   }
-  return json_response(out);
+  return as_download(asked, json_response(out));
 }
 
 void load_definitions(const call& asked, const responder& answer) {
-  const bool with_report = asked.request.query == "report=true";
-  import_file(asked.node.administration, asked.request.body, vhost_of(asked),
-              [answer, with_report](const result<import_report>& done) {
-                answer(done ? report_response(*done, with_report) : error_response(done.error()));
-              });
+  auto& node = asked.node.administration;
+  const auto report = wish_in_query(asked, "report");
+  const auto vhost = vhost_of(asked);
+  std::shared_ptr<const import_outcomes> outcomes;
+  if (report == "objects") {
+    auto file = definitions_of(asked.request.body, vhost);
+    if (!file) return answer(error_response(file.error()));
+    outcomes = std::make_shared<import_outcomes>(std::move(*file), vhost, definitions_now(node));
+  }
+  const auto on_done = [&node, answer, report, outcomes,
+                        later = asked.later](const result<import_report>& done) {
+    if (!done) return answer(error_response(done.error()));
+    if (!outcomes) return answer(report_response(*done, report == "true"));
+    // The actor that answers has other work than to compare thousands of objects.
+    (*later)([&node, answer, outcomes, done = *done] {
+      auto out = report_as_json(done);
+      out["objects"] = outcomes->list(definitions_now(node));
+      answer(json_response(out));
+    });
+  };
+  import_file(node, asked.request.body, vhost, on_done, asked.imports->begin(wish_in_query(asked, "id")));
+}
+
+response list_imports(const call& asked) {
+  json::array out;
+  for (const auto& each : asked.imports->list()) {
+    if (const auto one = each.lock())
+      out.push_back({{"id", text_of(one->id)}, {"done", one->done.load()}, {"total", one->total.load()}});
+  }
+  return json_response(out);
 }
 
 }  // namespace posthorn::http

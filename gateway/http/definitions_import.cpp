@@ -3,6 +3,7 @@
 #include "access/definitions_entry.hpp"
 #include "access/topology_definitions.hpp"
 #include "gateway/http/administration.hpp"
+#include "gateway/http/running_imports.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -28,12 +29,13 @@ public:
   using answer_function = std::function<void(const result<import_report>&)>;
 
   file_import(administration& node, definitions file, std::optional<std::string> vhost,
-              answer_function answer)
+              answer_function answer, std::shared_ptr<import_progress> progress)
       : node_{node},
         file_{std::move(file)},
         vhost_{std::move(vhost)},
         topology_{topology_of(file_, vhost_)},
-        answer_{std::move(answer)} {
+        answer_{std::move(answer)},
+        progress_{progress ? std::move(progress) : std::make_shared<import_progress>()} {
     report_ = std::exchange(file_.report, {});
     append(report_.left_out, std::exchange(topology_.report.left_out, {}));
     append(report_.warnings, std::exchange(topology_.report.warnings, {}));
@@ -41,16 +43,21 @@ public:
 
   void begin(const access_registry& now) {
     leave_out_unknown_vhosts(now);
-    const bool has_rules = !file_.users.empty() || !file_.vhosts.empty() || !file_.permissions.empty() ||
-                           !file_.topic_permissions.empty() || !file_.policies.empty() ||
-                           !file_.parameters.empty() || !file_.global_parameters.empty();
-    if (!has_rules && topology_.commands.empty() && !report_.left_out.empty()) {
+    progress_->total = rule_count();
+    for (const auto& [vhost, commands] : topology_.commands) progress_->total += commands.size();
+    if (rule_count() == 0 && topology_.commands.empty() && !report_.left_out.empty()) {
       return answer_(refused("nothing in the file can be used: " + told(report_.left_out)));
     }
     hash_next(0);
   }
 
 private:
+  [[nodiscard]] std::size_t rule_count() const {
+    return file_.users.size() + file_.vhosts.size() + file_.permissions.size() +
+           file_.topic_permissions.size() + file_.policies.size() + file_.parameters.size() +
+           file_.global_parameters.size();
+  }
+
   static std::string told(const std::vector<std::string>& texts) {
     constexpr std::size_t told_max = 5;
     std::string out;
@@ -82,6 +89,7 @@ private:
                  [self = shared_from_this(), i](result<password_hash> made) {
                    if (!made) return self->answer_(made.error());
                    self->file_.users[i].value.password = std::move(*made);
+                   self->progress_->done = i + 1;
                    self->hash_next(i + 1);
                  });
       return;
@@ -98,18 +106,34 @@ private:
                    self->report_.taken += left_out->taken;
                    append(self->report_.left_out, std::move(left_out->left_out));
                    append(self->report_.warnings, std::move(left_out->warnings));
+                   self->progress_->done = self->rule_count();
                    self->declare();
                  });
   }
 
+  // Declares one portion after the other, so that the progress is that of what is durable.
   void declare() {
-    if (topology_.commands.empty()) return finish();
-    for (const auto& [vhost, commands] : topology_.commands) report_.taken += commands.size();
-    node_.import_topology(std::move(topology_),
-                          [self = shared_from_this()](const result<std::vector<refused_declaration>>& done) {
-                            if (!done) return self->answer_(done.error());
-                            self->keep(*done);
-                          });
+    constexpr std::size_t portion_max = 2000;
+    imported_topology portion;
+    std::size_t count = 0;
+    while (count < portion_max && !topology_.commands.empty()) {
+      auto& [vhost, commands] = *topology_.commands.begin();
+      auto& next = portion.commands[vhost];
+      for (; count < portion_max && declared_ < commands.size(); ++count)
+        next.push_back(std::move(commands[declared_++]));
+      if (declared_ < commands.size()) break;
+      declared_ = 0;
+      topology_.commands.erase(topology_.commands.begin());
+    }
+    if (count == 0) return keep(refused_);
+    report_.taken += count;
+    node_.import_topology(std::move(portion), [self = shared_from_this(),
+                                               count](const result<std::vector<refused_declaration>>& done) {
+      if (!done) return self->answer_(done.error());
+      self->refused_.insert(self->refused_.end(), done->begin(), done->end());
+      self->progress_->done += count;
+      self->declare();
+    });
   }
 
   // Keeps what was refused: another broker may be able to declare it, so an export gives it back.
@@ -148,17 +172,23 @@ private:
   imported_topology topology_;
   import_report report_;
   answer_function answer_;
+  const std::shared_ptr<import_progress> progress_;
+  std::size_t declared_ = 0;  // commands of the first virtual host in `topology_` that are handed over
+  std::vector<refused_declaration> refused_;
 };
 
 }  // namespace
 
 void import_file(administration& node, std::string_view octets, std::optional<std::string> vhost,
-                 std::function<void(const result<import_report>&)> answer) {
+                 std::function<void(const result<import_report>&)> answer,
+                 std::shared_ptr<import_progress> progress) {
   const auto now = node.access();
   if (!now) return answer(overloaded("the node is starting: ask again when /healthz says ok"));
   auto file = definitions_of(octets, vhost);
   if (!file) return answer(file.error());
-  std::make_shared<file_import>(node, std::move(*file), std::move(vhost), std::move(answer))->begin(*now);
+  std::make_shared<file_import>(node, std::move(*file), std::move(vhost), std::move(answer),
+                                std::move(progress))
+      ->begin(*now);
 }
 
 }  // namespace posthorn::http

@@ -46,19 +46,22 @@ json::object exchange_as_json(const exchange_state& exchange, const vhost_entry*
 }  // namespace
 
 response list_exchanges(const call& asked) {
-  std::vector<json::object> out;
   const auto now = asked.node.topology == nullptr ? 0 : asked.node.topology->now();
-  for (const auto& where : topologies_of(asked)) {
-    const auto first = static_cast<std::ptrdiff_t>(out.size());
-    const auto rules = asked.access->find_vhost(where->vhost());
-    where->for_each_exchange([&](const exchange_state& each) {
-      out.push_back(exchange_as_json(each, rules.get(), where->vhost(), now));
-    });
-    std::sort(out.begin() + first, out.end(), [](const json::object& a, const json::object& b) {
-      return a.at("name").get_string() < b.at("name").get_string();
+  const auto snapshots = topologies_of(asked);
+  std::vector<std::pair<const topology*, const exchange_state*>> found;
+  for (const auto& where : snapshots) {
+    const auto first = static_cast<std::ptrdiff_t>(found.size());
+    where->for_each_exchange([&](const exchange_state& each) { found.emplace_back(where.get(), &each); });
+    std::sort(found.begin() + first, found.end(), [](const auto& a, const auto& b) {
+      return a.second->definition.name < b.second->definition.name;
     });
   }
-  return object_list(asked.request.query, std::move(out));
+  const auto entry = [&](std::size_t i) {
+    const auto& vhost = found[i].first->vhost();
+    return exchange_as_json(*found[i].second, asked.access->find_vhost(vhost).get(), vhost, now);
+  };
+  const auto name = [&](std::size_t i) { return found[i].second->definition.name; };
+  return object_list(asked.request.query, list_source{found.size(), entry, name});
 }
 
 response show_exchange(const call& asked) {

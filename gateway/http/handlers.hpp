@@ -76,6 +76,7 @@ void set_cluster_name(const call& asked, const responder& answer);
 // clients.cpp
 void list_connections(const call& asked, const responder& answer);
 void show_connection(const call& asked, const responder& answer);
+void refuse_sessions(const call& asked, const responder& answer);
 void close_connection_named(const call& asked, const responder& answer);
 response close_connections_of_user(const call& asked);
 response close_connections_to_vhost(const call& asked);
@@ -217,6 +218,7 @@ void delete_user_limit(const call& asked, const responder& answer);
 
 // definitions.cpp
 response export_definitions(const call& asked);
+response list_imports(const call& asked);
 void load_definitions(const call& asked, const responder& answer);
 
 // routes.cpp

@@ -9,6 +9,7 @@
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/letter_case.hpp"
+#include "gateway/http/open_metrics.hpp"
 #include "gateway/http/query.hpp"
 #include "gateway/version.hpp"
 
@@ -72,18 +73,12 @@ response list_problems(const call& asked) {
   return json_response(all);
 }
 
-namespace {
-
-response metrics_response(std::string text) {
-  return {200, "text/plain; version=0.0.4; charset=utf-8", std::move(text), {}};
+response show_metrics(const call& asked) {
+  return metrics_response(asked.request, asked.node.broker.metrics());
 }
 
-}  // namespace
-
-response show_metrics(const call& asked) { return metrics_response(asked.node.broker.metrics()); }
-
 response show_metrics_of_queues(const call& asked) {
-  return metrics_response(asked.node.broker.metrics_of_queues({}));
+  return metrics_response(asked.request, asked.node.broker.metrics_of_queues({}));
 }
 
 // ?family=queue_coarse_metrics&family=queue_consumer_count&vhost=/&queue=REGEX
@@ -99,7 +94,7 @@ response show_detailed_metrics(const call& asked) {
     if (!fits) return error_response(fits.error());
     wanted.chosen = [fits = std::move(*fits)](std::string_view queue) { return fits.matches(queue); };
   }
-  return metrics_response(asked.node.broker.metrics_of_queues(wanted));
+  return metrics_response(asked.request, asked.node.broker.metrics_of_queues(wanted));
 }
 
 namespace {

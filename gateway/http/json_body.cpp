@@ -13,7 +13,7 @@ namespace posthorn::http {
 namespace json = boost::json;
 
 result<json::object> json_body(const request& asked) {
-  if (asked.body.empty()) return json::object{};
+  if (asked.body.empty() || asked.body == "undefined") return json::object{};
   auto parsed = json_value(asked.body);
   if (!parsed) return refused("the body is not JSON: " + parsed.error().text);
   if (parsed->is_null()) return json::object{};

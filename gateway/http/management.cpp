@@ -3,13 +3,14 @@
 #include "access/json_text.hpp"
 #include "gateway/http/compression.hpp"
 #include "gateway/http/form.hpp"
+#include "gateway/http/json_body.hpp"
 #include "gateway/http/login.hpp"
 #include "gateway/http/pages.hpp"
 #include "gateway/http/query.hpp"
 #include "gateway/http/routes.hpp"
+#include "gateway/http/running_imports.hpp"
 #include "gateway/http/samples.hpp"
 #include "gateway/http/sign_in.hpp"
-#include "mailbox/readable_text.hpp"
 
 #include <boost/json/parse.hpp>
 
@@ -33,6 +34,7 @@ struct management {
   run_later later;
   allowed_origins origins;
   mutable sample_book samples{};
+  mutable running_imports imports{};
 
   [[nodiscard]] bool is_refused(const request& asked) const {
     return !asked.is_read() && is_from_elsewhere(asked, origins);
@@ -74,25 +76,16 @@ result<void> take_file_of_form(request& asked) {
   return {};
 }
 
-constexpr std::size_t told_path_max = 1000;
-
-// The log has all orders that change something, also those that were refused: who, from where, what, and what became of it.
-// The path stands there as it came, with names percent-encoded. Bodies have passwords in them, and stay out.
-responder recorded(const management& m, const std::string& name, const request& asked, responder answer) {
-  if (asked.is_read() || asked.method == "OPTIONS") return answer;
-  return [&to = m.node.administration, answer = std::move(answer),
-          what = "order of user '" + one_line(name) + "' from " + asked.remote.to_string() + ": " +
-                 asked.method + ' ' +
-                 one_line(std::string_view{asked.path}.substr(0, told_path_max))](response told) {
-    to.record(what + ": " + std::to_string(told.status));
-    answer(std::move(told));
-  };
+// An order with a broken body is not carried out, even if its handler needs nothing of the body.
+std::optional<response> refusal_of_body(const route& line, const request& asked) {
+  if (line.body != body_rule::any || (line.method != "PUT" && line.method != "POST")) return std::nullopt;
+  const auto fields = json_body(asked);
+  return fields ? std::nullopt : std::optional{error_response(fields.error())};
 }
 
 // The user `name` has shown who it is.
 void run(const management& m, const std::string& name, route_match& found, request& asked,
-         const responder& told) {
-  const auto answer = recorded(m, name, asked, told);
+         const responder& answer) {
   auto access = m.node.administration.access();
   auto who = access ? access->users().find(name) : nullptr;
   if (!who) return answer(unauthorized("wrong user or password"));
@@ -100,10 +93,11 @@ void run(const management& m, const std::string& name, route_match& found, reque
   if (takes_file && is_form(asked.content_type)) {
     if (const auto taken = take_file_of_form(asked); !taken) return answer(error_response(taken.error()));
   }
-  const call one{m.node,   asked,     std::move(found.values), std::move(who), std::move(access),
-                 &m.later, &m.samples};
+  const call one{m.node,     asked,     std::move(found.values), std::move(who), std::move(access), &m.later,
+                 &m.samples, &m.imports};
   if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
+  if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
   found.line->run(one, answer);
 }
 
@@ -122,6 +116,7 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
   const auto pass = asked.authorization.empty() ? pass_of(access.get(), asked) : std::nullopt;
   const auto who = pass ? claim{pass->user} : claim_of(asked);
   if (!who) return answer(refusal_without_login(*m, found, asked));
+  answer = audited(m->node.administration, who->user, asked, std::move(answer));
   if (pass) {
     if (auto refused = refusal_of_page(asked)) return answer(std::move(*refused));
     answer = renewing(access.get(), *pass, asked, std::move(answer));
@@ -256,19 +251,20 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
     const auto pass = head.authorization.empty() ? pass_of(access.get(), head) : std::nullopt;
     const auto who = pass ? claim{pass->user} : claim_of(head);
     if (!who) return answer({.refusal = unauthorized("a user and a password are needed")});
-    if (is_from_elsewhere(head, origins)) return answer({.refusal = refusal_from_elsewhere(head)});
-    log_in(
-        node.broker, *who, head,
-        [node, later, name = who->user, rule, answer](std::optional<response> refused) {
-          if (refused || rule != body_rule::file)
-            return answer({.may_be_large = rule == body_rule::large, .refusal = std::move(refused)});
-          later([node, name, answer] {
-            const auto access = node.administration.access();
-            const auto user = access ? access->users().find(name) : nullptr;
-            if (user && user->may_administer()) return answer({.may_be_large = true});
-            answer({.refusal = error_response(401, "not allowed: the user has not the tag administrator")});
-          });
-        });
+    const auto refuse = audited(node.administration, who->user, head,
+                                [answer](response why) { answer({.refusal = std::move(why)}); });
+    if (is_from_elsewhere(head, origins)) return refuse(refusal_from_elsewhere(head));
+    log_in(node.broker, *who, head,
+           [node, later, name = who->user, rule, answer, refuse](std::optional<response> refused) {
+             if (refused) return refuse(std::move(*refused));
+             if (rule != body_rule::file) return answer({.may_be_large = rule == body_rule::large});
+             later([node, name, answer, refuse] {
+               const auto access = node.administration.access();
+               const auto user = access ? access->users().find(name) : nullptr;
+               if (user && user->may_administer()) return answer({.may_be_large = true});
+               refuse(error_response(401, "not allowed: the user has not the tag administrator"));
+             });
+           });
   };
 }
 

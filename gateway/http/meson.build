@@ -4,6 +4,7 @@ http_live_socket = static_library('http_live_socket', 'live_socket.cpp', include
 
 # The management door: an HTTP server, and what it answers. What it needs from the broker it declares itself.
 http = static_library('http',
+  'audit.cpp', 'import_outcomes.cpp', 'open_metrics.cpp',
   'message.cpp', 'server.cpp', 'session.cpp',
   'authorization.cpp', 'base64.cpp', 'compression.cpp', 'cross_origin.cpp', 'figure.cpp', 'form.cpp', 'json_answer.cpp', 'json_body.cpp', 'listing.cpp', 'object_list.cpp', 'query.cpp', 'samples.cpp', 'topology_order.cpp',
   'call.cpp', 'login.cpp', 'management.cpp', 'pages.cpp', 'route.cpp', 'routes.cpp', 'routing_plan.cpp', 'sign_in.cpp',

@@ -36,7 +36,8 @@ struct request {
   std::string cookie{};           // the header's value, or empty
   bool is_from_page = false;      // it has the header X-Posthorn: 1, which no page of another site can add
   std::string web_socket_key{};   // of a client that asks for a WebSocket; else empty
-  std::string web_socket_protocols{};  // that it speaks
+  std::string web_socket_protocols{};     // that it speaks
+  std::string accept{}, if_none_match{};  // the headers' values, or empty
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

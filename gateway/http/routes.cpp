@@ -228,6 +228,7 @@ constexpr route table[] = {
   {"PUT",    "/api/user-limits/{user}/{limit}",    administrators,       set_user_limit},
   {"DELETE", "/api/user-limits/{user}/{limit}",    administrators,       delete_user_limit},
 
+  {"GET",    "/api/imports",                       administrators,       list_imports},
   {"GET",    "/api/all-configuration",             administrators,       export_definitions},
   {"POST",   "/api/all-configuration",             administrators,       load_definitions,   body_rule::file},
   {"GET",    "/api/definitions",                   administrators,       export_definitions},
@@ -239,6 +240,7 @@ constexpr route table[] = {
   {"GET",    "/api/connections/{connection}",      any_tag,              show_connection},
   {"DELETE", "/api/connections/{connection}",      any_tag,              close_connection_named},
   {"GET",    "/api/connections/{connection}/channels", any_tag,          list_channels},
+  {"GET",    "/api/connections/{connection}/sessions", any_tag,          refuse_sessions},
   {"GET",    "/api/connections/username/{user}",   oneself,              list_connections_of_user},
   {"DELETE", "/api/connections/username/{user}",   oneself,              close_connections_of_user},
   {"DELETE", "/api/connections/vhost/{vhost}",     administrators,       close_connections_to_vhost},

@@ -34,6 +34,7 @@ struct server_limits {
   std::chrono::milliseconds idle_timeout{30'000};         // a connection kept alive, without a request
   std::chrono::milliseconds request_timeout{10'000};      // from its first byte to the end of the answer
   std::chrono::milliseconds large_body_timeout{120'000};  // the same, with a large body
+  std::string path_prefix{};                              // "/mq" makes /mq/api the same as /api
 };
 
 // The decision on a request whose body is still to come.

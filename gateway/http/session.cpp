@@ -48,8 +48,8 @@ std::string head_text_of(const response& answer, unsigned version, bool keep_ali
   if (!answer.body.empty()) out.set(field::content_type, answer.content_type);
   for (const auto& [name, value] : answer.headers) out.insert(name, value);  // there may be several Warnings
   out.keep_alive(keep_alive);
-  if (answer.status != 204)
-    out.content_length(answer.body.size());  // a 204 has neither a body nor its length
+  if (answer.status != 204 && answer.status != 304)
+    out.content_length(answer.body.size());  // 204 and 304 have neither a body nor its length
   std::ostringstream text;
   text << out.base();
   return std::move(text).str();
@@ -333,12 +333,17 @@ request session::head_of(const message_type& message) const {
   }
   const auto question_mark = std::min(target.find('?'), target.size());
   asked.path += target.substr(0, question_mark);
+  if (const auto& prefix = owner_->limits.path_prefix;
+      !prefix.empty() && asked.path.starts_with(prefix + '/'))
+    asked.path.erase(0, prefix.size());
   if (question_mark < target.size()) asked.query = target.substr(question_mark + 1);
   asked.authorization = view(message[field::authorization]);
   asked.origin = view(message[field::origin]);
   asked.reason = view(message["X-Reason"]);
   asked.content_type = view(message[field::content_type]);
   asked.accept_encoding = view(message[field::accept_encoding]);
+  asked.accept = view(message[field::accept]);
+  asked.if_none_match = view(message[field::if_none_match]);
   asked.remote = from_.client;
   asked.is_encrypted = bytes_.is_encrypted();
   asked.certified_user = bytes_.user();

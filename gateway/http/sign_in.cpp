@@ -83,8 +83,6 @@ void answer_sign_in(administration& node, const request& asked, const std::strin
   const browser_pass pass{name, now, now, access->passes().epoch()};
   auto told = answer_about(*who, pass);
   give_pass(told, asked, pass, access->passes().key());
-  node.record("user '" + one_line(name) + "' has signed in to the dashboard from " +
-              asked.remote.to_string());
   answer(std::move(told));
 }
 
@@ -152,7 +150,8 @@ void sign_in(const call& asked, const responder& answer) {
   const http::request head{
       .remote = request.remote, .host = request.host, .is_encrypted = request.is_encrypted};
   log_in(asked.node.broker, claim{*name, *password}, request,
-         [node, head, name = *name, answer](std::optional<response> refused) {
+         [node, head, name = *name,
+          answer = audited(*node, *name, request, answer)](std::optional<response> refused) {
            if (refused) {
              std::erase_if(refused->headers, [](const auto& h) { return h.first == "WWW-Authenticate"; });
              return answer(std::move(*refused));

@@ -41,7 +41,7 @@ response show_self(const call& asked) {
 response list_users(const call& asked) {
   std::vector<json::object> out;
   for (const auto& entry : asked.access->exported().users) out.push_back(shown(entry.value));
-  return object_list(asked.request.query, std::move(out));
+  return object_list(asked.request.query, out);
 }
 
 response list_users_without_permissions(const call& asked) {

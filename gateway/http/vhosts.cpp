@@ -52,7 +52,7 @@ response list_vhosts(const call& asked) {
   for (const auto& entry : asked.access->vhosts()) {
     if (!entry->closing && asked.may_see(entry->what.name)) out.push_back(shown(*entry, asked));
   }
-  return object_list(asked.request.query, std::move(out));
+  return object_list(asked.request.query, out);
 }
 
 response show_vhost(const call& asked) {

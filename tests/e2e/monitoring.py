@@ -3,6 +3,7 @@
 POSTHORN_BOARDS=FILE:FILE names further boards, such as RabbitMQ's own, which grafana.com has as 10991.
 """
 import glob
+import importlib.util
 import json
 import os
 import shutil
@@ -19,9 +20,13 @@ global: {{scrape_interval: 1s}}
 scrape_configs:
   - job_name: posthorn
     static_configs: [{{targets: ["127.0.0.1:{port}"]}}]
+  - job_name: objects
+    metrics_path: /metrics/per-object
+    basic_auth: {{username: guest, password: guest}}
+    static_configs: [{{targets: ["127.0.0.1:{port}"]}}]
 """
-# What Grafana puts in for the names in a query.
-GIVEN = {"$__rate_interval": "4s", "$__range": "30s", "$__interval": "4s", "$instance": ".*", "$namespace": "", "$endpoint": "aggregated"}
+# Grafana puts these in for the names in a query.
+GIVEN = {"$__rate_interval": "4s", "$__range": "30s", "$__interval": "4s", "$instance": ".*", "$namespace": ""}
 
 
 def test_the_rules_for_alerts_are_valid(_t):
@@ -29,6 +34,32 @@ def test_the_rules_for_alerts_are_valid(_t):
         raise skip("promtool is not there")
     done = subprocess.run(["promtool", "check", "rules", os.path.join(DEPLOY, "alerts.yaml")], capture_output=True, text=True, check=False)
     equal(done.returncode, 0, done.stdout + done.stderr)
+
+
+def test_open_metrics_have_the_same_series(t):
+    if importlib.util.find_spec("prometheus_client") is None:
+        raise skip("python3-prometheus-client is not there")
+    strict, plain = (importlib.import_module("prometheus_client." + each) for each in ("openmetrics.parser", "parser"))
+    port = free_port()
+    node = t.node(options=["--metrics", f"127.0.0.1:{port}"])
+    door(node).ask("PUT", "queues/%2F/a%22b%5C%C3%B6", {}, 201)
+
+    def series(path, accepted, parser):
+        asked = urllib.request.Request(f"http://127.0.0.1:{port}/metrics{path}",
+                                       headers={"Accept": accepted, "Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q="})
+        with urllib.request.urlopen(asked, timeout=10) as answer:
+            equal("openmetrics" in answer.headers["Content-Type"], parser is strict, accepted)
+            samples = [one for family in parser.text_string_to_metric_families(answer.read().decode()) for one in family.samples]
+        equal({one.timestamp for one in samples}, {None})
+        return {(one.name, one.labels.get("queue")) for one in samples}
+
+    for path, expected in (("", ("rabbitmq_queues_created_total", None)), ("/per-object", ("rabbitmq_queue_info", 'a"b\\ö')),
+                           ("/detailed?family=queue_coarse_metrics", ("rabbitmq_detailed_queue_messages", 'a"b\\ö')),
+                           ("/detailed?family=exchange_metrics", ("rabbitmq_detailed_exchange_messages_published_total", None)),
+                           ("/detailed?family=node_coarse_metrics", ("rabbitmq_detailed_process_open_fds", None))):
+        found = series(path, "application/openmetrics-text;version=1.0.0,text/plain;q=0.5", strict)
+        require(expected in found, f"{path} lacks {expected}")
+        equal(series(path, "application/openmetrics-text;q=0.1,text/plain", plain), found)
 
 
 def queries_of(panels):
@@ -53,11 +84,12 @@ def work_of_all_kinds(api, channel):
 def test_each_panel_of_the_boards_has_data(t):
     if shutil.which("prometheus") is None:
         raise skip("prometheus is not there")
-    node = t.node()
+    metrics_port = free_port()
+    node = t.node(options=["--metrics", f"127.0.0.1:{metrics_port}"])
     api = door(node)
     port, file = free_port(), os.path.join(t.directory, "prometheus.yml")
     with open(file, "w", encoding="utf-8") as configuration:
-        configuration.write(CONFIGURATION.format(port=node.http_port))
+        configuration.write(CONFIGURATION.format(port=metrics_port))
 
     def ask(query):
         address = f"http://127.0.0.1:{port}/api/v1/query?" + urllib.parse.urlencode({"query": query})
@@ -92,9 +124,11 @@ def test_each_panel_of_the_boards_has_data(t):
                     work_of_all_kinds(api, channel)
                     for name, value in {**GIVEN, "$rabbitmq_cluster": cluster}.items():
                         query = query.replace(name, value)
-                    if not ask(query):
-                        without.append(f"{os.path.basename(board)}: {title}: {query}")
-            equal(without, [])
-            t.note(f"{len(boards)} boards")
+                    for each in {query.replace("$endpoint", endpoint) for endpoint in ("aggregated", "per-object")}:
+                        if not ask(each):
+                            without.append(f"{os.path.basename(board)}: {title}: {each}")
+                t.note(f"{os.path.basename(board)}: {len(queries)} queries")
+            require(not without, "\n".join(without))
+            equal(len(ask("posthorn_queue_oldest_message_seconds{queue='orders'}")), 1)
         finally:
             prometheus.terminate()

@@ -1,0 +1,43 @@
+// Knows how far the imports of definitions are that run just now.
+//
+// Threads   any.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace posthorn::http {
+
+struct import_progress {
+  std::string id;                                // its sender chose it
+  std::atomic<std::size_t> done = 0, total = 0;  // objects
+};
+
+class running_imports {
+public:
+  // An import is listed as long as somebody holds its progress.
+  [[nodiscard]] std::shared_ptr<import_progress> begin(std::string id) {
+    auto out = std::make_shared<import_progress>();
+    out->id = std::move(id);
+    const std::lock_guard guard{mutex_};
+    std::erase_if(all_, [](const auto& each) { return each.expired(); });
+    all_.push_back(out);
+    return out;
+  }
+
+  [[nodiscard]] std::vector<std::weak_ptr<const import_progress>> list() const {
+    const std::lock_guard guard{mutex_};
+    return all_;
+  }
+
+private:
+  mutable std::mutex mutex_;
+  std::vector<std::weak_ptr<const import_progress>> all_;
+};
+
+}  // namespace posthorn::http
