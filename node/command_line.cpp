@@ -18,11 +18,13 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn {
 
 exit_code command_context::fail(const error& failure) const {
   err << "posthorn: " << printable(failure.text) << '\n';
+  if (last_failure != nullptr) *last_failure = failure.text;
   switch (failure.code) {
     case errc::unreachable:
     case errc::overloaded: return exit_code::unavailable;
@@ -35,13 +37,20 @@ exit_code command_context::fail(const error& failure) const {
 namespace {
 
 // The commands that need no user of a node.
-constexpr std::array<std::string_view, 8> alone{"backup", "restore",       "verify", "bench",
-                                                "health", "import-config", "init",   "new"};
+constexpr std::array<std::string_view, 9> alone{"backup", "compact",       "restore", "verify", "bench",
+                                                "health", "import-config", "init",    "new"};
 
 // What people do most: --help shows it first.
 constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list",        "messages",
                                                      "actors", "users", "permissions", "definitions",
                                                      "backup", "bench", "init"};
+
+// Commands that belong together share a line, so that --help fits a screen.
+constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
+    {"vhosts,limits", "Virtual hosts; how many connections and queues"},
+    {"restore,verify,compact", "A store without its node: bring back, check, shrink"},
+    {"exchanges,bindings", "Exchanges, and where they lead to"},
+    {"health,alarms", "Whether the node serves; why publishers wait"}};
 
 // Commands come before options: a reader looks for what can be done, then for how.
 class commands_first : public CLI::Formatter {
@@ -52,6 +61,19 @@ public:
                 make_subcommands(app, mode) + make_groups(app, mode);
     while (text.ends_with("\n\n")) text.pop_back();
     return text;
+  }
+
+  std::string make_subcommand(const CLI::App* command) const override {
+    const bool is_on_top = command->get_parent()->get_parent() == nullptr;
+    for (const auto& [names, help] : shared_lines) {
+      const auto all = words_of(names);
+      if (!is_on_top || std::find(all.begin(), all.end(), command->get_name()) == all.end()) continue;
+      if (command->get_name() != all.front()) return {};
+      auto line = "  " + std::string{names};
+      line.resize(get_column_width(), ' ');
+      return line.append(help) + '\n';
+    }
+    return CLI::Formatter::make_subcommand(command);
   }
 };
 
@@ -135,7 +157,8 @@ void add_commands(CLI::App& app, command_context& context) {
   }
 }
 
-int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostream& err) {
+int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostream& err,
+                std::string* why_not) {
   CLI::App app{"Looks after a Posthorn node, checks a store, loads a broker.", "posthorn"};
   app.set_help_flag("-h,--help", "This text; --version prints the version");
   app.set_version_flag("--version", "posthorn " + std::string{product_version})->group("");
@@ -144,7 +167,7 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
   app.require_subcommand(1);
   app.fallthrough();
 
-  command_context context{{}, false, false, out, err, {}, {}};
+  command_context context{{}, false, false, out, err, {}, {}, why_not};
   if (&out == &std::cout) context.screen = terminal_of_standard_output();
   std::string password_file;
   add_options(app, context, password_file);
@@ -162,7 +185,7 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
     if (failure.get_exit_code() == 0) return app.exit(failure, out, err);
     const auto advice = std::find_if(words.begin(), words.end(),
                                      [](const std::string& word) { return !advice_about(word).empty(); });
-    if (advice != words.end()) {
+    if (advice != words.end() && app.get_subcommands().empty()) {
       err << "posthorn: there is no " << *advice << " here: " << advice_about(*advice) << '\n';
       return to_int(exit_code::wrong_usage);
     }
@@ -182,8 +205,15 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
 }  // namespace
 
 int run_command_line(std::vector<std::string> arguments, std::ostream& out, std::ostream& err) {
-  const int code = run_command(std::move(arguments), out, err);
+  const int code = run_command(std::move(arguments), out, err, nullptr);
   return finish_output(out, err, "posthorn", code);
+}
+
+int run_called_as(std::string_view program, const std::vector<std::string>& arguments, std::ostream& out,
+                  std::ostream& err) {
+  std::string why_not;
+  const int code = run_command(arguments_of(program, arguments), out, err, &why_not);
+  return exit_code_of(program, arguments, finish_output(out, err, "posthorn", code), why_not);
 }
 
 }  // namespace posthorn

@@ -17,6 +17,7 @@ node_base = static_library('node_base',
   'load/load.cpp', 'load/load_connection.cpp', 'load/load_thread.cpp', 'load/process_memory.cpp',
   'load/producer.cpp', 'load/rate_plan.cpp', 'load/request_pipe.cpp', 'load/size_plan.cpp', 'load/topology_plan.cpp',
   'commands/durable.cpp', 'commands/streams.cpp', 'commands/trace.cpp',
+  'commands/admin_words.cpp', 'commands/definitions_upload.cpp',
   include_directories: root_inc, cpp_args: node_args,
   dependencies: [persist_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
   cpp_pch: command_pch)
@@ -29,8 +30,8 @@ node = static_library('node', 'daemon.cpp', 'first_definitions.cpp', 'first_star
 node_dep = declare_dependency(link_with: node, include_directories: root_inc, compile_args: node_args,
   dependencies: [node_base_dep, gateway_dep, actors_dep])
 
-executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep, install: true, install_tag: 'node')
-executable('posthorn', 'posthorn.cpp', include_directories: root_inc, dependencies: node_base_dep, install: true, install_tag: 'node')
+posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep, install: true, install_tag: 'node')
+posthorn_program = executable('posthorn', 'posthorn.cpp', include_directories: root_inc, dependencies: node_base_dep, install: true, install_tag: 'node')
 
 # posthornd with defects on demand, for the tests that prove that the checkers can fail. Never installed.
 if get_option('tests')

@@ -1,6 +1,5 @@
 #include "node/command_line.hpp"
 #include "node/commands/ending_signals.hpp"
-#include "node/commands/familiar_words.hpp"
 #include "node/standard_output.hpp"
 
 #include <filesystem>
@@ -11,7 +10,5 @@ int main(int argc, char** argv) {
   const posthorn::standard_output checked;
   posthorn::end_on_signals();
   const auto called = argc > 0 ? std::filesystem::path{argv[0]}.filename().string() : std::string{};
-  const int code = posthorn::run_command_line(posthorn::arguments_of(called, {argv + 1, argv + argc}),
-                                              std::cout, std::cerr);
-  return posthorn::exit_code_of(called, code);
+  return posthorn::run_called_as(called, {argv + 1, argv + argc}, std::cout, std::cerr);
 }

@@ -12,7 +12,7 @@ persist = static_library('persist',
   'message_record.cpp', 'past_deliveries_table.cpp', 'pending_erasures.cpp', 'read_ahead.cpp', 'recent_changes.cpp', 'record.cpp',
   'recovery.cpp', 'recovery_definitions.cpp', 'recovery_messages.cpp', 'seen_table.cpp', 'store.cpp', 'store_copy.cpp', 'store_file.cpp',
   'store_full_disk.cpp', 'store_log.cpp', 'store_reading.cpp', 'store_room.cpp', 'store_tables.cpp', 'transaction.cpp',
-  'tree_events.cpp', 'trial_read.cpp', 'verify.cpp',
+  'tree_events.cpp', 'trial_read.cpp', 'verify.cpp', 'compaction.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
 persist_dep = declare_dependency(link_with: persist, include_directories: root_inc,
@@ -23,4 +23,4 @@ persist_headers = files('access_table.hpp', 'actor_records.hpp', 'actor_tables.h
   'file_system.hpp', 'flat_message.hpp', 'kept_clock.hpp', 'keys.hpp', 'lock_file.hpp', 'message_record.hpp',
   'past_deliveries_table.hpp', 'pending_erasures.hpp', 'read_ahead.hpp', 'recent_changes.hpp', 'record.hpp', 'recovered_store.hpp',
   'recovery.hpp', 'seen_table.hpp', 'store.hpp', 'store_copy.hpp', 'store_file.hpp', 'store_room.hpp', 'store_tables.hpp',
-  'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp')
+  'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp', 'compaction.hpp')

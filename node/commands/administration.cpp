@@ -2,6 +2,7 @@
 // the rules for its queues. docs/access.md explains them.
 #include "node/commands/answer_field.hpp"
 #include "node/commands/command.hpp"
+#include "node/commands/definitions_upload.hpp"
 #include "node/commands/order.hpp"
 #include "node/commands/password_prompt.hpp"
 #include "node/commands/text_table.hpp"
@@ -38,6 +39,7 @@ struct access_options {
   std::vector<std::string> tags;
   std::int64_t priority = 0, value = 0;
   bool of_operator = false, has_vhost = false, has_user = false, if_exists = false, if_missing = false;
+  bool lists_each = false, is_hashed = false, is_global = false;
 };
 using options_ptr = std::shared_ptr<access_options>;
 
@@ -132,7 +134,8 @@ exit_code put_user(const command_context& c, const access_options& o, bool is_ne
   if (password->starts_with(' ') || password->ends_with(' ')) {
     c.err << "posthorn: warning: the password has a space around it, which is part of it\n";
   }
-  json::object body{{"password", text_of(*password)}};
+  json::object body;
+  body[o.is_hashed ? "password_hash" : "password"] = text_of(*password);
   if (is_new) body["tags"] = tags_of(c, o);
   return order(c, "PUT", "/api/users/" + percent_encoded(o.name) + (is_new ? "?if-new" : "?if-present"), body,
                is_new ? "added user " + o.name + ": give it permissions with `posthorn permissions set`"
@@ -180,6 +183,8 @@ void add_users(CLI::App& app, command_context& context) {
                 [](const command_context& c, const access_options& o) { return put_user(c, o, true); });
   added.needs("NAME", &access_options::name, "Of the user");
   added.takes("PASSWORD", &access_options::password, "Asked for; or a line on standard input");
+  added.app->add_flag("--pre-hashed-password", added.options->is_hashed,
+                      "PASSWORD is a salted SHA-256, in Base64");
   with_tags(added, "--tags", false);
   users
       .add("password", "Give a user another password",
@@ -431,13 +436,26 @@ void add_limits(CLI::App& app, command_context& context) {
   of_user(clear, "The user");
 }
 
+exit_code close_everywhere(const command_context& c, const std::string& reason) {
+  const auto vhosts = http_get_list(c.access, "/api/vhosts?columns=name");
+  if (!vhosts) return c.fail(vhosts.error());
+  for (const auto& each : *vhosts) {
+    const auto name = text_at(each, "name");
+    const auto code = order(c, "DELETE", "/api/connections/vhost/" + percent_encoded(name), std::nullopt,
+                            "asked those of " + name + " to go", reason);
+    if (code != exit_code::ok) return code;
+  }
+  return exit_code::ok;
+}
+
 void add_connections(CLI::App& app, command_context& context) {
   group connections{app, context, "connections", "Those of clients"};
   auto close = connections.add(
       "close", "Close all of one virtual host or user",
       [](const command_context& c, const access_options& o) {
-        if (o.has_vhost == o.has_user) {
-          c.err << "posthorn: say whose: either --vhost NAME or --user NAME\n";
+        if (o.is_global && !o.has_vhost && !o.has_user) return close_everywhere(c, o.reason);
+        if (o.is_global || o.has_vhost == o.has_user) {
+          c.err << "posthorn: say whose: either --vhost NAME or --user NAME, or --global\n";
           return exit_code::wrong_usage;
         }
         const auto path =
@@ -446,6 +464,7 @@ void add_connections(CLI::App& app, command_context& context) {
       });
   close.in_vhost(true).needs("REASON", &access_options::reason, "What clients are told");
   of_user(close, "The user");
+  close.app->add_flag("--global", close.options->is_global, "Those of all virtual hosts");
 }
 
 exit_code export_definitions(const command_context& c, const access_options& o) {
@@ -463,30 +482,7 @@ exit_code export_definitions(const command_context& c, const access_options& o) 
 }
 
 exit_code read_definitions(const command_context& c, const access_options& o) {
-  const auto body = whole_input(o.file);
-  if (!body) return c.fail(body.error());
-  const auto path = "/api/definitions" + (o.has_vhost ? '/' + percent_encoded(o.vhost) : std::string{});
-  const auto done =
-      http_order_ok(c.access, {"POST", path + "?report=true", *body, ""}, std::chrono::minutes{10});
-  if (!done) return c.fail(done.error());
-  boost::system::error_code none;
-  const auto report = json::parse(done->body, none);  // older nodes have no such answer
-  if (c.is_json) {
-    if (!done->body.empty()) c.out << done->body << '\n';
-    return exit_code::ok;
-  }
-  const auto& left_out = part(report, "left_out");
-  for (const auto* texts : {&left_out, &part(report, "warnings")}) {
-    if (!texts->is_array()) continue;
-    const auto* const what = texts == &left_out ? "left out: " : "warning: ";
-    for (const auto& each : texts->get_array())
-      c.err << "posthorn: " << what << printable(cell_of(each)) << '\n';
-  }
-  c.out << "imported " << (o.file == "-" ? "standard input" : printable(o.file));
-  if (left_out.is_array() && !left_out.get_array().empty())
-    c.out << " but for " << left_out.get_array().size() << " entries";
-  c.out << '\n';
-  return exit_code::ok;
+  return send_definitions(c, o.file, o.has_vhost ? std::optional{o.vhost} : std::nullopt, o.lists_each);
 }
 
 void add_definitions(CLI::App& app, command_context& context) {
@@ -494,9 +490,11 @@ void add_definitions(CLI::App& app, command_context& context) {
   definitions.add("export", "Write users, virtual hosts, queues, bindings, …", export_definitions)
       .in_vhost(true)
       .takes("FILE", &access_options::file, "Without it: standard output");
-  definitions.add("import", "Read such a file; what is there and not in it, stays", read_definitions)
-      .in_vhost(true)
-      .needs("FILE", &access_options::file, "As RabbitMQ or Posthorn wrote it; -: standard input");
+  auto reading =
+      definitions.add("import", "Read such a file; what is there and not in it, stays", read_definitions)
+          .in_vhost(true)
+          .needs("FILE", &access_options::file, "As RabbitMQ or Posthorn wrote it; -: standard input");
+  reading.app->add_flag("--each", reading.options->lists_each, "List what became of each object");
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // posthorn backup: copies the store of a node, which may run meanwhile, into a directory, a file or a pipe.
 // posthorn restore: makes a data directory of such a copy.
+// posthorn compact: puts such a copy, which has no free pages, in the place of the store.
 #include "persist/backup.hpp"
 #include "gateway/version.hpp"
 #include "node/commands/command.hpp"
@@ -7,6 +8,7 @@
 #include "node/commands/text_table.hpp"
 #include "node/commands/work_progress.hpp"
 #include "persist/archive.hpp"
+#include "persist/compaction.hpp"
 #include "persist/damage_guard.hpp"
 #include "persist/file_system.hpp"
 #include "persist/store_copy.hpp"
@@ -151,6 +153,19 @@ exit_code restore_store(const command_context& context, const backup_options& op
   return exit_code::ok;
 }
 
+exit_code shrink_store(const command_context& context, const std::string& directory) {
+  const damage_guard guard{"posthorn", directory};
+  const auto before = size_of_store(directory);
+  work_progress progress{context.err, "MiB", before >> 20, context.is_json};
+  const auto begin = std::chrono::steady_clock::now();
+  const auto size = compact_store(directory, [&](std::uint64_t written) { progress.show(written >> 20); });
+  progress.clear();
+  if (!size) return failed_copy(context, size.error());
+  tell(context.out, context.is_json, directory + " had " + with_thousands(before) + " bytes, and is compact",
+       "directory", directory, *size, std::chrono::steady_clock::now() - begin);
+  return exit_code::ok;
+}
+
 }  // namespace
 
 void add_backup(CLI::App& app, command_context& context) {
@@ -181,6 +196,15 @@ void add_backup(CLI::App& app, command_context& context) {
       ->option_text(" ");
   restore->callback(
       [&context, back] { context.action = [&context, back] { return restore_store(context, *back); }; });
+
+  auto* compact = app.add_subcommand("compact", "Shrink the file of a store that no node is using");
+  const auto directory = std::make_shared<std::string>();
+  compact->add_option("DATA_DIR", *directory, "The data directory of a stopped node")
+      ->required()
+      ->option_text(" ");
+  compact->callback([&context, directory] {
+    context.action = [&context, directory] { return shrink_store(context, *directory); };
+  });
 }
 
 }  // namespace posthorn

@@ -23,6 +23,7 @@ struct command_context {
   std::ostream& err;
   terminal screen;  // that `out` is shown on
   std::function<exit_code()> action;
+  std::string* last_failure = nullptr;  // `fail` leaves its sentence there
 
   // One line to `err`; the exit code that fits the error.
   [[nodiscard]] exit_code fail(const error& failure) const;

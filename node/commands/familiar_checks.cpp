@@ -1,4 +1,4 @@
-// What rabbitmq-diagnostics and rabbitmq-queues tell of a node, for scripts that watch it:
+// These commands tell of a node as rabbitmq-diagnostics and rabbitmq-queues do, for scripts that watch it:
 //
 //   rabbitmq-diagnostics -q check_port_listener 5672
 //   rabbitmq-queues quorum_status -p / orders
@@ -29,7 +29,7 @@ namespace {
 namespace json = boost::json;
 
 struct given_words {
-  std::string vhost = "/", word, unit = "weeks", formatter;
+  std::string vhost = "/", word, unit = "weeks", size_unit = "gb", formatter;
   unsigned within = 4;
 };
 
@@ -80,11 +80,11 @@ exit_code memory_breakdown(const command_context& context, const given_words& gi
     all += parts.back().first;
   }
   std::sort(parts.rbegin(), parts.rend());
-  constexpr double gigabyte = 1e9;
+  const double unit = given.size_unit.starts_with('g') ? 1e9 : given.size_unit.starts_with('m') ? 1e6 : 1;
   for (const auto& [bytes, name] : parts) {
     const auto share = all == 0 ? 0.0 : 100.0 * static_cast<double>(bytes) / static_cast<double>(all);
-    context.out << name << ": " << std::setprecision(4) << static_cast<double>(bytes) / gigabyte << " gb ("
-                << share << "%)\n";
+    context.out << name << ": " << std::setprecision(unit == 1 ? 15 : 4) << static_cast<double>(bytes) / unit
+                << ' ' << given.size_unit << " (" << std::setprecision(4) << share << "%)\n";
   }
   return exit_code::ok;
 }
@@ -108,11 +108,48 @@ exit_code server_version(const command_context& context, const given_words&) {
   return exit_code::ok;
 }
 
+exit_code show_environment(const command_context& context, const given_words&) {
+  const auto text = http_get_ok(context.access, "/api/config/effective");
+  if (!text) return context.fail(text.error());
+  context.out << *text;
+  return exit_code::ok;
+}
+
+exit_code show_hash(const command_context& context, const given_words& given) {
+  const auto made = http_get_json(context.access, "/api/auth/hash_password/" + percent_encoded(given.word));
+  if (!made) return context.fail(made.error());
+  context.out << printable(text_at(*made, "ok")) << '\n';
+  return exit_code::ok;
+}
+
+exit_code auth_attempts(const command_context& context, const given_words&) {
+  const auto overview = http_get_json(context.access, "/api/overview");
+  if (!overview) return context.fail(overview.error());
+  return list(context, "/api/auth/attempts/" + percent_encoded(text_at(*overview, "node")),
+              {{"PROTOCOL", "protocol"},
+               {"ATTEMPTS", "auth_attempts"},
+               {"FAILED", "auth_attempts_failed"},
+               {"SUCCEEDED", "auth_attempts_succeeded"}});
+}
+
+exit_code check_deprecated(const command_context& context, const given_words&) {
+  const auto used = http_get_list(context.access, "/api/deprecated-features/used");
+  if (!used) return context.fail(used.error());
+  if (!used->empty()) return context.fail(refused("some are used: see list_deprecated_features --used"));
+  if (!context.is_quiet) context.out << "ok\n";
+  return exit_code::ok;
+}
+
+exit_code check_leaders(const command_context& context, const given_words& given) {
+  return check(context,
+               "quorum-queues-without-elected-leaders/all-vhosts/pattern/" + percent_encoded(given.word));
+}
+
 struct familiar_check {
   const char *name, *word;  // which word it needs; null: none
   exit_code (*run)(const command_context&, const given_words&);
 };
-constexpr std::array<familiar_check, 10> checks = {
+constexpr std::array<familiar_check, 17> checks = {
     {{"check_port_listener", "PORT",
       [](const command_context& c, const given_words& g) {
         return check(c, "port-listener/" + percent_encoded(g.word));
@@ -127,6 +164,15 @@ constexpr std::array<familiar_check, 10> checks = {
       }},
      {"check_if_node_is_quorum_critical", nullptr,
       [](const command_context& c, const given_words&) { return check(c, "node-is-quorum-critical"); }},
+     {"check_if_any_deprecated_features_are_used", nullptr, check_deprecated},
+     {"check_for_quorum_queues_without_an_elected_leader", "PATTERN", check_leaders},
+     {"check_alarms", nullptr,
+      [](const command_context& c, const given_words&) { return check(c, "alarms"); }},
+     {"check_local_alarms", nullptr,
+      [](const command_context& c, const given_words&) { return check(c, "local-alarms"); }},
+     {"environment", nullptr, show_environment},
+     {"hash_password", "PASSWORD", show_hash},
+     {"list_node_auth_attempts", nullptr, auth_attempts},
      {"listeners", nullptr, listeners},
      {"memory_breakdown", nullptr, memory_breakdown},
      {"quorum_status", "QUEUE", quorum_status},
@@ -151,7 +197,13 @@ void add_familiar_checks(CLI::App& app, command_context& context) {
     command->fallthrough();
     command->group("");
     if (each.word != nullptr) command->add_option(each.word, given->word)->required()->option_text(" ");
-    if (each.run == &quorum_status)
+    if (each.run == &check_leaders) command->add_flag("--across-all-vhosts", "All are looked at anyway");
+    if (each.run == &memory_breakdown) {
+      command->add_option("--unit", given->size_unit, "bytes, mb or gb (gb)")
+          ->option_text("UNIT")
+          ->transform(CLI::IsMember({"bytes", "mb", "megabytes", "gb", "gigabytes"}, CLI::ignore_case));
+    }
+    if (each.run == &quorum_status || each.run == &check_leaders)
       command->add_option("--vhost", given->vhost, "The virtual host (/)")->option_text("NAME");
     if (each.run == &listeners || each.run == &memory_breakdown) {
       command->add_option("--formatter", given->formatter, "json")

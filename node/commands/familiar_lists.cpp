@@ -30,7 +30,7 @@ struct familiar_list {
   const char* heading;
   bool has_titles = true;
 };
-constexpr std::array<familiar_list, 18> lists = {
+constexpr std::array<familiar_list, 20> lists = {
     {{"list_queues", "/api/queues/{vhost}", "name messages", "Listing queues for vhost {vhost} ..."},
      {"list_exchanges", "/api/exchanges/{vhost}", "name type", "Listing exchanges for vhost {vhost} ..."},
      {"list_bindings", "/api/bindings/{vhost}",
@@ -42,6 +42,9 @@ constexpr std::array<familiar_list, 18> lists = {
      {"list_consumers", "/api/consumers/{vhost}",
       "queue_name channel_pid consumer_tag ack_required prefetch_count active arguments",
       "Listing consumers in vhost {vhost} ..."},
+     {"list_nodes", "/api/nodes", "name type mem_used", "Listing nodes ..."},
+     {"list_overview", "/api/overview",
+      "rabbitmq_version cluster_name queue_totals.messages object_totals.queues", "Showing the overview ..."},
      {"list_users", "/api/users", "user tags", "Listing users ..."},
      {"list_vhosts", "/api/vhosts", "name", "Listing vhosts ..."},
      {"list_permissions", "/api/vhosts/{vhost}/permissions", "user configure write read",
@@ -65,7 +68,7 @@ constexpr std::array<familiar_list, 18> lists = {
      {"list_global_parameters", "/api/global-parameters", "name value",
       "Listing global runtime parameters ..."}}};
 
-// What the tool calls otherwise than the management API.
+// The tool has other names for these fields than the management API.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 10> fields = {
     {{"user", "name"},
      {"pid", "name"},
@@ -100,7 +103,7 @@ constexpr std::string_view at_times =
 struct wishes {
   std::string vhost = "/", formatter = "table";
   std::vector<std::string> words;
-  bool is_quiet = false, is_silent = false, are_used = false;
+  bool is_quiet = false, is_silent = false, are_used = false, of_all_vhosts = false, are_offline = false;
   bool has_json_in_text = false;  // rabbitmqctl has JSON in a text in JSON
 };
 
@@ -140,6 +143,27 @@ std::string filled(std::string text, const wishes& wanted, const std::string& na
   return text;
 }
 
+result<json::array> entries_for(const command_context& context, const familiar_list& what,
+                                const wishes& wanted, const std::string& name) {
+  std::string path = what.path;
+  for (const std::string_view one : {"/vhosts/{vhost}", "/{vhost}"}) {
+    if (const auto at = path.find(one); wanted.of_all_vhosts && at != std::string::npos)
+      path.erase(at, one.size());
+  }
+  auto found = http_get_json(context.access, filled(path, wanted, name, true));
+  if (!found) return found.error();
+  json::array out;
+  if (found->is_object()) out.push_back(*found);
+  // Every queue is on the node that has just answered, so that none is offline.
+  if (!found->is_array() || wanted.are_offline) return out;
+  const bool is_cut_here = path == "/api/parameters" && !wanted.of_all_vhosts;
+  for (auto& each : found->get_array()) {
+    if (each.is_object() && (!is_cut_here || text_at(each, "vhost") == wanted.vhost))
+      out.push_back(std::move(each));
+  }
+  return out;
+}
+
 exit_code print(const command_context& context, const familiar_list& what, wishes wanted) {
   std::string name;
   if (std::string_view{what.path}.find("{name}") != std::string_view::npos) {
@@ -147,7 +171,7 @@ exit_code print(const command_context& context, const familiar_list& what, wishe
     name = wanted.words.front();
     wanted.words.erase(wanted.words.begin());
   }
-  const auto found = http_get_list(context.access, filled(what.path, wanted, name, true));
+  const auto found = entries_for(context, what, wanted, name);
   if (!found) return context.fail(found.error());
   for (const auto& column : wanted.words) {
     if (found->empty() || is_column(*found, column)) continue;
@@ -188,9 +212,14 @@ void add_familiar_lists(CLI::App& app, command_context& context) {
     command->add_option("--formatter", wanted->formatter, "table, csv, json; or one of rabbitmqadmin's")
         ->option_text("FORMAT")
         ->check(CLI::IsMember({"table", "pretty_table", "csv", "json", "tsv", "kvp", "long", "bash",
-                               "raw_json", "pretty_json"}));
+                               "raw_json", "pretty_json", "boxes"}));
     command->add_flag("-q,--quiet", wanted->is_quiet, "Without the first line");
     command->add_flag("-s,--silent,--no-table-headers", wanted->is_silent, "Nothing but the rows");
+    command->add_flag("--all-vhosts", wanted->of_all_vhosts, "In all virtual hosts");
+    if (std::string_view{what.name} == "list_queues") {
+      command->add_flag("--online,--local")->group("");
+      command->add_flag("--offline", wanted->are_offline)->group("");
+    }
     command->add_flag("--json-in-text", wanted->has_json_in_text)->group("");
     if (std::string_view{what.path}.ends_with("{used}"))
       command->add_flag("--used", wanted->are_used, "Only those that somebody uses");

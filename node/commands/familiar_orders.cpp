@@ -3,6 +3,7 @@
 //   posthorn declare queue name=orders durable=true
 //   posthorn publish exchange=amq.default routing_key=orders payload=hello
 //   posthorn get queue=orders count=5
+#include "gateway/http/base64.hpp"
 #include "node/commands/answer_field.hpp"
 #include "node/commands/command.hpp"
 #include "node/commands/list_formats.hpp"
@@ -35,13 +36,13 @@ namespace json = boost::json;
 
 using given_values = std::map<std::string, std::string, std::less<>>;
 
-// What can be declared and deleted. In a path, {x} is the value of x, which has to be there.
+// These objects can be declared and deleted. In a path, {x} is the value of x, which has to be there.
 struct familiar_object {
   std::string_view name, path;
   std::string_view fields;  // of the body, beside those of the path
 };
 constexpr std::array<familiar_object, 8> objects = {
-    {{"queue", "/api/queues/{vhost}/{name}", "durable auto_delete arguments node"},
+    {{"queue", "/api/queues/{vhost}/{name}", "durable auto_delete arguments node queue_type"},
      {"exchange", "/api/exchanges/{vhost}/{name}", "type durable auto_delete internal arguments"},
      {"binding", "/api/bindings/{vhost}/e/{source}/{destination_type}/{destination}",
       "routing_key arguments"},
@@ -94,14 +95,27 @@ result<json::value> json_in(const std::string& name, const std::string& text) {
   return out;
 }
 
+// Refuses a word that `fields` lacks, and says which one is right.
+result<void> check_words(std::string_view what, std::string_view fields, const given_values& values) {
+  const auto known = words_of(fields);
+  for (const auto& [name, value] : values) {
+    if (std::find(known.begin(), known.end(), name) != known.end()) continue;
+    const auto wrong = "a " + std::string{what} + " has no '" + name + "': ";
+    if (name == "max_unacknowledged_deliveries") {
+      return refused(wrong + "queue_type=quorum arguments='{\"x-delivery-limit\":" + value +
+                     "}' limits how often a message comes, and a consumer's prefetch how many it holds");
+    }
+    const auto near = closest_word(name, known);
+    return refused(wrong + (near.empty() ? "there are " + std::string{fields}
+                                         : "did you mean '" + std::string{near} + "'?"));
+  }
+  return {};
+}
+
 result<json::object> body_of(const familiar_object& what, const given_values& values) {
+  if (const auto known = check_words(what.name, what.fields, values); !known) return known.error();
   json::object out;
   for (const auto& [name, value] : values) {
-    const auto padded = ' ' + std::string{what.fields} + ' ';
-    if (padded.find(' ' + name + ' ') == std::string::npos) {
-      return refused("a " + std::string{what.name} + " has no '" + name + "': there are " +
-                     std::string{what.fields});
-    }
     if (name == "arguments" || name == "definition" || name == "priority") {
       auto parsed = json_in(name, value);
       if (!parsed) return parsed.error();
@@ -109,6 +123,12 @@ result<json::object> body_of(const familiar_object& what, const given_values& va
     } else {
       out[name] = json::string(value.data(), value.size());
     }
+  }
+  if (const auto type = values.find("queue_type"); type != values.end()) {
+    out.erase("queue_type");
+    auto* const arguments = out.emplace("arguments", json::object{}).first->value().if_object();
+    if (arguments == nullptr) return refused("the value of arguments is no JSON object");
+    (*arguments)["x-queue-type"] = type->second;
   }
   return out;
 }
@@ -163,6 +183,9 @@ exit_code declare(const command_context& context, familiar_words given) {
   if (!values) return context.fail(values.error());
   // rabbitmqadmin declares what lasts, unless it is told otherwise.
   if (what->name == "queue" || what->name == "exchange") values->emplace("durable", "true");
+  if (what->name == "queue") {
+    if (const auto type = values->extract("type")) values->emplace("queue_type", type.mapped());
+  }
   const auto path = path_for(what->path, *values);
   if (!path) return context.fail(path.error());
   const auto body = body_of(*what, *values);
@@ -189,6 +212,11 @@ exit_code remove(const command_context& context, familiar_words given) {
     key = key_in_form_encoding(routing.mapped());
   auto path = path_for(what->path, *values);
   if (!path) return context.fail(path.error());
+  // A condition that nobody reads must not pass for one that was met.
+  if (!values->empty()) {
+    return context.fail(refused("delete takes no '" + values->begin()->first +
+                                "': posthorn queues delete has --if-empty and --if-unused"));
+  }
   if (what->name == "binding") *path += '/' + percent_encoded(key);
   return order(context, "DELETE", *path, std::nullopt, std::string{what->name} + " deleted");
 }
@@ -205,19 +233,28 @@ exit_code purge(const command_context& context, familiar_words given) {
 exit_code publish(const command_context& context, const familiar_words& given) {
   auto values = values_for(objects[0], given);
   if (!values) return context.fail(values.error());
-  values->emplace("exchange", "amq.default");
+  if (auto& exchange = (*values)["exchange"]; exchange.empty()) exchange = "amq.default";
   const auto path = path_for("/api/exchanges/{vhost}/{exchange}/publish", *values);
   if (!path) return context.fail(path.error());
+  if (const auto known =
+          check_words("message", "routing_key payload payload_encoding properties content_type", *values);
+      !known)
+    return context.fail(known.error());
   if (!values->contains("payload")) {
-    values->emplace("payload", std::string{std::istreambuf_iterator<char>{std::cin}, {}});
+    // JSON holds only text, and standard input may hold any octets.
+    const std::string octets{std::istreambuf_iterator<char>{std::cin}, {}};
+    const bool is_raw = values->emplace("payload_encoding", "base64").second;
+    values->emplace("payload", is_raw ? http::base64_of(octets) : octets);
   }
   const auto text = [&](const char* name, const char* otherwise) {
     const auto found = values->find(name);
     const std::string& value = found == values->end() ? otherwise : found->second;
     return json::string(value.data(), value.size());
   };
-  const auto properties = json_in("properties", std::string{text("properties", "{}")});
+  auto properties = json_in("properties", std::string{text("properties", "{}")});
   if (!properties) return context.fail(properties.error());
+  if (values->contains("content_type") && properties->is_object())
+    properties->get_object()["content_type"] = text("content_type", "");
   const json::object body{{"routing_key", text("routing_key", "")},
                           {"payload", text("payload", "")},
                           {"payload_encoding", text("payload_encoding", "string")},
@@ -238,6 +275,8 @@ exit_code get(const command_context& context, const familiar_words& given) {
   if (!values) return context.fail(values.error());
   const auto path = path_for("/api/queues/{vhost}/{queue}/get", *values);
   if (!path) return context.fail(path.error());
+  if (const auto known = check_words("get", "count ackmode encoding truncate", *values); !known)
+    return context.fail(known.error());
   values->emplace("count", "1");
   values->emplace("ackmode", "ack_requeue_true");
   values->emplace("encoding", "auto");
@@ -253,9 +292,9 @@ exit_code get(const command_context& context, const familiar_words& given) {
   const auto messages = json::parse(answer->body, failed);
   if (!messages.is_array()) return context.fail(refused("the answer is no list"));
   if (!given.formatter.empty()) {
-    printed_list out{
-        words_of("routing_key exchange message_count payload payload_bytes payload_encoding redelivered"),
-        {}};
+    printed_list out{words_of("routing_key exchange message_count payload payload_bytes payload_encoding "
+                              "properties redelivered"),
+                     {}};
     for (const auto& message : messages.get_array()) {
       auto& row = out.rows.emplace_back();
       for (const auto& column : out.columns) row.push_back(part(message, column));
@@ -286,7 +325,7 @@ struct familiar_verb {
   const char *name, *help;
   exit_code (*run)(const command_context&, familiar_words);
 };
-constexpr std::array<familiar_verb, 6> verbs = {
+constexpr std::array<familiar_verb, 7> verbs = {
     {{"declare", "Make a queue, exchange, binding, user, …: name=VALUE", declare},
      {"delete", "Delete one: name=VALUE", remove},
      {"purge", "Delete the messages of a queue: name=QUEUE", purge},
@@ -294,6 +333,11 @@ constexpr std::array<familiar_verb, 6> verbs = {
       [](const command_context& c, familiar_words given) { return publish(c, given); }},
      {"get", "Look at messages: queue=NAME count=5 ackmode=ack_requeue_true",
       [](const command_context& c, familiar_words given) { return get(c, given); }},
+     {"consume", "Take messages: queue=NAME count=5",
+      [](const command_context& c, familiar_words given) {
+        given.all.insert(given.all.begin(), "ackmode=ack_requeue_false");
+        return get(c, given);
+      }},
      {"close", "Close a connection: name=NAME", close}}};
 
 }  // namespace

@@ -22,8 +22,8 @@ namespace {
 
 namespace json = boost::json;
 
-struct given_words {
-  std::string vhost = "/", user, first, second;
+struct setting_words {
+  std::string vhost = "/", user, first, second, third;
 };
 
 // The limits that somebody has: {"max-queues": 100}.
@@ -70,32 +70,44 @@ exit_code set_limits(const command_context& context, const std::string& path, co
   return exit_code::wrong_usage;
 }
 
-std::string of_vhost(const given_words& given) { return "/api/vhost-limits/" + percent_encoded(given.vhost); }
+std::string of_vhost(const setting_words& given) {
+  return "/api/vhost-limits/" + percent_encoded(given.vhost);
+}
 std::string of_user(const std::string& user) { return "/api/user-limits/" + percent_encoded(user); }
 
-exit_code clear_user_limits(const command_context& context, const given_words& given) {
+exit_code clear_user_limits(const command_context& context, const setting_words& given) {
   if (given.second == "all") return replace_limits(context, of_user(given.first), {});
   return order(context, "DELETE", of_user(given.first) + '/' + percent_encoded(given.second), std::nullopt,
                "there is no limit " + given.second);
 }
 
-exit_code set_parameter(const command_context& context, const given_words& given) {
+std::string of_component(const setting_words& given) {
+  return "/api/parameters/" + percent_encoded(given.first) + '/' + percent_encoded(given.vhost) + '/' +
+         percent_encoded(given.second);
+}
+
+exit_code put_parameter(const command_context& context, const std::string& path, const std::string& text,
+                        const std::string& done) {
   boost::system::error_code failed;
-  const auto value = json::parse(given.second, failed);
+  const auto value = json::parse(text, failed);
   if (failed) {
     context.err << "posthorn: the value is JSON, as '\"hello\"' or '{\"a\": 1}'\n";
     return exit_code::wrong_usage;
   }
-  return order(context, "PUT", "/api/global-parameters/" + percent_encoded(given.first),
-               json::object{{"value", value}}, "set the global parameter " + given.first);
+  return order(context, "PUT", path, json::object{{"value", value}}, done);
 }
 
-exit_code clear_parameter(const command_context& context, const given_words& given) {
+exit_code set_parameter(const command_context& context, const setting_words& given) {
+  return put_parameter(context, "/api/global-parameters/" + percent_encoded(given.first), given.second,
+                       "set the global parameter " + given.first);
+}
+
+exit_code clear_parameter(const command_context& context, const setting_words& given) {
   return order(context, "DELETE", "/api/global-parameters/" + percent_encoded(given.first), std::nullopt,
                "there is no global parameter " + given.first);
 }
 
-exit_code name_cluster(const command_context& context, const given_words& given) {
+exit_code name_cluster(const command_context& context, const setting_words& given) {
   return order(context, "PUT", "/api/cluster-name",
                json::object{{"name", json::string(given.first.data(), given.first.size())}},
                "the cluster is called " + given.first);
@@ -103,37 +115,54 @@ exit_code name_cluster(const command_context& context, const given_words& given)
 
 struct familiar_setting {
   const char *name, *first, *second;  // what it needs; null: nothing
-  exit_code (*run)(const command_context&, const given_words&);
+  exit_code (*run)(const command_context&, const setting_words&);
+  const char* third = nullptr;
 };
-constexpr std::array<familiar_setting, 9> settings = {
+constexpr std::array<familiar_setting, 12> settings = {
     {{"set_vhost_limits", "JSON", nullptr,
-      [](const command_context& c, const given_words& g) { return set_limits(c, of_vhost(g), g.first); }},
+      [](const command_context& c, const setting_words& g) { return set_limits(c, of_vhost(g), g.first); }},
      {"clear_vhost_limits", nullptr, nullptr,
-      [](const command_context& c, const given_words& g) { return replace_limits(c, of_vhost(g), {}); }},
+      [](const command_context& c, const setting_words& g) { return replace_limits(c, of_vhost(g), {}); }},
      {"list_vhost_limits", nullptr, nullptr,
-      [](const command_context& c, const given_words& g) { return show_limits(c, of_vhost(g)); }},
+      [](const command_context& c, const setting_words& g) { return show_limits(c, of_vhost(g)); }},
      {"set_user_limits", "USER", "JSON",
-      [](const command_context& c, const given_words& g) {
+      [](const command_context& c, const setting_words& g) {
         return set_limits(c, of_user(g.first), g.second);
       }},
      {"clear_user_limits", "USER", "LIMIT", clear_user_limits},
      {"list_user_limits", nullptr, nullptr,
-      [](const command_context& c, const given_words& g) { return show_limits(c, of_user(g.user)); }},
+      [](const command_context& c, const setting_words& g) { return show_limits(c, of_user(g.user)); }},
      {"set_global_parameter", "NAME", "JSON", set_parameter},
      {"clear_global_parameter", "NAME", nullptr, clear_parameter},
+     {"set_parameter", "COMPONENT", "NAME",
+      [](const command_context& c, const setting_words& g) {
+        return put_parameter(c, of_component(g), g.third, "set the parameter " + g.second);
+      },
+      "JSON"},
+     {"clear_parameter", "COMPONENT", "NAME",
+      [](const command_context& c, const setting_words& g) {
+        return order_to_delete(c, of_component(g), "there is no parameter " + g.second, false);
+      }},
+     {"close_connection", "NAME", "REASON",
+      [](const command_context& c, const setting_words& g) {
+        return order(c, "DELETE", "/api/connections/" + percent_encoded(g.first), std::nullopt,
+                     "connection closed", g.second);
+      }},
      {"set_cluster_name", "NAME", nullptr, name_cluster}}};
 
 }  // namespace
 
 void add_familiar_settings(CLI::App& app, command_context& context) {
   for (const auto& each : settings) {
-    const auto given = std::make_shared<given_words>();
+    const auto given = std::make_shared<setting_words>();
     auto* const command = app.add_subcommand(each.name, "As rabbitmqctl does");
     command->fallthrough();
     command->group("");
     if (each.first != nullptr) command->add_option(each.first, given->first)->required()->option_text(" ");
     if (each.second != nullptr) command->add_option(each.second, given->second)->required()->option_text(" ");
-    if (std::string_view{each.name}.ends_with("vhost_limits"))
+    if (each.third != nullptr) command->add_option(each.third, given->third)->required()->option_text(" ");
+    if (const std::string_view name = each.name;
+        name.ends_with("vhost_limits") || name == "set_parameter" || name == "clear_parameter")
       command->add_option("--vhost", given->vhost, "The virtual host (/)")->option_text("NAME");
     if (std::string_view{each.name} == "list_user_limits")
       command->add_option("--user", given->user, "Whose")->required()->option_text("NAME");

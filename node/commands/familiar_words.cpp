@@ -1,5 +1,6 @@
 #include "node/commands/familiar_words.hpp"
 
+#include "node/commands/admin_words.hpp"
 #include "node/typed_text.hpp"
 
 #include <algorithm>
@@ -15,84 +16,123 @@ namespace {
 struct translation {
   std::string_view theirs, ours;
 };
-// Of `rabbitmqctl` and `rabbitmq-diagnostics`: orders whose arguments stand in the same order here. Where both words are the same,
+// These orders of `rabbitmqctl` and `rabbitmq-diagnostics` have their arguments in the same order here. Where both words are the same,
 // only the options are.
-constexpr std::array<translation, 44> translations = {
-    {{"add_user", "users add"},
-     {"delete_user", "users delete"},
-     {"change_password", "users password"},
-     {"set_user_tags", "users tags"},
-     {"add_vhost", "vhosts add"},
-     {"delete_vhost", "vhosts delete"},
-     {"set_permissions", "permissions set"},
-     {"clear_permissions", "permissions clear"},
-     {"set_topic_permissions", "permissions set-topic"},
-     {"clear_topic_permissions", "permissions clear-topic"},
-     {"set_policy", "policies set"},
-     {"clear_policy", "policies clear"},
-     {"set_operator_policy", "policies set --operator"},
-     {"clear_operator_policy", "policies clear --operator"},
-     {"trace_on", "vhosts trace"},
-     {"trace_off", "vhosts trace-off"},
-     {"purge_queue", "queues purge"},
-     {"delete_queue", "queues delete"},
-     {"close_all_connections", "connections close"},
-     {"close_all_user_connections", "connections close --user"},
-     {"export_definitions", "definitions export"},
-     {"import_definitions", "definitions import"},
-     {"cluster_status", "status --of-cluster"},
-     {"authenticate_user", "users check"},
-     {"set_vhost_limits", "set_vhost_limits"},
-     {"clear_vhost_limits", "clear_vhost_limits"},
-     {"list_vhost_limits", "list_vhost_limits"},
-     {"set_user_limits", "set_user_limits"},
-     {"clear_user_limits", "clear_user_limits"},
-     {"list_user_limits", "list_user_limits"},
-     {"set_global_parameter", "set_global_parameter"},
-     {"clear_global_parameter", "clear_global_parameter"},
-     {"quorum_status", "quorum_status"},
-     {"ping", "health"},
-     {"check_running", "health"},
-     {"check_virtual_hosts", "health"},
-     {"check_port_connectivity", "health"},
-     {"check_if_metadata_store_initialized", "health"},
-     {"await_startup", "health --wait 300"},
-     {"check_alarms", "alarms list"},
-     {"check_local_alarms", "alarms list"},
-     {"server_version", "--version"},
-     {"version", "--version"},
-     {"help", "--help"}}};
+constexpr auto translations =
+    std::to_array<translation>({{"add_user", "users add"},
+                                {"delete_user", "users delete"},
+                                {"change_password", "users password"},
+                                {"set_user_tags", "users tags"},
+                                {"add_vhost", "vhosts add"},
+                                {"delete_vhost", "vhosts delete"},
+                                {"set_permissions", "permissions set"},
+                                {"clear_permissions", "permissions clear"},
+                                {"set_topic_permissions", "permissions set-topic"},
+                                {"clear_topic_permissions", "permissions clear-topic"},
+                                {"set_policy", "policies set"},
+                                {"clear_policy", "policies clear"},
+                                {"set_operator_policy", "policies set --operator"},
+                                {"clear_operator_policy", "policies clear --operator"},
+                                {"trace_on", "vhosts trace"},
+                                {"trace_off", "vhosts trace-off"},
+                                {"purge_queue", "queues purge"},
+                                {"delete_queue", "queues delete"},
+                                {"close_all_connections", "connections close"},
+                                {"close_all_user_connections", "connections close --user"},
+                                {"export_definitions", "definitions export"},
+                                {"import_definitions", "definitions import"},
+                                {"cluster_status", "status --of-cluster"},
+                                {"authenticate_user", "users check"},
+                                {"set_vhost_limits", "set_vhost_limits"},
+                                {"clear_vhost_limits", "clear_vhost_limits"},
+                                {"list_vhost_limits", "list_vhost_limits"},
+                                {"set_user_limits", "set_user_limits"},
+                                {"clear_user_limits", "clear_user_limits"},
+                                {"list_user_limits", "list_user_limits"},
+                                {"set_global_parameter", "set_global_parameter"},
+                                {"clear_global_parameter", "clear_global_parameter"},
+                                {"quorum_status", "quorum_status"},
+                                {"ping", "health"},
+                                {"check_running", "health"},
+                                {"check_virtual_hosts", "health"},
+                                {"check_port_connectivity", "health"},
+                                {"check_if_metadata_store_initialized", "health"},
+                                {"await_startup", "health --wait 300"},
+                                {"check_alarms", "check_alarms"},
+                                {"check_local_alarms", "check_local_alarms"},
+                                {"server_version", "--version"},
+                                {"version", "--version"},
+                                {"set_parameter", "set_parameter"},
+                                {"clear_parameter", "clear_parameter"},
+                                {"export", "definitions export"},
+                                {"import", "definitions import"},
+                                {"report", "status"},
+                                {"observer", "top"},
+                                {"metadata_store_status", "health"}});
 
-// What scripts expect of a program with one of their names, and `posthorn` does otherwise.
-constexpr std::array<translation, 10> by_their_names = {
-    {{"add_vhost", "vhosts add --if-missing"},
-     {"delete_user", "users delete --if-exists"},
-     {"clear_permissions", "permissions clear --if-exists"},
-     {"alarms", "alarms list"},
-     {"version", "familiar_version"},
-     {"server_version", "familiar_server_version"},
-     {"list_policies", "list_policies --json-in-text"},
-     {"list_operator_policies", "list_operator_policies --json-in-text"},
-     {"list_parameters", "list_parameters --json-in-text"},
-     {"list_global_parameters", "list_global_parameters --json-in-text"}}};
+// Scripts expect this of a program with one of their names, where `posthorn` does otherwise.
+constexpr auto by_their_names =
+    std::to_array<translation>({{"add_vhost", "vhosts add --if-missing"},
+                                {"delete_user", "users delete --if-exists"},
+                                {"clear_permissions", "permissions clear --if-exists"},
+                                {"alarms", "alarms list"},
+                                {"version", "familiar_version"},
+                                {"server_version", "familiar_server_version"},
+                                {"list_policies", "list_policies --json-in-text"},
+                                {"list_operator_policies", "list_operator_policies --json-in-text"},
+                                {"list_parameters", "list_parameters --json-in-text"},
+                                {"list_global_parameters", "list_global_parameters --json-in-text"}});
 
-constexpr std::array<translation, 15> advices = {
+constexpr std::string_view no_cluster = "a node stands alone, for clusters are not there yet";
+constexpr std::string_view no_stream_protocol =
+    "streams are read and written over AMQP: list_connections, list_consumers";
+constexpr std::string_view no_plugins = "there are no plugins: a version has all that it can do";
+constexpr auto advices = std::to_array<translation>(
     {{"stop_app", "a node is stopped with its program: systemctl stop posthorn"},
      {"start_app", "a node is started with its program: systemctl start posthorn"},
      {"stop", "a node is stopped with its program: systemctl stop posthorn"},
      {"shutdown", "a node is stopped with its program: systemctl stop posthorn"},
      {"reset", "an empty node is one with another directory: posthornd --data-dir DIR"},
      {"force_reset", "an empty node is one with another directory: posthornd --data-dir DIR"},
-     {"join_cluster", "a node stands alone, for clusters are not there yet"},
-     {"forget_cluster_node", "a node stands alone, for clusters are not there yet"},
+     {"join_cluster", no_cluster},
+     {"forget_cluster_node", no_cluster},
      {"rotate_logs", "the log goes to standard error: systemd's journal, or who else takes it, rotates it"},
      {"set_log_level", "posthornd --log-level says it; SIGHUP makes a node read its settings file again"},
-     {"environment", "posthornd --print-config shows the settings and where they come from"},
      {"set_vm_memory_high_watermark",
       "the setting memory.high_watermark says it: posthornd --memory-high-watermark"},
      {"set_disk_free_limit", "the setting store.disk_free_min says it: posthornd --store-disk-free-min"},
+     {"grow", no_cluster},
+     {"shrink", no_cluster},
+     {"add_member", no_cluster},
+     {"delete_member", no_cluster},
+     {"transfer_leadership", no_cluster},
+     {"add_replica", no_cluster},
+     {"delete_replica", no_cluster},
+     {"drain", no_cluster},
+     {"revive", no_cluster},
+     {"await_online_quorum_plus_one", no_cluster},
+     {"list_stream_connections", no_stream_protocol},
+     {"list_stream_consumers", no_stream_protocol},
+     {"list_stream_publishers", no_stream_protocol},
+     {"enable", no_plugins},
+     {"disable", no_plugins},
+     {"is_enabled", no_plugins},
+     {"shovels", no_plugins},
+     {"federation", no_plugins},
+     {"feature_flags", no_plugins},
+     {"log_tail", "the log goes to standard error: journalctl -u posthorn -n 50"},
+     {"log_tail_stream", "the log goes to standard error: journalctl -u posthorn -f"},
+     {"consume_event_stream", "bind a queue to the exchange amq.rabbitmq.event, and consume from it"},
+     {"message_size_stats", "/metrics has the histogram rabbitmq_message_size_bytes"},
+     {"maybe_stuck", "posthorn status names the actors that cannot get on"},
+     {"list_policies_that_match", "posthorn list queues --policies shows which apply"},
+     {"reclaim_quorum_memory", "a node gives memory back by itself"},
+     {"restart_stream", "posthorn actors restart /vhosts/VHOST/queues/NAME does it"},
+     {"stream_status", "posthorn list queues --streams shows offsets, segments and lag"},
+     {"peek", "posthorn messages list QUEUE shows messages, and takes none"},
+     {"set_qos", "each consumer sets its own prefetch, with basic.qos"},
      {"eval", "there is no Erlang here"},
-     {"enable_feature_flag", "there are no feature flags here: a version has all that it can do"}}};
+     {"enable_feature_flag", "there are no feature flags here: a version has all that it can do"}});
 
 // Global options with a value, which may stand before the command.
 constexpr std::array<std::string_view, 11> with_value = {
@@ -115,9 +155,9 @@ std::size_t command_in(const std::vector<std::string>& arguments) {
 
 // `list connections user state`, as rabbitmqadmin has it. `list queues` without columns and format is a command of our own.
 bool lists_otherwise(const std::vector<std::string>& arguments, std::size_t at) {
-  constexpr std::array<std::string_view, 12> kinds = {
-      "exchanges", "bindings",    "connections", "channels",          "consumers",  "users",
-      "vhosts",    "permissions", "policies",    "operator_policies", "parameters", "global_parameters"};
+  constexpr std::array<std::string_view, 13> kinds = {
+      "nodes",  "exchanges",   "bindings", "connections",       "channels",   "consumers",        "users",
+      "vhosts", "permissions", "policies", "operator_policies", "parameters", "global_parameters"};
   if (arguments[at] != "queues") return has(kinds, arguments[at]);
   return has(arguments, "--formatter") || (at + 1 < arguments.size() && !arguments[at + 1].starts_with('-'));
 }
@@ -141,7 +181,7 @@ std::vector<std::string> own_options(std::vector<std::string> given, bool is_lis
   std::vector<std::string> out;
   for (std::size_t i = 0; i < given.size(); ++i) {
     const auto name = std::string_view{given[i]}.substr(0, given[i].find('='));
-    if (name == "-l" || name == "--longnames") continue;
+    if (name == "-l" || name == "--longnames" || name == "--skip-if-unchanged") continue;
     if (!is_list && (name == "-s" || name == "--silent")) given[i] = "--quiet";
     if (has(of_erlang, name)) {
       if (name.size() == given[i].size()) ++i;
@@ -157,6 +197,19 @@ std::vector<std::string> own_options(std::vector<std::string> given, bool is_lis
 std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
   const auto at = command_in(arguments);
   if (at == arguments.size()) return arguments;
+  if (arguments[at] == "help") {
+    arguments.erase(arguments.begin() + static_cast<std::ptrdiff_t>(at));
+    arguments.emplace_back("--help");
+    return in_own_words(std::move(arguments));
+  }
+  // Tutorials write `amqp publish` and `amqp consume`.
+  if (arguments[at] == "amqp" && at + 1 < arguments.size())
+    arguments.erase(arguments.begin() + static_cast<std::ptrdiff_t>(at));
+  if (arguments[at] == "show" && at + 1 < arguments.size() && arguments[at + 1] == "overview") {
+    arguments.erase(arguments.begin() + static_cast<std::ptrdiff_t>(at));
+    arguments[at] = "list_overview";
+    return arguments;
+  }
   if (translate(arguments, at, translations)) return own_options(std::move(arguments));
   if (arguments[at].starts_with("list_")) {
     // Its options may stand before it.
@@ -173,57 +226,53 @@ std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
 }
 
 std::vector<std::string> arguments_of(std::string_view program, std::vector<std::string> arguments) {
-  if (program != "rabbitmqadmin") {
-    const auto at = command_in(arguments);
-    if (!program.starts_with("rabbitmq") || at == arguments.size()) return arguments;
-    const bool is_list = arguments[at].starts_with("list_");
-    translate(arguments, at, by_their_names);
-    return is_list ? arguments : own_options(std::move(arguments));
-  }
-  constexpr std::array<translation, 10> options = {{{"-f", "--formatter"},
-                                                    {"--format", "--formatter"},
-                                                    {"-u", "--user"},
-                                                    {"--username", "--user"},
-                                                    {"-p", "--password"},
-                                                    {"-V", "--vhost"},
-                                                    {"-H", "-H"},
-                                                    {"--host", "-H"},
-                                                    {"-P", "-P"},
-                                                    {"--port", "-P"}}};
-  std::string host = "127.0.0.1", port = "15672";
-  bool has_address = false;
-  std::vector<std::string> out, of_command;
-  for (std::size_t i = 0; i < arguments.size(); ++i) {
-    const auto equals = std::min(arguments[i].find('='), arguments[i].size());
-    const auto known = std::find_if(options.begin(), options.end(), [&](const translation& each) {
-      return each.theirs == std::string_view{arguments[i]}.substr(0, equals);
-    });
-    if (known == options.end() || (equals == arguments[i].size() && i + 1 == arguments.size())) {
-      out.push_back(arguments[i]);
-      continue;
-    }
-    const auto value = equals < arguments[i].size() ? arguments[i].substr(equals + 1) : arguments[++i];
-    has_address |= known->ours == "-H" || known->ours == "-P";
-    if (known->ours == "-H") host = value;
-    if (known->ours == "-P") port = value;
-    if (known->ours == "--vhost" || known->ours == "--formatter")
-      of_command.insert(of_command.end(), {std::string{known->ours}, value});
-    if (known->ours != "--user" && known->ours != "--password") continue;
-    out.insert(out.begin(), {std::string{known->ours}, value});
-  }
-  if (has_address) out.insert(out.begin(), {"--url", "http://" + host + ':' + port});
-  // For them, a message that no queue wanted is published all the same.
-  if (const auto at = command_in(out); at < out.size() && out[at] == "publish")
-    of_command.emplace_back("--unrouted-is-fine");
-  out.insert(out.end(), of_command.begin(), of_command.end());
-  return out;
+  if (program == "rabbitmqadmin") return arguments_of_admin(arguments);
+  const auto at = command_in(arguments);
+  if (!program.starts_with("rabbitmq") || at == arguments.size()) return arguments;
+  const bool is_list = arguments[at].starts_with("list_");
+  const auto names_whose = [](const std::string& word) {
+    return word == "-p" || word == "--global" || word.starts_with("--vhost");
+  };
+  if (arguments[at] == "close_all_connections" &&
+      std::none_of(arguments.begin(), arguments.end(), names_whose))
+    arguments.emplace_back("--vhost=/");
+  translate(arguments, at, by_their_names);
+  return is_list ? arguments : own_options(std::move(arguments));
 }
 
-int exit_code_of(std::string_view program, int ours) noexcept {
+int exit_code_of(std::string_view program, const std::vector<std::string>& arguments, int ours,
+                 std::string_view why) {
   if (program == "rabbitmqadmin") return std::min(ours, 1);
-  if (!program.starts_with("rabbitmq")) return ours;
-  constexpr int wrong_usage = 64, could_not = 70;
-  return ours == 2 ? wrong_usage : ours == 1 ? could_not : ours;
+  constexpr int wrong_usage = 64, bad_value = 65, no_user = 67, not_so = 69, could_not = 70;
+  if (!program.starts_with("rabbitmq") || ours == 0 || ours > 2) return ours;
+  const auto at = command_in(arguments);
+  if (ours == 2 || at == arguments.size()) return wrong_usage;
+  struct rule {
+    std::string_view command, reason;  // how the one begins, and a part of the other
+    int code;
+  };
+  constexpr rule rules[] = {{"", "does not let the user", could_not},
+                            {"authenticate_user", "", bad_value},
+                            {"list_user_", "no user", not_so},
+                            {"", "no user", no_user},
+                            {"set_", "", not_so},
+                            {"clear_", "", not_so},
+                            {"check_", "", not_so},
+                            {"ping", "", not_so},
+                            {"quorum_status", "", not_so},
+                            {"", "no virtual host", bad_value},
+                            {"delete_queue", "no queue", wrong_usage},
+                            {"", "no queue", bad_value}};
+  for (const auto& [command, reason, code] : rules) {
+    if (arguments[at].starts_with(command) && why.find(reason) != std::string_view::npos) return code;
+  }
+  return could_not;
+}
+
+std::vector<std::string> translated_words() {
+  std::vector<std::string> out;
+  for (const auto& each : translations) out.emplace_back(each.theirs);
+  return out;
 }
 
 std::string advice_about(const std::string& word) {

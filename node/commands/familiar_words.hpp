@@ -19,7 +19,12 @@ namespace posthorn {
 [[nodiscard]] std::vector<std::string> arguments_of(std::string_view program,
                                                     std::vector<std::string> arguments);
 // With what their scripts expect such a program to end.
-[[nodiscard]] int exit_code_of(std::string_view program, int ours) noexcept;
+// `arguments` are as they were typed, and `why` is the sentence with which the command failed.
+[[nodiscard]] int exit_code_of(std::string_view program, const std::vector<std::string>& arguments, int ours,
+                               std::string_view why);
+
+// Returns the commands that `in_own_words` knows, so that a slip in one of them can be named.
+[[nodiscard]] std::vector<std::string> translated_words();
 
 // Why there is nothing of this name here, and what does the same; empty: there is nothing to say.
 [[nodiscard]] std::string advice_about(const std::string& word);

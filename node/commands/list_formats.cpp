@@ -90,10 +90,33 @@ std::string as_blocks(const printed_list& list) {
   return out;
 }
 
+std::string as_boxes(const printed_list& list) {
+  if (list.rows.empty()) return "No items\n";
+  const auto text_of = [](const json::value& value) {
+    return value.is_object() && value.get_object().empty() ? std::string{} : printable(cell_of_python(value));
+  };
+  std::vector<std::size_t> widths;
+  std::string rule = "+", titles = "|";
+  for (const auto& title : list.columns) {
+    auto width = width_of(title);
+    for (const auto& row : list.rows) width = std::max(width, width_of(text_of(row[widths.size()])));
+    widths.push_back(width);
+    const auto room = width - width_of(title);
+    rule += std::string(width + 2, '-') + '+';
+    titles += std::string(room / 2 + 1, ' ') + title + std::string(room - room / 2, ' ') + " |";
+  }
+  const auto rows = lines(list, "", false, [&](std::size_t i, const json::value& value) {
+    const auto text = text_of(value);
+    return (i == 0 ? "| " : " ") + text + std::string(widths[i] - width_of(text), ' ') + " |";
+  });
+  return rule + '\n' + titles + '\n' + rule + '\n' + rows + rule + '\n';
+}
+
 }  // namespace
 
 std::string formatted(const printed_list& list, std::string_view format, bool has_titles) {
   if (format.ends_with("json")) return as_json(list);
+  if (format == "boxes") return as_boxes(list);
   if (format == "long") return as_blocks(list);
   if (format == "csv") {
     return lines(list, ",", has_titles, [](std::size_t, const json::value& value) {

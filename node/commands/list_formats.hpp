@@ -16,8 +16,8 @@ struct printed_list {
   std::vector<std::vector<boost::json::value>> rows;  // each has as many values as there are columns
 };
 
-// Formats of rabbitmqctl: table, pretty_table, csv, json; of rabbitmqadmin: tsv, kvp, long, bash, raw_json, pretty_json. What has no rows
-// has no titles either.
+// Formats of rabbitmqctl: table, pretty_table, csv, json; of rabbitmqadmin: boxes (its table), tsv, kvp, long, bash, raw_json,
+// pretty_json. A list without rows has no titles either.
 [[nodiscard]] std::string formatted(const printed_list& list, std::string_view format,
                                     bool has_titles = true);
 

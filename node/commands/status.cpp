@@ -108,6 +108,7 @@ void add_status(CLI::App& app, command_context& context) {
   command->add_option("--formatter", *formatter, "json: as rabbitmqctl has it")
       ->option_text("FORMAT")
       ->group("");
+  command->add_option("--unit")->group("");  // rabbitmqctl takes it; here each size says its own unit
   command->add_flag("--of-cluster", *is_of_cluster)->group("");
   command->callback([&context, formatter, is_of_cluster] {
     context.action = [&context, formatter, is_of_cluster] {

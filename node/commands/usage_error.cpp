@@ -1,5 +1,7 @@
 #include "node/commands/usage_error.hpp"
 
+#include "node/commands/familiar_words.hpp"
+
 #include <CLI/CLI.hpp>
 
 #include <algorithm>
@@ -8,9 +10,14 @@ namespace posthorn {
 
 namespace {
 
-std::vector<std::string> commands_of(const CLI::App& of) {
+std::vector<std::string> commands_of(const CLI::App& of, bool with_hidden) {
   std::vector<std::string> out;
-  for (const auto* each : of.get_subcommands(nullptr)) out.push_back(each->get_name());
+  for (const auto* each : of.get_subcommands(nullptr)) {
+    if (with_hidden || !each->get_group().empty()) out.push_back(each->get_name());
+  }
+  if (with_hidden && of.get_parent() == nullptr) {
+    for (const auto& word : translated_words()) out.push_back(word);
+  }
   return out;
 }
 
@@ -44,7 +51,7 @@ std::string usage_error(const CLI::App& app, const CLI::ParseError& failure) {
     at = inner.back();
     path += " " + at->get_name();
   }
-  const auto commands = commands_of(*at);
+  const auto commands = commands_of(*at, true);
   const auto rest = app.remaining(true);
   const auto is_option = [](const std::string& word) { return word.size() > 1 && word.front() == '-'; };
   const auto word = std::find_if_not(rest.begin(), rest.end(), is_option);
@@ -56,7 +63,8 @@ std::string usage_error(const CLI::App& app, const CLI::ParseError& failure) {
       return "posthorn: unknown command '" + *word + "'" + perhaps(closest_word(*word, commands), path);
     }
     if (rest.empty())
-      return "posthorn: `" + path + "` needs a command: " + listed(commands) + perhaps({}, path);
+      return "posthorn: `" + path + "` needs a command: " + listed(commands_of(*at, false)) +
+             perhaps({}, path);
   }
   if (const auto option = std::find_if(rest.begin(), rest.end(), is_option); option != rest.end()) {
     const auto name = option->substr(0, option->find('='));

@@ -127,6 +127,38 @@ def test_a_copy_goes_through_a_pipe_and_comes_back(t):
     equal(numbers_in(copy, "q"), list(range(50)))
 
 
+def test_a_store_is_made_compact_and_keeps_its_messages(t):
+    node = t.node()
+    with node.connect() as connection:
+        channel = connection.channel()
+        channel.call("confirm.select")
+        for name, size in (("ballast", 500_000), ("q", 10)):
+            channel.queue(name, durable=True)
+            for number in range(50):
+                channel.publish("", name, (b"%010d" % number).ljust(size), delivery_mode=2)
+                channel.confirm()
+        channel.call("queue.delete", queue="ballast")
+    in_use = t.posthorn("compact", node.data_dir)
+    require(in_use.returncode == 1 and "in use" in in_use.stderr, in_use.stderr)
+    node.terminate()
+    node.start()
+    with node.connect() as connection:
+        channel = connection.channel()
+        channel.call("confirm.select")
+        channel.publish("", "q", b"%010d" % 50, delivery_mode=2)
+        channel.confirm()
+    node.kill()  # the last message may stand in the log only
+    file = os.path.join(node.data_dir, "data.mdb")
+    before = os.stat(file)
+    done = t.posthorn("compact", node.data_dir)
+    equal(done.returncode, 0, done.stderr)
+    require(os.stat(file).st_size < before.st_size / 4 and os.stat(file).st_mode == before.st_mode, done.stdout)
+    equal(t.posthorn("verify", node.data_dir).returncode, 0)
+    node.start()
+    equal(numbers_in(node, "q"), list(range(51)))
+    equal(t.posthorn("compact", t.directory).returncode, 1, "a directory without a store")
+
+
 def test_there_must_be_something_to_copy(t):
     nothing = t.posthorn("backup", os.path.join(t.directory, "nowhere"), os.path.join(t.directory, "copy"))
     equal(nothing.returncode, 1)

@@ -68,6 +68,17 @@ def test_the_command_line_ends_and_prints_as_rabbitmqs(t):
     require(management(t, "tools.py", "check", tools) >= 140, "too few commands were compared")
 
 
+def test_debians_rabbitmqadmin_prints_what_it_prints_against_rabbitmq(t):
+    """The program is taken out of its package, which would bring Erlang and start a broker if it were installed."""
+    unpack = "apt-get download rabbitmq-server && dpkg -x rabbitmq-server_*.deb ."
+    admin = os.path.join(t.directory, "usr/bin/rabbitmqadmin")
+    subprocess.run(unpack, shell=True, cwd=t.directory, capture_output=True, timeout=300, check=False)
+    if not os.path.exists(admin):
+        raise skip("apt has no package rabbitmq-server with rabbitmqadmin in it")
+    tools = os.path.join(t.suite.prefix, "lib/posthorn/rabbitmq")
+    require(management(t, "tools.py", "check", tools, "--admin", admin) >= 140, "too few commands were compared")
+
+
 def test_the_comparisons_of_management_answers_can_fail(t):
     own_node(t)
     for program in ("api.py", "round_trip.py", "tools.py"):

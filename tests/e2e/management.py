@@ -295,7 +295,7 @@ publish routing_key=nowhere payload=x | !NOT routed
 get queue=orders | hello
 get queue=orders ackmode=ack_requeue_false count=5 | hello
 list queues name type | orders\tclassic
-list connections user state | user\tstate
+list connections user state | Listing connections
 list_queues | orders\t0
 list_queues -q name durable | orders\ttrue
 -q list_queues name arguments | passing\t{"x-max-length":5,"x-queue-type":"classic"}
@@ -307,7 +307,7 @@ list_users | anna\t[monitoring]
 list_vhosts name | shop
 list_permissions -p shop | anna\t.*\t.*\t.*
 list_user_permissions anna | shop\t.*\t.*\t.*
-list_topic_permissions | user\texchange\twrite\tread
+list_topic_permissions | Listing topic permissions
 list_policies | /\tcap\t^or\tqueues\t{"max-length":9}\t2
 list_operator_policies name | top
 list_connections | Listing connections
@@ -334,7 +334,7 @@ delete_user ben | ben
 cluster_status | node
 ping | ok
 check_running | ok
-check_alarms | disk
+check_alarms | ok
 server_version | posthorn
 purge queue name=orders | queue purged
 purge_queue orders | orders

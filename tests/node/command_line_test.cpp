@@ -191,9 +191,12 @@ TEST_CASE("every help is that of its command and fits a screen", "[command_line]
     std::istringstream lines{shown.out};
     for (std::string line; std::getline(lines, line);) {
       if (is_command && line.starts_with("  ") && line[2] != ' ') {
-        auto command = path;
-        command.push_back(line.substr(2, line.find(' ', 2) - 2));
-        again(again, command);
+        std::istringstream names{line.substr(2, line.find(' ', 2) - 2)};
+        for (std::string name; std::getline(names, name, ',');) {
+          auto command = path;
+          command.push_back(name);
+          again(again, command);
+        }
       }
       if (!line.starts_with(' '))
         is_command = line == "Subcommands:" || line == "Used most:" || line == "More:";

@@ -38,11 +38,14 @@ TEST_CASE("lists may name their columns", "[command_line]") {
 
 TEST_CASE("the options of rabbitmqadmin mean what they mean there", "[command_line]") {
   CHECK(arguments_of("rabbitmqadmin", {"-H", "mq1", "-P", "15673", "-u", "anna", "--password=x", "-V", "shop",
-                                       "list", "queues"}) == words{"--url", "http://mq1:15673", "--user",
-                                                                   "anna", "--password=x", "list", "queues",
-                                                                   "--vhost", "shop"});
+                                       "list", "queues"}) ==
+        words{"--url", "http://mq1:15673", "--user", "anna", "--password", "x", "list", "queues", "--vhost",
+              "shop", "--formatter", "boxes"});
   CHECK(arguments_of("rabbitmqadmin", {"-f", "tsv", "list", "queues"}) ==
-        words{"list", "queues", "--formatter", "tsv"});
+        words{"list", "queues", "--formatter", "tsv", "--all-vhosts"});
+  CHECK(arguments_of("rabbitmqadmin",
+                     {"-p", "mine", "users", "declare", "--name", "anna", "--password", "hers"}) ==
+        words{"--password", "mine", "declare", "user", "name=anna", "password=hers"});
   CHECK(arguments_of("posthorn", {"-p", "x"}) == words{"-p", "x"});
 }
 

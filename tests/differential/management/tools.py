@@ -24,12 +24,14 @@ def commands():
         return [line.strip() for line in file if line.strip() and not line.startswith("#")]
 
 
-def answers(directory, port, http, environment=None):
-    """Runs all commands, one after the other; `directory` has the programs."""
+def answers(directory, port, http, environment=None, admin=None):
+    """Runs all commands, one after the other; `directory` has the programs, but for `admin`, the real rabbitmqadmin."""
     found = {}
     for line in commands():
         words = [word.replace("$amqp", str(port)) for word in shlex.split(line)]
-        done = subprocess.run([os.path.join(directory, words[0]), *words[1:]], capture_output=True, check=False, timeout=600,
+        is_real = admin and words[0] == "rabbitmqadmin"
+        program = [sys.executable, admin, "-H", "127.0.0.1", "-P", str(http)] if is_real else [os.path.join(directory, words[0])]
+        done = subprocess.run([*program, *words[1:]], capture_output=True, check=False, timeout=600,
                               env={**os.environ, **(environment or {})})
         out, error = (text.decode("utf-8", "replace").replace(str(http), "$http").replace(str(port), "$amqp") for text in
                       (done.stdout, done.stderr))
@@ -46,7 +48,7 @@ def differences(line, recorded, here):
         yield from shape.differences({"shape": shape.of(left)}, {"shape": shape.of(right)})
         if isinstance(left, list) and isinstance(right, list):
             yield from differing_rows([shape.text(each) for each in left], [shape.text(each) for each in right])
-    elif re.match(r"rabbitmqctl -[qs] (?!cluster_status)|rabbitmqadmin.* -f |.* -q server_version", line) and recorded["code"] == 0:
+    elif re.match(r"rabbitmqctl -[qs] (?!cluster_status)|rabbitmqadmin |.* -q server_version", line) and recorded["code"] == 0:
         left, right = (each["out"].rstrip("\n").split("\n") for each in (recorded, here))
         if left[0] != right[0] and " -s " not in line:
             yield "first line", left[0], right[0]
@@ -94,8 +96,10 @@ def check(options):
         print("the commands are others than the recorded ones: record them again")
         return 1
     table = api.known("commands")
+    if options.admin:
+        table.entries += api.known("real rabbitmqadmin").entries
     with api.broker(options) as (port, http):
-        here = answers(options.tools, port, http, {"POSTHORN_URL": f"http://127.0.0.1:{http}"})
+        here = answers(options.tools, port, http, {"POSTHORN_URL": f"http://127.0.0.1:{http}"}, options.admin)
     found = [(line, *each) for line, said in recorded.items() for pair in zip(said, here[line])
              for each in differences(line, *pair) if not table.excuses(line, *each)]
     for line, place, left, right in found:
@@ -112,6 +116,7 @@ def main():
     parser.add_argument("--posthornd", help="start this one")
     parser.add_argument("--port", type=int, help="AMQP's port of a broker that runs on loopback")
     parser.add_argument("--http", type=int, default=15672, help="the port of its management API (15672)")
+    parser.add_argument("--admin", help="check: RabbitMQ's own rabbitmqadmin runs the lines that name it")
     parser.add_argument("--file", default=RECORDED)
     parser.add_argument("--mended", action="store_true", help=api.MENDED)
     options = parser.parse_args()

@@ -1,0 +1,16 @@
+// Puts the arguments of rabbitmqadmin into the words of `posthorn`. Both of its grammars are known:
+//
+//   rabbitmqadmin -V shop declare queue name=orders durable=true
+//   rabbitmqadmin -V shop queues declare --name orders --durable true
+//
+// Threads   pure functions.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+[[nodiscard]] std::vector<std::string> arguments_of_admin(const std::vector<std::string>& arguments);
+
+}  // namespace posthorn
