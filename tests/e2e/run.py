@@ -23,7 +23,7 @@ TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clie
           "behaviours_publishing", "behaviours_consuming", "behaviours_expiry_and_limits", "behaviours_lifecycle", "access",
           "policies", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
           "deliveries", "crash", "fire", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "stored", "backup",
-          "memory", "differential"]
+          "memory", "every_route", "operating", "differential"]
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
