@@ -1,101 +1,126 @@
 #!/usr/bin/env python3
 """Says what it costs a node, by processor time for each message, that somebody watches it.
 
-    bench/watched.py --posthornd PATH --bench build/node/posthorn [--by polls|dashboard] [--queues N] [--pairs 10]
+    bench/watched.py --by polls --posthornd PATH --bench build/node/posthorn
+    bench/watched.py --by dashboard --shop build/tests/dashboard/dashboard_shop --bench build/node/posthorn
 
 One node runs all the time, under the same load. In turns, nobody looks at it, or a client asks once a second for everything that
-monitoring asks for (`polls`), or a page of the dashboard is open (`dashboard`: it takes the live pictures, and draws nothing). The
-figure is the median of the ratios of all pairs. Ends with 1 beyond `--worse-max` percent.
+monitoring asks for (`polls`; of long lists the first page), or the dashboard's first page is open (`dashboard`: a client takes its live
+pictures, and draws nothing), or a live list of queues (`queues`). The figure is the median of the ratios of all pairs.
+Ends with 1 from 2 % on, for the dashboard from 3 %.
+
+Watching costs the same each second however many messages pass, so its share depends on `--rate`. That cost is told, too, as it is
+measured before the load begins.
 """
 import argparse
+import concurrent.futures
+import contextlib
+import functools
+import json
 import os
+import select
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
-import urllib.request
-from types import SimpleNamespace
+import time
 
-from compare import Bench, free_port, processor_time, wait_for
+from crowded_node import add_options, crowded
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 import live  # noqa: E402: the WebSocket of the end-to-end tests
 
 ASKED = ["overview", "nodes", "queues?page=1&page_size=100&sort=messages&sort_reverse=true", "exchanges", "connections?page=1",
          "channels?page=1", "consumers", "vhosts"]
-WANTED = [("health", {}), ("tree", {"path": "/", "cells": 60000}), ("failures", {}), ("queues", {"count": 40, "sort": "-ready"})]
+PAGES = {"dashboard": [("health", {}), ("tree", {"path": "/", "cells": 60000}), ("failures", {})],
+         "queues": [("health", {}), ("queues", {"count": 40, "sort": "-ready"})]}
 
 
-def poll_everything(http_port: int, enough: threading.Event) -> None:
-    login = {"Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q="}
-    while not enough.wait(1):
+def poll_everything(node, begun: threading.Event, enough: threading.Event) -> None:
+    begun.set()
+    due = time.monotonic() + 0.5
+    while not enough.wait(due - time.monotonic()):
+        due += 1
         for path in ASKED:
-            asked = urllib.request.Request(f"http://127.0.0.1:{http_port}/api/{path}", headers=login)
-            with urllib.request.urlopen(asked, timeout=30) as answer:
-                answer.read()
+            node.get("/api/" + path)
 
 
-def keep_dashboard_open(http_port: int, enough: threading.Event) -> None:
-    node = SimpleNamespace(http_port=http_port)
-    page = live.web_socket(node, cookie=live.browser(node).sign_in().cookie)
-    for number, (what, more) in enumerate(WANTED, 1):
+def keep_page_open(wanted, node, begun: threading.Event, enough: threading.Event) -> None:
+    page, seen = live.looking(node), set()
+    for number, (what, more) in enumerate(wanted, 1):
         page.want(what, number, **more)
     while not enough.is_set():
+        if not page.octets and not select.select([page.socket], [], [], 0.1)[0]:
+            continue
         heard = page.hear()
+        if heard is None or isinstance(heard, dict) and "error" in heard:
+            raise RuntimeError(f"the node sends no pictures: {heard}")
         if isinstance(heard, dict) and "seq" in heard:
             page.say({"op": "got", "id": heard["id"], "seq": heard["seq"]})
+            seen.add(heard["id"])
+        if len(seen) == len(wanted):
+            begun.set()
     page.socket.close()
+
+
+@contextlib.contextmanager
+def watching(node, watch):
+    """A watcher that fails ends the benchmark: it would otherwise seem to cost nothing."""
+    begun, enough = threading.Event(), threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        watcher = thread.submit(watch, node, begun, enough)
+        try:
+            if not begun.wait(30):
+                raise RuntimeError("the watcher has not begun")
+            yield
+        finally:
+            enough.set()
+            watcher.result()
+
+
+def published(node) -> int:
+    return json.loads(node.get("/api/overview"))["message_stats"]["publish"]
+
+
+def turn(node, watch, seconds: int) -> tuple[float, float]:
+    """Returns the node's processor time and its messages, both per second."""
+    with watching(node, watch) if watch else contextlib.nullcontext():
+        count, used = published(node), node.processor_time()
+        time.sleep(seconds)
+        return (node.processor_time() - used) / seconds, (published(node) - count) / seconds
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--posthornd", required=True, metavar="PATH")
-    parser.add_argument("--bench", required=True, metavar="PATH", help="the program `posthorn`")
-    parser.add_argument("--by", choices=("polls", "dashboard"), default="polls")
-    parser.add_argument("--queues", type=int, default=10_000, help="queues that are there, beside those of the load")
-    parser.add_argument("--connections", type=int, default=1_000, help="connections that do nothing")
+    add_options(parser, queues=10_000, connections=1_000)
+    parser.add_argument("--by", choices=("polls", *PAGES), default="polls")
     parser.add_argument("--pairs", type=int, default=10)
-    parser.add_argument("--count", type=int, default=40_000, help="messages in each turn")
-    parser.add_argument("--worse-max", type=float, default=2, metavar="PERCENT")
+    parser.add_argument("--seconds", type=int, default=6, help="of each turn")
+    parser.add_argument("--rate", type=int, default=4000, help="messages per second; 0: as many as go")
+    parser.add_argument("--busy", type=int, default=1, help="queues of the load, each with a producer and a consumer")
     chosen = parser.parse_args()
-    watch = poll_everything if chosen.by == "polls" else keep_dashboard_open
-    load = Bench(chosen.bench)
-    with tempfile.TemporaryDirectory(prefix="posthorn-watched-") as directory:
-        port, http_port = free_port(), free_port()
-        with subprocess.Popen([chosen.posthornd, "--amqp", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{http_port}", "--data-dir",
-                               directory, "--log-level", "error"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
-            idle = None
+    watch, percent_max = (poll_everything, 2) if chosen.by == "polls" else (functools.partial(keep_page_open, PAGES[chosen.by]), 3)
+    # A watched turn holds one sweep over the largest group of the tree, which comes a second later for each 4,000 actors.
+    sweep = chosen.actors // 4000 + 2 if chosen.shop and chosen.by == "dashboard" else 0
+    seconds = {None: chosen.seconds, watch: max(chosen.seconds, sweep)}
+    with crowded(chosen) as node:
+        watched, alone = (turn(node, each, seconds[each])[0] for each in (watch, None))
+        print(f"without load: {alone * 1000:.1f} ms of processor time each second, watched {watched * 1000:.1f} ms", flush=True)
+        with subprocess.Popen([chosen.bench, "--json", "bench", f"--uri=amqp://127.0.0.1:{node.port}", "--size=100", "--seconds=3600",
+                               f"--rate={chosen.rate}", *(f"--{each}={chosen.busy}" for each in ("queues", "producers", "consumers"))],
+                              stdout=subprocess.DEVNULL) as load:
             try:
-                wait_for(port)
-                idle = subprocess.Popen([chosen.bench, "bench", "--uri", f"amqp://guest:guest@127.0.0.1:{port}/%2F", "--producers", "0",
-                                         "--consumers", "0", "--idle-connections", str(chosen.connections), "--idle-queues",
-                                         str(chosen.queues), "--seconds", "3600"], stdout=subprocess.DEVNULL)
-                load.run(port, "--count", str(chosen.count), "--rate", "4000", "--size", "100")  # until all are there
-                ratios = []
+                turn(node, None, chosen.seconds)  # the load warms up
+                more = []
                 for pair in range(chosen.pairs):
-                    costs = {}
-                    for is_watched in (False, True) if pair % 2 == 0 else (True, False):
-                        enough = threading.Event()
-                        watcher = threading.Thread(target=watch, args=(http_port, enough)) if is_watched else None
-                        if watcher:
-                            watcher.start()
-                        before = processor_time(node.pid)
-                        load.run(port, "--count", str(chosen.count), "--rate", "4000", "--size", "100")
-                        costs[is_watched] = (processor_time(node.pid) - before) / chosen.count * 1e6
-                        enough.set()
-                        if watcher:
-                            watcher.join()
-                    ratios.append(costs[True] / costs[False])
-                    print(f"{costs[False]:.2f} µs, watched {costs[True]:.2f} µs", flush=True)
-                ratio = statistics.median(ratios)
-                print(f"watched by {chosen.by}: {(ratio - 1) * 100:+.1f} %")
-                return 1 if ratio > 1 + chosen.worse_max / 100 else 0
+                    turns = {each: turn(node, each, seconds[each]) for each in ((None, watch) if pair % 2 == 0 else (watch, None))}
+                    alone, watched = (turns[each][0] / turns[each][1] * 1e6 for each in (None, watch))
+                    more.append((watched / alone - 1) * 100)
+                    print(f"{turns[None][1]:,.0f} messages/s: {alone:.2f} µs, watched {watched:.2f} µs", flush=True)
             finally:
-                if idle:
-                    idle.terminate()
-                    idle.wait()
-                node.terminate()
+                load.kill()
+    print(f"watched by {chosen.by}: {statistics.median(more):+.1f} % (pairs from {min(more):+.1f} to {max(more):+.1f})")
+    return 1 if statistics.median(more) >= percent_max else 0
 
 
 if __name__ == "__main__":
