@@ -196,4 +196,15 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await page.goto(`${shop.address}/trace`);
     await page.getByText('Trace needs the tag administrator').waitFor();
   });
+
+  test('after a restart of the node, looking at an actor shows its state and does not wake it', async () => {
+    await shop.ask('POST', 'actors/ask', { name: 'cart/dora', type: 'Put', body: { pieces: 42 } });
+    await shop.stop();
+    await shop.run();
+    const { page } = await look(shop, '/actors?actor=cart/dora');
+    await page.getByRole('region', { name: 'What it knows' }).getByText('42').waitFor();
+    await page.getByRole('row', { name: 'cart/dora asleep' }).waitFor();
+    assert.ok(await page.getByRole('button', { name: 'Kill' }).isDisabled());
+    assert.equal((await shop.ask<{ awake: boolean }>('GET', 'actors/inside?name=cart/dora')).awake, false);
+  });
 });
