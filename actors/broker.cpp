@@ -3,8 +3,11 @@
 #include "actors/broker_events.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/event_exchange.hpp"
+#include "actors/health_history.hpp"
 #include "actors/journal/committer.hpp"
+#include "actors/node_events.hpp"
 #include "actors/node_numbers.hpp"
+#include "actors/queue_problems.hpp"
 #include "actors/queues/mailbox_actor.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/runtime/event_bus.hpp"
@@ -99,6 +102,8 @@ struct broker::runtime {
   std::unique_ptr<caf::actor_system> system;
   node_context context;
   node_numbers numbers{context};
+  health_history history;
+  queue_problems piles;
   event_bus bus;
   std::shared_ptr<supervisor> root;
   std::shared_ptr<supervisor> vhosts;
@@ -132,6 +137,8 @@ broker::~broker() {
 
 caf::actor_system& broker::system() noexcept { return *runtime_->system; }
 node_context& broker::context() const noexcept { return runtime_->context; }
+const health_history& broker::history() const noexcept { return runtime_->history; }
+queue_problems& broker::piles() const noexcept { return runtime_->piles; }
 const node_numbers& broker::numbers() const noexcept { return runtime_->numbers; }
 
 result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
@@ -142,6 +149,7 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (!recovered) return recovered.error();
   if (auto ready = made->prepare(*recovered); !ready) return ready.error();
   if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
+  keep_start(made->context(), made->data_directory());
   return made;
 }
 
@@ -223,9 +231,11 @@ result<void> broker::prepare(const recovered_store& recovered) {
 void broker::listen_to_actors() {
   auto& node = runtime_->context;
   node.log = settings_.log;
-  node.on_fatal = [log = settings_.log, simulated = settings_.simulated](const std::string& what) {
+  node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
+                   directory = settings_.data_directory](const std::string& what) {
     log(node_context::severity::error, what);
     if (simulated != nullptr) simulated->give_up(what);
+    leave_last_error(directory, what);
     std::_Exit(70);  // EX_SOFTWARE: what is on disk is consistent, so the next start goes on from there
   };
   node.on_disk_low = [this](bool low) {
@@ -237,6 +247,7 @@ void broker::listen_to_actors() {
   };
   node.on_watch = [this] {
     runtime_->numbers.watch();
+    if (settings_.simulated == nullptr) runtime_->history.watch(*this);
     watch_clock();
     sweep_bin(*this);
     if (settings_.memory_high_watermark != 0) watch_memory();
@@ -284,10 +295,11 @@ result<void> broker::start_tree(recovered_store recovered) {
   return runtime_->root->wait_until_started();
 }
 
-void broker::stop() {
+void broker::stop(std::string_view how) {
   if (!runtime_) return;
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
   logins_->stop();
+  keep_event(runtime_->context, "node_stopped", "node", how);
   runtime_->context.stopping = true;
   runtime_->root->shut_down();
   auto finished = runtime_->finished.get_future();

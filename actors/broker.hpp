@@ -25,8 +25,10 @@
 namespace posthorn {
 
 class event_bus;
+class health_history;
 class node_numbers;
 class password_checker;
+class queue_problems;
 class supervisor;
 
 // The administrator of a new node, and the virtual host of that user. Without a name, a new node has no user.
@@ -82,7 +84,8 @@ public:
   broker& operator=(const broker&) = delete;
 
   // Writes what the queues still have to write, ends all actors and closes the store. Gateways have stopped before.
-  void stop();
+  // `how` completes "it was stopped" in the events.
+  void stop(std::string_view how = "by its program");
   // For a test's node: drops everything at once, as a crash does. The store stays as the last commit left it.
   void abandon();
 
@@ -92,7 +95,7 @@ public:
   [[nodiscard]] node_context& context() const noexcept;
   // Everything that runs.
   [[nodiscard]] supervisor& tree() const noexcept;
-  // The events of the actors' tree, the newest first.
+  // The events of the node and of its actors, the newest first.
   [[nodiscard]] result<std::vector<tree_event>> events(std::size_t count_max) const;
   // Those between two times, in milliseconds since 1970.
   [[nodiscard]] result<std::vector<tree_event>> events(std::size_t count_max, std::int64_t from,
@@ -152,6 +155,10 @@ public:
 
   // What is wrong with the node and its actors: the worst first, and one entry for each reason.
   [[nodiscard]] std::vector<problem> problems() const;
+  // Gives only the alarms and the problems of single actors, which takes no look at all queues.
+  [[nodiscard]] std::vector<problem> actor_problems() const;
+  // The node notes its figures here, for 24 hours.
+  [[nodiscard]] const health_history& history() const noexcept;
 
   // How many messages the store held when the node started.
   [[nodiscard]] std::uint64_t message_count_at_start() const noexcept { return messages_at_start_; }
@@ -179,6 +186,7 @@ private:
   void stop_vhost(const std::string& name);
   void on_supervision_event(const supervision_event& event);
   void note_problem(const supervision_event& event);
+  [[nodiscard]] queue_problems& piles() const noexcept;
   void watch_clock();
   void watch_memory();
   [[nodiscard]] const node_context& shared() const noexcept;

@@ -1,6 +1,7 @@
 #include "actors/broker_events.hpp"
 
 #include "actors/durable/actor_registry.hpp"
+#include "actors/node_events.hpp"
 #include "actors/queues/vhost.hpp"
 #include "mailbox/properties.hpp"
 
@@ -170,6 +171,8 @@ void tell_event(node_context& node, std::string_view key, field_table about) {
 }
 
 void announce_alarm(node_context& node, std::string_view resource, bool is_raised) {
+  keep_event(node, is_raised ? "alarm_raised" : "alarm_cleared", resource,
+             is_raised ? "publishers wait: low on " + std::string{resource} : "");
   announce(node, is_raised ? "alarm.set" : "alarm.cleared", [&] { return texts({{"name", resource}}); });
 }
 

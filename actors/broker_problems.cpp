@@ -1,10 +1,13 @@
 // What is wrong with a node, as its operators are told.
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
+#include "actors/queue_problems.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "persist/lock_file.hpp"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,9 +18,31 @@ namespace {
 
 bool goes_on(const problem& which, const supervisor& tree) {
   const auto now = tree.show(which.path);
+  if (which.what == problem_kind::given_up && is_end_of_group(which.reason)) return true;
   if (!now) return false;
   if (which.what == problem_kind::given_up) return now->state == child_state::failed;
   return now->figures && now->figures->busy_for > now->rules.handler_limit;
+}
+
+// Nobody answers for a group in a dynamic one: it leaves the tree, and only this problem tells of it.
+void note_end_of_group(const supervision_event& last, const supervisor& tree, problem_list& problems) {
+  const auto group = last.path.substr(0, last.path.rfind('/'));
+  const auto above = tree.show(group.substr(0, group.rfind('/')));
+  if (!above || above->how != strategy::dynamic) return;
+  problems.begin(problem_kind::given_up, group,
+                 std::string{end_of_group} + last.path.substr(group.size() + 1) + ": " + last.why.reason,
+                 last.at);
+}
+
+void find_ending_certificate(const node_context& node, std::vector<problem>& out) {
+  constexpr std::int64_t hour = 3'600'000, day = 24 * hour;
+  const std::int64_t end = node.certificate_ends_at, left = end - node.clock.date();
+  if (end == 0 || left >= 14 * day) return;
+  const auto time =
+      left < 2 * day ? std::to_string(left / hour) + " h" : std::to_string(left / day) + " days";
+  out.push_back({problem_kind::certificate, "/",
+                 left < 0 ? "the node's certificate has ended, and clients refuse it"
+                          : "the node's certificate ends in " + time});
 }
 
 }  // namespace
@@ -29,16 +54,35 @@ void broker::note_problem(const supervision_event& event) {
     case kind::gave_up: return problems.begin(problem_kind::given_up, event.path, event.why.reason, event.at);
     case kind::overran:
       return problems.begin(problem_kind::handler_stuck, event.path, event.why.reason, event.at);
+    case kind::stopped:
+      if (const auto known = problems.find(std::array{problem_kind::given_up}, event.path);
+          known && is_end_of_group(known->reason))
+        return;
+      [[fallthrough]];
     case kind::started:
-    case kind::restarted:
-    case kind::stopped: return problems.end(problem_kind::given_up, event.path);
-    case kind::failed:
+    case kind::restarted: return problems.end(problem_kind::given_up, event.path);
     case kind::escalated:
+      if (!context().stopping && event.path.starts_with("/user/")) note_end_of_group(event, tree(), problems);
+      return;
+    case kind::failed:
     case kind::start_failed: return;
   }
 }
 
 std::vector<problem> broker::problems() const {
+  const auto& node = context();
+  auto out = actor_problems();
+  if (node.removals_wait || lock_file_lacks_room())
+    out.push_back({problem_kind::journal, "/journal", "the disk is full, and acknowledgements are not kept"});
+  tree().find_low_restarts(out);
+  for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
+  find_ending_certificate(node, out);
+  std::stable_sort(out.begin(), out.end(),
+                   [](const problem& a, const problem& b) { return a.what < b.what; });
+  return out;
+}
+
+std::vector<problem> broker::actor_problems() const {
   auto& node = context();
   // Nobody says when these are over.
   for (const auto what : {problem_kind::given_up, problem_kind::handler_stuck}) {
@@ -51,12 +95,13 @@ std::vector<problem> broker::problems() const {
     const auto count = queue->ready.load(std::memory_order_relaxed);
     if (count == 0) continue;
     out.push_back({problem_kind::dead_letters, queue->origin->name,
-                   "durable actors gave up messages, which wait to be looked at", 0, count});
+                   "durable actors gave up messages, which wait to be looked at", 0, count, "/"});
   }
   for (const auto& [which, what] :
        {std::pair{resource::disk, problem_kind::disk}, {resource::memory, problem_kind::memory}}) {
     if (!alarms_.of(which).is_raised()) continue;
-    const auto reason = "publishers wait: low on " + std::string{to_string(which)};
+    const auto reason = "publishers wait: low on " + std::string{to_string(which)} +
+                        (alarms_.of(which).is_low ? "" : ", as a drill");
     out.insert(out.begin(), {what, "/", reason, 0, 1});
   }
   return out;

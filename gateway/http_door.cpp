@@ -26,7 +26,7 @@
 namespace posthorn {
 
 struct http_door::impl {
-  explicit impl(std::string node_name) : status{std::move(node_name)} {}
+  explicit impl(broker& running) : node{running.context()}, status{running.node_name()} {}
   ~impl() {
     clients.detach();
     durable.detach();
@@ -38,6 +38,7 @@ struct http_door::impl {
     if (thread.joinable()) thread.join();
   }
 
+  node_context& node;
   node_status status;
   node_administration administration;
   node_messages messages;
@@ -61,7 +62,7 @@ http_door::~http_door() = default;
 
 result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_door_settings& settings,
                                                      const amqp091::server* amqp) {
-  auto made = std::make_unique<impl>(node.node_name());
+  auto made = std::make_unique<impl>(node);
   made->status.attach(node, amqp);
   made->administration.attach(node);
   made->messages.attach(node);
@@ -89,6 +90,7 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
   if (has_tls) {
     auto loaded = net::tls_context::load(settings.tls);
     if (!loaded) return loaded.error();
+    made->node.certificate_ends_at = (*loaded)->ends_at();
     made->server->use_tls(std::move(*loaded));
   }
   if (settings.tls_port) {
@@ -114,6 +116,7 @@ std::uint16_t http_door::tls_port() const {
 result<void> http_door::reload_tls(const net::tls_settings& settings) {
   auto loaded = net::tls_context::load(settings);
   if (!loaded) return loaded.error();
+  impl_->node.certificate_ends_at = (*loaded)->ends_at();
   impl_->server->use_tls(std::move(*loaded));
   return {};
 }

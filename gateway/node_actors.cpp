@@ -119,8 +119,15 @@ result<http::actor_summary> show_actor(const supervisor& tree, std::string_view 
 
 result<std::vector<http::actor_event_summary>> list_actor_events(broker& running,
                                                                  const http::event_range& which) {
-  auto found = running.events(which.count_max, which.from, which.to);
+  auto found = running.events(events_max, which.from, which.to);
   if (!found) return found.error();
+  if (which.with_node) {
+    // An event that counts several has the time of the last one, and the number of the first.
+    std::stable_sort(found->begin(), found->end(), [](const auto& a, const auto& b) { return a.at > b.at; });
+  } else {
+    std::erase_if(*found, [](const tree_event& e) { return !e.path.starts_with('/'); });
+  }
+  found->resize(std::min(found->size(), which.count_max));
   std::vector<http::actor_event_summary> out;
   for (auto& e : *found) {
     out.push_back(

@@ -1,5 +1,6 @@
 #include "gateway/node_administration.hpp"
 
+#include "actors/node_events.hpp"
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/vhost.hpp"
 #include "gateway/node_status.hpp"
@@ -58,6 +59,11 @@ void node_administration::trace(const std::string& vhost, bool is_on) {
 void node_administration::warn(const std::string& text) {
   broker* const running = broker_;
   if (running != nullptr) running->context().log(node_context::severity::warning, text);
+}
+
+void node_administration::keep(std::string_view kind, std::string_view place, std::string_view reason,
+                               std::string_view source) {
+  if (broker* const running = broker_) keep_event(running->context(), kind, place, reason, source);
 }
 
 void node_administration::record(const http::audit_entry& entry) {

@@ -33,6 +33,8 @@ public:
   void trace(const std::string& vhost, bool is_on) override;
   void warn(const std::string& text) override;
   void record(const http::audit_entry& entry) override;
+  void keep(std::string_view kind, std::string_view place, std::string_view reason,
+            std::string_view source) override;
 
   void list_delayed(const std::string& vhost, const std::string& exchange, const delayed_id& from,
                     std::size_t count_max,

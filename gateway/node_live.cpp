@@ -47,6 +47,7 @@ http::live_health node_live::health() const {
   const auto& commits = *running->context().counters.commit_seconds;
   for (const auto& bucket : commits.buckets()) out.syncs += static_cast<std::uint64_t>(bucket.count.value());
   out.sync_time_us = commits.sum() * 1e6;
+  for (const auto& vhost : running->vhosts()) out.queues += vhost->snapshot()->declared_queue_count();
   out.memory = own_memory();
   out.memory_limit = running->memory_high_watermark();
   out.disk_free = running->space().disk_free;

@@ -1,6 +1,8 @@
 #include "gateway/node_status.hpp"
 
 #include "actors/broker_events.hpp"
+#include "actors/health_history.hpp"
+#include "actors/node_events.hpp"
 #include "actors/node_numbers.hpp"
 #include "actors/runtime/metrics_text.hpp"
 #include "actors/runtime/processors.hpp"
@@ -9,6 +11,7 @@
 #include "gateway/node_metrics.hpp"
 #include "gateway/node_queues.hpp"
 #include "gateway/version.hpp"
+#include "mailbox/readable_text.hpp"
 #include "persist/lock_file.hpp"
 
 #include <caf/actor_registry.hpp>
@@ -18,6 +21,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -127,6 +131,15 @@ http::node_summary node_status::overview(const std::function<bool(std::string_vi
 
 namespace {
 
+std::vector<http::problem_summary> summaries_of_problems(const std::vector<problem>& all) {
+  std::vector<http::problem_summary> out;
+  for (const auto& one : all) {
+    out.push_back({std::string{to_string(one.what)}, one.path, utf8_text(one.reason), remedy_of(one),
+                   one.since, one.count, one.vhost});
+  }
+  return out;
+}
+
 http::login to_http(broker::login verdict) {
   switch (verdict) {
     case broker::login::accepted: return http::login::accepted;
@@ -198,13 +211,32 @@ std::optional<std::string> node_status::unkept_reason() const {
 }
 
 std::vector<http::problem_summary> node_status::list_problems() const {
-  std::vector<http::problem_summary> out;
   const broker* const running = broker_;
+  return summaries_of_problems(running == nullptr ? std::vector<problem>{} : running->problems());
+}
+
+std::vector<http::problem_summary> node_status::list_actor_problems() const {
+  const broker* const running = broker_;
+  return summaries_of_problems(running == nullptr ? std::vector<problem>{} : running->actor_problems());
+}
+
+boost::json::object node_status::health_since(std::int64_t from) const {
+  const broker* const running = broker_;
+  boost::json::object out;
   if (running == nullptr) return out;
-  for (const auto& one : running->problems())
-    out.push_back(
-        {std::string{to_string(one.what)}, one.path, one.reason, remedy_of(one), one.since, one.count});
+  const auto notes = running->history().since(from);
+  auto& times = out["at"].emplace_array();
+  for (const auto& note : notes) times.emplace_back(note.at);
+  for (std::size_t i = 0; i < health_history::names.size(); ++i) {
+    auto& column = out[std::string{health_history::names[i]}].emplace_array();
+    for (const auto& note : notes)
+      column.emplace_back(std::round(static_cast<double>(note.figures[i]) * 10) / 10);
+  }
   return out;
+}
+
+void node_status::note_refused_login(const std::string& user, const std::string& address) const {
+  if (broker* const running = broker_) keep_refused_login(running->context(), "HTTP", user, address);
 }
 
 std::string node_status::cluster_name(const broker& running) const {

@@ -102,7 +102,7 @@ result<void> find_password(const CLI::App& app, command_context& context, const 
 }
 
 void add_options(CLI::App& app, command_context& context, std::string& password_file) {
-  app.add_option("--url", context.access.url, "The node's --http or --https address")
+  app.add_option("--url", context.access.url, "The node's address; --ca FILE vouches for https")
       ->envname("POSTHORN_URL")
       ->option_text("URL");
   app.add_option("--user", context.access.user, "Who asks (guest: only from this machine)")
@@ -113,7 +113,8 @@ void add_options(CLI::App& app, command_context& context, std::string& password_
       ->option_text("FILE");
   app.add_option("--ca", context.access.ca, "Who vouches for the node, for https")
       ->envname("POSTHORN_CA")
-      ->option_text("FILE");
+      ->option_text("FILE")
+      ->group("");  // named with --url
   app.add_option("--certificate", context.access.certificate, "Shown to the node, with --key FILE")
       ->envname("POSTHORN_CERTIFICATE")
       ->option_text("FILE");
@@ -141,6 +142,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_trace(app, context);
   add_health(app, context);
   add_alarms(app, context);
+  add_events(app, context);
   add_delayed(app, context);
   add_verify(app, context);
   add_import_config(app, context);

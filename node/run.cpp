@@ -1,6 +1,7 @@
 #include "node/run.hpp"
 
 #include "actors/broker.hpp"
+#include "actors/node_events.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/http/live_door.hpp"
 #include "gateway/http/management.hpp"
@@ -458,6 +459,7 @@ private:
     }
     log_.write(log_level::info, name + ": the node stops");
     is_stopping_ = true;
+    stop_signal_ = name;
     // Nobody was promised anything yet, and the store is sound at every moment.
     if (is_starting_) std::_Exit(to_int(exit_code::ok));
     deadline_.expires_after(stop_time);
@@ -469,15 +471,21 @@ private:
     stop_asked_.set_value();
   }
 
+  void keep_settings_event(std::string_view key, const std::string& what) {
+    if (!is_starting_ && !is_stopping_) keep_event(broker_->context(), "settings", key, what);
+  }
+
   void reload() {
     const auto read = read_again_();
     if (!read) {
       log_.write(log_level::error, "SIGHUP: nothing was changed: " + read.error().text);
+      keep_settings_event("node", "the settings were read again and refused: the log says why");
       return;
     }
     bool has_change = false;
     for (const auto* row : changed_settings(settings_, read->values)) {
       has_change = true;
+      keep_settings_event(row->name(), row->live ? "changed" : "changed, and needs a restart");
       if (row->live) continue;
       log_.write(log_level::warning, "SIGHUP: a changed setting needs a restart", {{"key", row->name()}});
     }
@@ -506,6 +514,7 @@ private:
       log_.write(log_level::error, "SIGHUP: the certificate in use stays: " + loaded.error().text);
       return;
     }
+    keep_settings_event("tls.certificate", "read again: " + amqp_->certificate()->first);
     http_->use_tls(amqp_->tls());
     settings_.tls_certificate = now.tls_certificate;
     settings_.tls_key = now.tls_key;
@@ -520,7 +529,7 @@ private:
     notify("STOPPING=1\nSTATUS=stopping");
     close_http();
     amqp_->stop(client_timeout);
-    broker_->stop();
+    broker_->stop("by " + stop_signal_);
     log_.write(log_level::info, "the node has stopped");
   }
 
@@ -564,6 +573,7 @@ private:
   bool is_watching_ = true;   // that thread's; what it is to do for the broker is done only as long
   std::uint64_t moved_ = 0;   // messages, when idle_ last fired
   bool is_stopping_ = false;  // that thread's
+  std::string stop_signal_ = "its program";  // is set before the stop is asked for
   std::atomic<bool> is_starting_ = true;
   // How far the start is, and what watch_start has seen of it.
   std::atomic<std::uint64_t> read_ = 0, to_read_ = 0, steps_ = 0;

@@ -294,7 +294,10 @@ void turn_runner::tell_of_failures() {
     node_.problems.begin(problem_kind::failing, port_.path, *failed_, node_.clock.date());
     return;
   }
-  if (!is_failing_ || box_.delayed_count() != 0 || (last_failed_ && !to_take_.empty())) return;
+  if (!is_failing_ || box_.delayed_count() != 0) return;
+  // A message that comes again is held while its delivery is written, before it can be taken.
+  const bool has_next = !to_take_.empty() || (!has_unknown_ && box_.held_count() > stashed_);
+  if (last_failed_ && has_next) return;
   is_failing_ = false;
   node_.problems.end(problem_kind::failing, port_.path);
 }

@@ -113,7 +113,9 @@ private:
   void handle(write_access& message) { accesses_.push_back(std::move(message)); }
   void handle(record_event& message) {
     std::uint64_t last = node_.last_event;
-    auto event = digest_.add(std::move(message.event), message.group, last);
+    auto event = message.event.path.starts_with('/')
+                     ? digest_.add(std::move(message.event), message.group, last)
+                     : node_digest_.add(std::move(message.event), message.group, last);
     node_.last_event = last;
     const auto known = std::find_if(events_.rbegin(), events_.rend(),
                                     [&](const tree_event& each) { return each.number == event.number; });
@@ -553,6 +555,7 @@ private:
   std::vector<access_record> access_records_;  // the records of `accesses_` in the commit of now
   std::vector<tree_event> events_;
   event_digest digest_;
+  node_event_digest node_digest_;
   std::chrono::steady_clock::time_point shared_at_{}, begun_at_{};
   std::chrono::steady_clock::time_point several_at_{};  // when a mailbox wrote that was not the last one
   mailbox_id last_mailbox_{};

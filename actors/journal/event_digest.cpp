@@ -24,4 +24,20 @@ tree_event event_digest::add(tree_event event, const std::string& group, std::ui
   return event;
 }
 
+tree_event node_event_digest::add(tree_event event, const std::string& source, std::uint64_t& last_number) {
+  if (const auto minute = event.at / 60'000; std::exchange(minute_, minute) != minute) known_.clear();
+  auto& of_kind = known_[{event.kind, source}];
+  texts which{event.path, event.reason};
+  if (of_kind.size() >= (event.kind.ends_with("_refused") ? share_of_refusals : share) &&
+      !of_kind.contains(which)) {
+    which = {};
+    event.reason += " (the last of various ones in this minute)";
+  }
+  auto& same = of_kind[which];
+  if (same.number == 0) same.number = ++last_number;
+  event.number = same.number;
+  event.count = ++same.count;
+  return event;
+}
+
 }  // namespace posthorn

@@ -13,6 +13,7 @@
 #include <map>
 #include <string>
 #include <tuple>
+#include <utility>
 
 namespace posthorn {
 
@@ -33,6 +34,25 @@ private:
 
   std::int64_t second_ = 0;
   std::map<key, known> known_;  // of this second
+};
+
+// Does the same for the events of the node as a whole (actors/node_events.hpp), by the minute. Equal ones are one event. When a
+// kind from one source has had its share of different ones, one more event counts the rest.
+class node_event_digest {
+public:
+  // Anybody can have a login refused, so that these get the smallest share.
+  static constexpr std::size_t share = 60, share_of_refusals = 5;
+
+  [[nodiscard]] tree_event add(tree_event event, const std::string& source, std::uint64_t& last_number);
+
+private:
+  using texts = std::pair<std::string, std::string>;
+  struct known {
+    std::uint64_t number = 0, count = 0;
+  };
+
+  std::int64_t minute_ = 0;
+  std::map<texts, std::map<texts, known>> known_;  // by kind and source, then by place and reason
 };
 
 }  // namespace posthorn

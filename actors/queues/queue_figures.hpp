@@ -33,11 +33,14 @@ public:
       all_.events[i].fetch_add(recent_[i], std::memory_order_relaxed);
       set(i, totals_[i].load(std::memory_order_relaxed) + recent_[i]);
       recent_[i] = 0;
+      if (i != static_cast<std::size_t>(queue_event::published))
+        taken_at_.store(now, std::memory_order_relaxed);
     }
     all_.ready.fetch_add(set(queue_event_count, static_cast<std::int64_t>(ready)), std::memory_order_relaxed);
     all_.held.fetch_add(set(queue_event_count + 1, static_cast<std::int64_t>(held)),
                         std::memory_order_relaxed);
     const auto consumers_now = static_cast<std::int64_t>(consumers);
+    if (consumers_now == 0 && consumers_ != 0) taken_at_.store(now, std::memory_order_relaxed);
     if (const auto more = consumers_now - std::exchange(consumers_, consumers_now); more != 0)
       all_.consumers.fetch_add(more, std::memory_order_relaxed);
   }
@@ -50,6 +53,8 @@ public:
   [[nodiscard]] change::rates rates(std::int64_t now) const noexcept {
     return change_.per_second(now, numbers());
   }
+  // Says when a message was last taken or acknowledged, or the last consumer left; 0: never.
+  [[nodiscard]] std::int64_t taken_at() const noexcept { return taken_at_.load(std::memory_order_relaxed); }
 
 private:
   // Gives by how much it has changed.
@@ -63,6 +68,7 @@ private:
   std::array<std::int64_t, queue_event_count> recent_{};  // the actor's own, as is the next
   std::int64_t consumers_ = 0;
   std::array<std::atomic<std::int64_t>, queue_event_count + 2> totals_{};
+  std::atomic<std::int64_t> taken_at_{0};
   change change_;
 };
 

@@ -32,21 +32,54 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::failing: return "failing";
     case problem_kind::unknown_type: return "unknown_type";
     case problem_kind::dead_letters: return "dead_letters";
+    case problem_kind::journal: return "journal";
+    case problem_kind::restarts_low: return "restarts_low";
+    case problem_kind::nobody_takes: return "nobody_takes";
+    case problem_kind::stuck: return "stuck";
+    case problem_kind::filling: return "filling";
+    case problem_kind::certificate: return "certificate";
   }
   return "unknown";
 }
 
+namespace {
+
+// Clients choose names, and operators paste remedies into a shell.
+std::string remedy_word(std::string_view name) {
+  const auto is_plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view{"%+,-./:@_"}.find(c) != std::string_view::npos;
+  };
+  if (std::all_of(name.begin(), name.end(), is_plain)) return std::string{name};
+  std::string out = "'";
+  for (const char c : name) out += c == '\'' ? std::string{"'\\''"} : std::string(1, c);
+  return out + '\'';
+}
+
+}  // namespace
+
 std::string remedy_of(const problem& which) {
+  const auto path = remedy_word(which.path);
+  const auto vhost = which.vhost.empty() || which.vhost == "/" ? "" : " --vhost " + remedy_word(which.vhost);
   switch (which.what) {
     case problem_kind::memory:
     case problem_kind::disk: return "posthorn alarms list";
-    case problem_kind::given_up: return "posthorn actors restart " + which.path;
+    case problem_kind::given_up:
+      return is_end_of_group(which.reason) ? "its program has to start this group again"
+                                           : "posthorn actors restart " + path;
     case problem_kind::unable: return "start a program that knows this state";
     case problem_kind::handler_stuck:
-    case problem_kind::failing: return "posthorn actors show " + which.path;
+    case problem_kind::failing: return "posthorn actors show " + path;
     case problem_kind::unknown_type:
       return "start a program that handles this type, or give the type an alias";
-    case problem_kind::dead_letters: return "posthorn messages send-back " + which.path;
+    case problem_kind::dead_letters: return "posthorn messages send-back " + path + vhost;
+    case problem_kind::journal: return "free some space on the disk before the node is stopped";
+    case problem_kind::restarts_low: return "posthorn actors tree " + path;
+    case problem_kind::nobody_takes: return "start a consumer of this queue";
+    case problem_kind::stuck: return "posthorn list_consumers" + vhost;
+    case problem_kind::filling: return "start more consumers, or raise the limit";
+    case problem_kind::certificate:
+      return "replace the files of tls.certificate and tls.key, then send the node SIGHUP";
   }
   return {};
 }

@@ -23,19 +23,27 @@ namespace posthorn {
 
 // The worst first.
 enum class problem_kind : std::uint8_t {
+  journal,        // the store cannot even keep acknowledgements
   memory,         // publishers have to wait for it
   disk,           // the same
   given_up,       // an actor is not started again
   unable,         // a durable actor cannot read its state, and its messages wait
+  restarts_low,   // a supervisor has less than half of its restarts left
   handler_stuck,  // a handler runs longer than it may
   failing,        // turns of a durable actor fail, and are tried again
   unknown_type,   // messages wait for a program that knows their type
-  dead_letters,   // messages that durable actors gave up wait to be looked at
+  nobody_takes,   // messages wait for a minute without a consumer
+  stuck,          // consumers hold all they may, and none has answered for a minute
+  filling,        // a queue is full within an hour at its present rate
+  dead_letters,   // messages that queues or durable actors gave up wait to be looked at
+  certificate,    // the node's certificate ends within 14 days
 };
-inline constexpr std::array all_problem_kinds{problem_kind::memory,        problem_kind::disk,
-                                              problem_kind::given_up,      problem_kind::unable,
-                                              problem_kind::handler_stuck, problem_kind::failing,
-                                              problem_kind::unknown_type,  problem_kind::dead_letters};
+inline constexpr std::array all_problem_kinds{
+    problem_kind::journal,       problem_kind::memory,     problem_kind::disk,
+    problem_kind::given_up,      problem_kind::unable,     problem_kind::restarts_low,
+    problem_kind::handler_stuck, problem_kind::failing,    problem_kind::unknown_type,
+    problem_kind::nobody_takes,  problem_kind::stuck,      problem_kind::filling,
+    problem_kind::dead_letters,  problem_kind::certificate};
 // As it is written here: "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
@@ -48,9 +56,21 @@ struct problem {
   std::string reason;       // a sentence
   std::int64_t since = 0;   // milliseconds since 1970
   std::uint64_t count = 1;  // actors with this reason; of dead letters, how many there are
+  std::string vhost{};      // is set if `path` is the name of a queue
 };
+// One of many groups that has used up its restarts ends for this reason, and leaves the tree. Only its program can start it again.
+inline constexpr std::string_view end_of_group = "the group has ended with the failure of ";
+[[nodiscard]] inline bool is_end_of_group(std::string_view reason) noexcept {
+  return reason.starts_with(end_of_group);
+}
 // The command that mends it, or that shows more.
 [[nodiscard]] std::string remedy_of(const problem& which);
+
+// A queue remembers the consumer that left last, to say why nobody takes its messages.
+struct departed_consumer {
+  std::string who, why;
+  std::int64_t at = 0;  // by the node's clock for durations
+};
 
 // The problem of one actor.
 struct known_problem {

@@ -34,6 +34,7 @@
 namespace posthorn {
 
 class supervisor;
+struct problem;
 
 // A child as a program gives it: its rules, and how it is started and stopped.
 struct child_definition {
@@ -168,6 +169,8 @@ public:
   // names. Costs a fraction of `walk`, and keeps nobody waiting: the lock is taken for some children at a time.
   [[nodiscard]] result<group_glance> glance(std::string_view path, std::size_t named_max,
                                             const std::function<void(const child_glance&)>& visit) const;
+  // Adds a problem for each supervisor from here down that has less than half of its restarts left.
+  void find_low_restarts(std::vector<problem>& out) const;
   // The actor of a path now; null when it does not run.
   [[nodiscard]] caf::actor find(std::string_view path) const;
   // From the root: "/", or "/vhosts/%2F".

@@ -1,4 +1,5 @@
 // The tree of supervisors as an operator sees it: paths, reports, and what may be done to the actor of a path.
+#include "actors/runtime/problems.hpp"
 #include "actors/runtime/supervisor.hpp"
 
 #include <utility>
@@ -257,6 +258,30 @@ result<group_glance> supervisor::glance(std::string_view path, std::size_t named
     for (const auto& one : seen) visit(one);
   }
   return out;
+}
+
+void supervisor::find_low_restarts(std::vector<problem>& out) const {
+  std::vector<std::shared_ptr<supervisor>> subs;
+  {
+    const std::lock_guard guard{mutex_};
+    if (finished_ || !core_) return;
+    for (const auto& sub : below_) subs.push_back(sub.lock());
+    const std::uint64_t left = core_->restarts_left(system_.clock().now());
+    if (left * 2 < spec_.intensity.restarts) {
+      auto reason =
+          std::to_string(left) + " of " + std::to_string(spec_.intensity.restarts) + " restarts left";
+      std::optional<child_status> last;
+      core_->for_each_child([&](const child_status& child) {
+        if (child.last_failure != nullptr && (!last || child.failed_at > last->failed_at)) last = child;
+      });
+      if (last)
+        reason += "; " + std::string{last->name} + " spent the last one: " + last->last_failure->reason;
+      out.push_back({problem_kind::restarts_low, path_, std::move(reason)});
+    }
+  }
+  for (const auto& sub : subs) {
+    if (sub) sub->find_low_restarts(out);
+  }
 }
 
 caf::actor supervisor::find(std::string_view path) const {

@@ -115,7 +115,7 @@ void connection::change_phase() {
   // The end of our stream would overtake the answer to this close in clients whose threads close one connection together:
   // the first one has its answer, and the others, which wait for theirs, would hear of a lost connection. So the socket stays
   // until the client closes it. RabbitMQ waits as well, 30 s.
-  if (auto* open = in<session>()) open->end(false);
+  if (auto* open = in<session>()) open->end(false, "it closed its connection");
   enter_closing({.by_client = true}, closing_timeout);
 }
 
@@ -135,7 +135,8 @@ void connection::close(reply_code code, std::string_view text, method_id about) 
   if (opening != nullptr && opening->awaits_header()) return end("the node stops");
   closing how;
   // As with a close by the client, its exclusive queues are gone before it hears of it [amqp 6].
-  if (auto* open = in<session>()) how.removal = open->end(!killed_);
+  if (auto* open = in<session>())
+    how.removal = open->end(!killed_, "the node closed its connection: " + std::string{text});
   const auto full = reply_text(code, text);
   encode(0, method::connection_close{code, full, about.class_, about.method},
          how.removal != 0 ? how.withheld : socket_.out());
@@ -157,7 +158,7 @@ void connection::end(const std::string& why, bool with_last_words) {
   const bool is_early = opening != nullptr && !opening->awaits_header();
   log(is_early ? node_context::severity::info : node_context::severity::debug,
       "connection " + peer_ + " ended: " + why);
-  if (open != nullptr) open->end(false);
+  if (open != nullptr) open->end(false, "its connection was lost: " + why);
   phase_ = gone{};
   next_ = {};
   if (with_last_words) {

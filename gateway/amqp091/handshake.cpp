@@ -1,6 +1,7 @@
 #include "gateway/amqp091/handshake.hpp"
 
 #include "actors/broker_events.hpp"
+#include "actors/node_events.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "mailbox/field_table.hpp"
 
@@ -146,6 +147,8 @@ void handshake::on_login(const reply& message) {
   const bool is_accepted = std::holds_alternative<done>(message.what);
   auto& node = connection_.server().node.context();
   node.figures.amqp_logins.add(is_accepted);
+  if (const auto& peer = connection_.peer(); !is_accepted)
+    keep_refused_login(node, "AMQP", terms_.user, peer.substr(0, peer.rfind(':')));
   announce(node, is_accepted ? "user.authentication.success" : "user.authentication.failure", [&] {
     field_table about;
     about.add("name", field_value::of_string(terms_.user));

@@ -264,6 +264,7 @@ struct server::impl {
       context.node.context().log(node_context::severity::warning,
                                  "of the certificates in " + settings.certificate + ' ' + (*loaded)->gap());
     }
+    context.node.context().certificate_ends_at = (*loaded)->ends_at();
     context.tls.store(std::move(*loaded));
     return {};
   }

@@ -182,14 +182,14 @@ void session::on_close() {
   constexpr auto about = id_of<method::connection_close>;
   if (has_exclusive_) requests_.add(0, about, false, request_kind::alone);
   requests_.last().about = about;
-  release_everything(requests_.last().token);
+  release_everything(requests_.last().token, "it closed its connection");
   connection_.stall();
 }
 
-request_token session::end(bool waits) {
+request_token session::end(bool waits, std::string_view why) {
   server_.counts.leave(vhost_->name(), terms_.user);
   const auto token = waits && has_exclusive_ ? requests_.new_token() : request_token{0};
-  release_everything(token);
+  release_everything(token, why);
   send_refusals();
   tell("connection.closed");
   return token;
@@ -200,8 +200,8 @@ bool session::is_evicted_by(const broker::eviction& who) const {
 }
 
 // Ends every channel, and deletes the exclusive queues. With a token, the vhost answers when they are gone.
-void session::release_everything(request_token token) {
-  for (auto& [number, c] : channels_) release(*c);
+void session::release_everything(request_token token, std::string_view why) {
+  for (auto& [number, c] : channels_) release(*c, why);
   if (!channels_.empty()) count_closed_channels(channels_.size());
   channels_.clear();
   send_gathered();
@@ -296,7 +296,7 @@ void session::on_channel_open(std::uint16_t number) {
 void session::on_channel_close(channel& c) {
   const auto number = c.number;
   const bool waits = leave_auto_delete_queues(c);
-  release(c);
+  release(c, "it closed its channel");
   channels_.erase(number);
   closed_last_ = number;
   count_closed_channels(1);
@@ -325,10 +325,10 @@ bool session::leave_auto_delete_queues(channel& c) {
 }
 
 // Ends all that the channel has with queues, transactions and replies.
-void session::release(channel& c) {
+void session::release(channel& c, std::string_view why) {
   send_gathered();
   for (const auto& h : c.holders) {
-    if (h.in_use && h.consuming && !h.takes_replies()) tell("consumer.deleted", c, h);
+    if (h.in_use && h.consuming && !h.takes_replies()) tell_departure(c, h, why);
   }
   tell("channel.closed", c);
   if (c.tx != nullptr) drop_transaction(c);
@@ -354,7 +354,7 @@ bool session::refuse_channel(std::uint16_t number, reply_code code, std::string_
   connection_.log(node_context::severity::info,
                   "connection " + peer_ + ", channel " + std::to_string(number) +
                       " closed: " + std::string{reply_name(code)} + " - " + std::string{why});
-  release(*c);
+  release(*c, why);
   c->closing = true;
   c->content = {};
   const auto text = reply_text(code, why);

@@ -90,7 +90,7 @@ public:
 
   // Ends everything. With `waits`, and if queues have to go with the connection, gives the token with which the vhost
   // answers when they are gone; else 0.
-  request_token end(bool waits);
+  request_token end(bool waits, std::string_view why);
   [[nodiscard]] bool is_evicted_by(const broker::eviction& who) const;
   // The last look was `passed` milliseconds ago; 0: so lately that its rates still hold.
   void describe(client_report& to, std::int64_t passed) const;
@@ -113,8 +113,8 @@ private:
   // Its consumers leave queues that are deleted with their last consumer. True: the queues will answer, and the caller says
   // what the last request is about.
   bool leave_auto_delete_queues(channel& c);
-  void release(channel& c);
-  void release_everything(request_token token);
+  void release(channel& c, std::string_view why);
+  void release_everything(request_token token, std::string_view why);
   void count_closed_channels(std::size_t count);
   channel* find_channel(std::uint16_t number);
   void look_at_permissions();
@@ -202,6 +202,8 @@ private:
   void tell(std::string_view event) const;
   void tell(std::string_view event, const channel& c) const;
   void tell(std::string_view event, const channel& c, const channel_holder& consumer) const;
+  // The queue remembers who left, and why.
+  void tell_departure(const channel& c, const channel_holder& consumer, std::string_view why) const;
 
   // --- the firehose: session_trace.cpp ---
   [[nodiscard]] bool is_traced() const noexcept { return vhost_->is_traced.load(std::memory_order_relaxed); }

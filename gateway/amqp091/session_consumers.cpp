@@ -173,7 +173,7 @@ bool session::on(channel& c, const method::basic_cancel& m) {
   r.holder = found->second;
   auto& holder = c.holders[found->second];
   holder.cancels = true;
-  tell("consumer.deleted", c, holder);
+  tell_departure(c, holder, "it cancelled");
   port_of(*holder.queue).post(posthorn::cancel_consumer{self_, r.token, holder.id});
   return true;
 }
@@ -362,7 +362,7 @@ void session::end_consumer(channel& c, std::uint32_t index) {
   auto& holder = c.holders[index];
   if (!holder.consuming) return;
   holder.consuming = false;
-  if (!holder.cancels) tell("consumer.deleted", c, holder);
+  if (!holder.cancels) tell_departure(c, holder, "it answered too late, or lost its permission");
   c.consumers.erase(holder.tag);
   if (terms_.wants_cancel_notify && !holder.cancels) send(c.number, method::basic_cancel{holder.tag, true});
   traffic_.remove_if_idle(c, index);

@@ -3,6 +3,7 @@
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/session.hpp"
 #include "mailbox/consumer_arguments.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -126,6 +127,19 @@ void session::tell(std::string_view event, const channel& c, const channel_holde
     about.add("prefetch_count", field_value::of_int(consumer.prefetch));
     return about;
   });
+}
+
+void session::tell_departure(const channel& c, const channel_holder& consumer, std::string_view why) const {
+  constexpr std::size_t text_max = 200;
+  tell("consumer.deleted", c, consumer);
+  if (consumer.queue->auto_delete) return;
+  const auto properties = decode_table(std::as_bytes(std::span{terms_.properties}));
+  const auto* const given = properties ? properties->find("connection_name") : nullptr;
+  const auto name = given == nullptr ? std::nullopt : as_string(*given);
+  auto who = in_quotes(name.value_or(consumer.tag).substr(0, text_max)) + " of user " +
+             in_quotes(terms_.user) + " from " + peer_;
+  port_of(*consumer.queue).last_consumer = std::make_shared<const departed_consumer>(
+      departed_consumer{std::move(who), std::string{why.substr(0, text_max)}, server_.node.context().now()});
 }
 
 void session::describe(client_report& to, std::int64_t passed) const {

@@ -77,6 +77,7 @@ struct actor_event_summary {
 struct event_range {
   std::size_t count_max = 20;
   std::int64_t from = 0, to = std::numeric_limits<std::int64_t>::max();  // milliseconds since 1970
+  bool with_node = false;  // the events of the node as a whole come, too
 };
 
 // Errors: `refused` when the path is none, `unreachable` when nothing has it, `overloaded` when it cannot be just now.

@@ -4,6 +4,7 @@
 //                                                       children in the order in which they start
 //   /api/actors/events?count=20                         what happened to actors, the newest first; also between two times:
 //                                                       from=1766113926081&to=1766117526081, in milliseconds since 1970
+//   /api/events                                         the same, with the events of the node as a whole
 //
 // Without `path` it is the whole tree, without `depth` all levels (0: the actor alone), without `children_max` no more than
 // 1,000 children of any one supervisor; `children` always says how many there are.
@@ -232,9 +233,12 @@ response show_actor(const call& asked) {
   return found ? json_response(actor_as_json(*found)) : error_of(found.error());
 }
 
-response list_actor_events(const call& asked) {
-  const auto wanted = question_of(actor_call::events, asked.request.query);
+namespace {
+
+response events_response(const call& asked, bool with_node) {
+  auto wanted = question_of(actor_call::events, asked.request.query);
   if (!wanted) return error_of(wanted.error());
+  wanted->events.with_node = with_node;
   const auto found = asked.node.actors.list_actor_events(wanted->events);
   if (!found) return error_of(found.error());
   json::array all;
@@ -251,6 +255,11 @@ response list_actor_events(const call& asked) {
   }
   return json_response(all);
 }
+
+}  // namespace
+
+response list_actor_events(const call& asked) { return events_response(asked, false); }
+response list_events(const call& asked) { return events_response(asked, true); }
 
 response kill_actor(const call& asked) { return order(asked, &actor_tree_view::kill_actor); }
 response restart_actor(const call& asked) { return order(asked, &actor_tree_view::restart_actor); }

@@ -48,6 +48,9 @@ public:
   virtual void warn(const std::string&) {}
   // Writes a line to the audit log.
   virtual void record(const audit_entry&) {}
+  // Keeps an event in the store: actors/node_events.hpp.
+  virtual void keep(std::string_view /*kind*/, std::string_view /*place*/, std::string_view /*reason*/,
+                    std::string_view /*source*/) {}
 };
 
 }  // namespace posthorn::http

@@ -145,6 +145,7 @@ struct problem_summary {
   std::string remedy;      // the command that mends it, or shows more
   std::int64_t since = 0;  // milliseconds since 1970; 0: unknown
   std::uint64_t count = 1;
+  std::string vhost{};  // is set if `path` is the name of a queue
 };
 
 // How many logins there were since the start, or since somebody counted anew.
@@ -201,6 +202,8 @@ public:
     return login::refused;
   }
   [[nodiscard]] virtual std::vector<login_attempts_summary> login_attempts() const { return {}; }
+  // Keeps an event of it.
+  virtual void note_refused_login(const std::string& /*user*/, const std::string& /*address*/) const {}
   // Counts anew.
   virtual void forget_login_attempts() const {}
   // Why the node cannot do its work; nothing: it can.
@@ -209,6 +212,10 @@ public:
   [[nodiscard]] virtual std::optional<std::string> unkept_reason() const { return std::nullopt; }
   // What is wrong, the worst first.
   [[nodiscard]] virtual std::vector<problem_summary> list_problems() const { return {}; }
+  // Gives only the alarms and the problems of single actors, which takes no look at all queues.
+  [[nodiscard]] virtual std::vector<problem_summary> list_actor_problems() const { return list_problems(); }
+  // Gives an array for each figure that was noted since `from`, and `at` with the times, in milliseconds since 1970.
+  [[nodiscard]] virtual boost::json::object health_since(std::int64_t /*from*/) const { return {}; }
   // All metrics, in the Prometheus text format.
   [[nodiscard]] virtual std::string metrics() const = 0;
   // Those of each queue.

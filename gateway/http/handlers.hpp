@@ -14,6 +14,7 @@ response show_metrics(const call& asked);
 response show_metrics_of_queues(const call& asked);
 response show_detailed_metrics(const call& asked);
 response list_problems(const call& asked);
+response show_health_history(const call& asked);
 response check_alarms(const call& asked);
 response check_local_alarms(const call& asked);
 response check_service(const call& asked);
@@ -102,6 +103,7 @@ void erase_binding(const call& asked, const responder& answer);
 response list_actors(const call& asked);
 response show_actor(const call& asked);
 response list_actor_events(const call& asked);
+response list_events(const call& asked);
 response kill_actor(const call& asked);
 response restart_actor(const call& asked);
 

@@ -2,6 +2,7 @@
 //
 //   GET /healthz   200 "ok", or 503 with the reason. Further lines say why publishers have to wait, and which problems there are
 //   GET /api/problems   what is wrong, the worst first: code, path, reason, remedy, since (ms since 1970, or null), count
+//   GET /api/health/history?from=MS   the node's figures of the last 24 hours
 //   GET /metrics   Prometheus text; /metrics/per-object and /metrics/detailed?family=… have series for each queue
 //   GET /api/health/checks/alarms, …/local-alarms   as RabbitMQ: 200, or 503 with the alarms that are raised
 //   GET /api/health/checks/is-in-service and alike, /api/aliveness-test/VHOST, /api/healthchecks/node   200, or 503 with the reason
@@ -52,12 +53,19 @@ response show_health(const call& asked) {
   }
   // Anybody may read this, so that it has neither names nor reasons.
   std::map<std::string, std::uint64_t> counts;
-  for (const auto& one : broker.list_problems()) {
+  for (const auto& one : broker.list_actor_problems()) {
     if (one.code != "memory" && one.code != "disk") counts[one.code] += one.count;
   }
   for (const auto& [code, count] : counts)
     text += "problem: " + code + ' ' + std::to_string(count) + " (`posthorn status` says more)\n";
   return {200, "text/plain; charset=utf-8", std::move(text), {}};
+}
+
+response show_health_history(const call& asked) {
+  const auto from =
+      whole_number("from", parameter_in(asked.request.query, "from").value_or("0"), 0, INT64_MAX);
+  if (!from) return error_response(from.error());
+  return json_response(asked.node.broker.health_since(static_cast<std::int64_t>(*from)));
 }
 
 response list_problems(const call& asked) {
@@ -69,6 +77,7 @@ response list_problems(const call& asked) {
                                {"remedy", text_of(one.remedy)},
                                {"since", one.since == 0 ? json::value(nullptr) : json::value(one.since)},
                                {"count", one.count}});
+    if (!one.vhost.empty()) all.back().get_object()["vhost"] = text_of(one.vhost);
   }
   return json_response(all);
 }

@@ -28,7 +28,7 @@ namespace asio = boost::asio;
 
 namespace {
 
-constexpr std::chrono::milliseconds live_tick{100}, live_idle_tick{1000};
+constexpr std::chrono::milliseconds live_tick{100}, live_idle_tick{1000}, live_first_tick{15};
 constexpr std::int64_t viewer_interval = 1000;
 constexpr unsigned policy_violation = 1008;
 
@@ -103,8 +103,8 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
   void hear(visitor& who, const std::string& text);
   void forget(const std::shared_ptr<visitor>& who);
   void stop();
-  void wake();
-  void set_timer();
+  void wake(std::chrono::milliseconds within);
+  void set_timer(std::chrono::milliseconds after);
   void tick();
   void tell(visitor& who, std::int64_t now, std::int64_t date);
   void look_for_gone_users();
@@ -121,7 +121,7 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
   std::shared_ptr<live_news> news = std::make_shared<live_news>();
   std::shared_ptr<void> following;  // null: nobody looks at actors
   std::int64_t looked_for_users_at = 0;
-  bool is_ticking = false, is_fast = false;
+  bool is_ticking = false;
   std::atomic<std::size_t> count = 0;  // of sockets, and of those that are about to be one
   std::atomic<bool> is_stopped = false;
 };
@@ -159,8 +159,10 @@ void live_door_state::greet(const visitor& who) const {
 }
 
 void live_door_state::hear(visitor& who, const std::string& text) {
-  const auto fault = who.client.on(live_request_of(text));
-  if (!fault) return wake();
+  const auto said = live_request_of(text);
+  const auto fault = who.client.on(said);
+  // A new want is often a click, which does not wait for the next tick.
+  if (!fault) return wake(std::holds_alternative<live_want>(said) ? live_first_tick : live_tick);
   if (!fault->id)
     return who.socket->close(policy_violation, "this is not " + std::string{live_door::protocol});
   who.socket->send({false, live_error_text(*fault)});
@@ -183,15 +185,13 @@ void live_door_state::stop() {
 }
 
 // Somebody wants something that may be due before the timer fires.
-void live_door_state::wake() {
-  if (is_ticking && is_fast) return;
-  is_fast = true;
-  set_timer();
+void live_door_state::wake(std::chrono::milliseconds within) {
+  if (!is_ticking || timer.expiry() > std::chrono::steady_clock::now() + within) set_timer(within);
 }
 
-void live_door_state::set_timer() {
+void live_door_state::set_timer(std::chrono::milliseconds after) {
   is_ticking = true;
-  timer.expires_after(is_fast ? live_tick : live_idle_tick);
+  timer.expires_after(after);
   timer.async_wait([weak = weak_from_this()](boost::system::error_code cancelled) {
     const auto self = weak.lock();
     if (!cancelled && self && !self->is_stopped) self->tick();
@@ -221,8 +221,7 @@ void live_door_state::tick() {
   if (pictures.follows_actors() != (following != nullptr)) {
     following = following ? nullptr : live.follow([to = news](const std::string& path) { to->add(path); });
   }
-  is_fast = is_wanted();
-  set_timer();
+  set_timer(is_wanted() ? live_tick : live_idle_tick);
 }
 
 void live_door_state::tell(visitor& who, std::int64_t now, std::int64_t date) {

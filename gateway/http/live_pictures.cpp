@@ -321,6 +321,7 @@ live_pictures::made live_pictures::health() {
     problem["path"] = json_of_text(one.path);
     problem["reason"] = json_of_text(one.reason);
     problem["remedy"] = json_of_text(one.remedy);
+    if (!one.vhost.empty()) problem["vhost"] = json_of_text(one.vhost);
     problem["count"] = one.count;
     problem["since"] = time_or_null(one.since);
     problems.push_back(std::move(problem));
@@ -332,6 +333,7 @@ live_pictures::made live_pictures::health() {
   row["delivered"] = now.delivered;
   row["acknowledged"] = now.acknowledged;
   row["ready"] = now.ready;
+  row["queues"] = now.queues;
   row["sync_us"] = static_cast<std::int64_t>(sync_us_);
   row["memory_bytes"] = now.memory;
   row["memory_limit_bytes"] = now.memory_limit;

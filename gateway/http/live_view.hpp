@@ -22,6 +22,7 @@ namespace posthorn::http {
 struct live_health {
   std::uint64_t published = 0, confirmed = 0, delivered = 0, acknowledged = 0;
   std::uint64_t ready = 0;                     // messages that wait now
+  std::uint64_t queues = 0;                    // in all virtual hosts
   std::uint64_t syncs = 0;                     // of the store
   double sync_time_us = 0;                     // for all of them
   std::uint64_t memory = 0, memory_limit = 0;  // bytes; no limit: 0

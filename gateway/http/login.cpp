@@ -38,10 +38,13 @@ void log_in(const broker_view& broker, const claim& who, const request& asked,
             std::function<void(std::optional<response>)> answer) {
   if (const auto reason = broker.unhealthy_reason()) return answer(error_response(503, *reason));
   const bool is_local = is_loopback(asked.remote);
-  if (!who.password) return answer(refusal_of(broker.check_certified(who.user, is_local), who.user));
-  broker.check_login(
-      who.user, *who.password, is_local,
-      [answer = std::move(answer), name = who.user](login verdict) { answer(refusal_of(verdict, name)); });
+  auto tell = [&broker, answer = std::move(answer), name = who.user, from = asked.remote](login verdict) {
+    if (verdict == login::refused || verdict == login::loopback_only)
+      broker.note_refused_login(name, from.to_string());
+    answer(refusal_of(verdict, name));
+  };
+  if (!who.password) return tell(broker.check_certified(who.user, is_local));
+  broker.check_login(who.user, *who.password, is_local, std::move(tell));
 }
 
 }  // namespace posthorn::http

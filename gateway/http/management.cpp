@@ -11,6 +11,7 @@
 #include "gateway/http/running_imports.hpp"
 #include "gateway/http/samples.hpp"
 #include "gateway/http/sign_in.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <boost/json/parse.hpp>
 
@@ -83,9 +84,39 @@ std::optional<response> refusal_of_body(const route& line, const request& asked)
   return fields ? std::nullopt : std::optional{error_response(fields.error())};
 }
 
+// Plans change nothing, and the messages that programs send and fetch are traffic. Only the routes named here are believed
+// to be plans, so that `?plan` hides no other order.
+bool is_action(const route_match& found, const request& asked) {
+  if (asked.is_read() || found.line == nullptr) return false;
+  const auto last = found.line->pattern.substr(found.line->pattern.rfind('/') + 1);
+  const bool is_of_program = !asked.authorization.empty() || asked.origin.empty();
+  if (is_of_program && (last == "publish" || last == "get" || last == "send" || last == "ask")) return false;
+  const bool has_plan =
+      last == "{policy}" || last == "publish" || last == "send-back" || last == "move" || last == "park";
+  return !(has_plan && parse_query(asked.query) && parameter_in(asked.query, "plan"));
+}
+
+// Each action is an event, with its user and address.
+responder kept_as_event(const management& m, const std::string& name, const request& asked,
+                        responder answer) {
+  auto what = asked.method + ' ' + asked.path;
+  if (const auto actor = parameter_in(asked.query, "path")) what += ' ' + *actor;
+  return [&to = m.node.administration, answer = std::move(answer), what = std::move(what),
+          source = asked.method + name,
+          who = "user " + in_quotes(name) + " from " + asked.remote.to_string()](response told) {
+    if (told.status < 400) {
+      to.keep("action", what, who, source);
+    } else {
+      to.keep("action_refused", what, who + ": status " + std::to_string(told.status), source);
+    }
+    answer(std::move(told));
+  };
+}
+
 // The user `name` has shown who it is.
 void run(const management& m, const std::string& name, route_match& found, request& asked,
-         const responder& answer) {
+         const responder& told) {
+  const auto answer = is_action(found, asked) ? kept_as_event(m, name, asked, told) : told;
   auto access = m.node.administration.access();
   auto who = access ? access->users().find(name) : nullptr;
   if (!who) return answer(unauthorized("wrong user or password"));
@@ -108,6 +139,10 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
   const auto path = path_segments(asked.path);
   if (!path) return answer(error_response(400, "the path is not percent-encoded correctly"));
   auto found = find_route(all_routes(), asked.method, *path);
+  // A node that reads its store knows no cookie yet, and a 401 would sign the browser out.
+  const bool needs_user = found.who != who_may::anybody || asked.path == "/api/session";
+  if (needs_user && !asked.cookie.empty() && !m->node.administration.access())
+    return answer(error_response(503, "the node is starting"));
   if (found.who == who_may::anybody) {
     if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
     return found.line->run(call{m->node, asked, std::move(found.values)}, answer);

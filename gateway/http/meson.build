@@ -7,7 +7,7 @@ http = static_library('http',
   'audit.cpp', 'import_outcomes.cpp', 'open_metrics.cpp',
   'message.cpp', 'server.cpp', 'session.cpp',
   'authorization.cpp', 'base64.cpp', 'compression.cpp', 'cross_origin.cpp', 'figure.cpp', 'form.cpp', 'json_answer.cpp', 'json_body.cpp', 'listing.cpp', 'object_list.cpp', 'query.cpp', 'samples.cpp', 'topology_order.cpp',
-  'call.cpp', 'login.cpp', 'management.cpp', 'pages.cpp', 'route.cpp', 'routes.cpp', 'routing_plan.cpp', 'sign_in.cpp',
+  'call.cpp', 'login.cpp', 'management.cpp', 'pages.cpp', 'policy_plan.cpp', 'route.cpp', 'routes.cpp', 'routing_plan.cpp', 'sign_in.cpp',
   'live_answer.cpp', 'live_client.cpp', 'live_door.cpp', 'live_pictures.cpp', 'live_tree.cpp', 'live_want.cpp',
   # one file for each resource
   'actors.cpp', 'alarms.cpp', 'bindings.cpp', 'clients.cpp', 'definitions.cpp', 'definitions_import.cpp', 'delayed.cpp', 'exchanges.cpp', 'health.cpp',

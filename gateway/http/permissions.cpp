@@ -3,6 +3,8 @@
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
+#include "gateway/http/query.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -42,6 +44,54 @@ response list(const call& asked, Chosen chosen) {
   return json_response(out);
 }
 
+json::object verdict_on(const vhost_permissions& of, permission which, const std::string& name,
+                        const std::optional<std::string>& key) {
+  if (!of.may_open()) {
+    return {{"allowed", false},
+            {"pattern", nullptr},
+            {"reason", text_of("user " + in_quotes(of.user()) + " has no permissions in virtual host " +
+                               in_quotes(of.vhost()))}};
+  }
+  const auto& given = *of.resources();
+  auto deciding = which == permission::configure ? given.configure
+                  : which == permission::write   ? given.write
+                                                 : given.read;
+  bool is_allowed = of.allows(which, name);
+  const bool is_by_key = is_allowed && key && which != permission::configure && of.has_topics(name);
+  if (is_by_key) {
+    is_allowed = of.allows_topic(which, name, *key);
+    of.for_each_topic([&](const std::string& exchange, const topic_permissions& topic) {
+      if (exchange == name) deciding = which == permission::write ? topic.write : topic.read;
+    });
+  }
+  const auto reason = std::string{is_by_key ? "the topic pattern for " : "the pattern for "} +
+                      std::string{posthorn::to_string(which)} + ", " + in_quotes(deciding) +
+                      (is_allowed ? ", matches " : ", does not match ") + in_quotes(is_by_key ? *key : name);
+  return {{"allowed", is_allowed}, {"pattern", text_of(deciding)}, {"reason", text_of(reason)}};
+}
+
+// Answers ?plan&permission=write&name=orders, and &routing_key=… for a topic exchange.
+response planned_permission(const call& asked) {
+  const auto &user = asked["user"], &vhost = asked["vhost"];
+  const auto& query = asked.request.query;
+  if (!asked.access->users().find(user)) return error_response(404, "there is no user " + in_quotes(user));
+  if (!asked.access->find_vhost(vhost))
+    return error_response(404, "there is no virtual host " + in_quotes(vhost));
+  const auto name = parameter_in(query, "name");
+  if (!name) return error_response(400, "say which queue or exchange is meant: name=orders");
+  for (const auto which : {permission::configure, permission::write, permission::read}) {
+    if (parameter_in(query, "permission") != posthorn::to_string(which)) continue;
+    return json_response(verdict_on(*asked.access->users().permissions(user, vhost), which,
+                                    name->empty() ? "amq.default" : *name,
+                                    parameter_in(query, "routing_key")));
+  }
+  return error_response(400, "the permission is configure, write or read");
+}
+
+response no_plan_of_change() {
+  return error_response(400, "nothing was changed: a plan of permissions is asked for with GET");
+}
+
 }  // namespace
 
 response list_permissions(const call& asked) {
@@ -63,6 +113,7 @@ response list_permissions_in_vhost(const call& asked) {
 }
 
 response show_permissions(const call& asked) {
+  if (parameter_in(asked.request.query, "plan")) return planned_permission(asked);
   const auto& name = asked["user"];
   const auto found = asked.access->users().permissions(name, asked["vhost"]);
   if (!found->may_open()) return error_response(404, "the user '" + name + "' has no permissions there");
@@ -85,6 +136,7 @@ responder as_bad_request(const responder& answer) {
 }  // namespace
 
 void set_permissions(const call& asked, const responder& answer) {
+  if (parameter_in(asked.request.query, "plan")) return answer(no_plan_of_change());
   const auto fields = json_body(asked.request);
   if (!fields) return answer(error_response(fields.error()));
   const auto given = texts_in(*fields, {"configure", "write", "read"});
@@ -95,6 +147,7 @@ void set_permissions(const call& asked, const responder& answer) {
 }
 
 void delete_permissions(const call& asked, const responder& answer) {
+  if (parameter_in(asked.request.query, "plan")) return answer(no_plan_of_change());
   change(asked, remove_permissions{asked["user"], asked["vhost"]}, answer);
 }
 

@@ -1,8 +1,12 @@
-// Policies and operator policies, as in RabbitMQ.
+// Policies and operator policies, as in RabbitMQ. With `?plan`, a PUT or DELETE only says what it would change; with `?matches`,
+// a list says to how many queues and exchanges each policy applies.
 #include "access/policy.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
+#include "gateway/http/policy_plan.hpp"
+#include "gateway/http/query.hpp"
+#include "gateway/http/topology_order.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -38,6 +42,14 @@ response list(const call& asked, policy_kind kind) {
     if ((vhost != nullptr && name != *vhost) || !asked.may_see(name)) continue;
     const auto first = out.size();
     set_of(*entry, kind).for_each([&](const policy& p) { out.push_back(shown(name, p)); });
+    if (const auto within =
+            parameter_in(asked.request.query, "matches") ? find_topology(asked, name) : nullptr) {
+      auto matches = matches_of_policies(*within, set_of(*entry, kind));
+      auto index = first;
+      set_of(*entry, kind).for_each([&](const policy& p) {
+        out[index++].get_object()["matches"] = matches[p.name];
+      });
+    }
     // The lowest priority comes first, as in RabbitMQ.
     std::stable_sort(out.begin() + static_cast<std::ptrdiff_t>(first), out.end(),
                      [](const auto& a, const auto& b) {
@@ -55,11 +67,28 @@ response show(const call& asked, policy_kind kind) {
   return json_response(shown(vhost, *found));
 }
 
+// Without a policy, the plan is that of deleting the one that the path names.
+response planned_policy(const call& asked, policy_kind kind, const checked_policy* next) {
+  const auto entry = asked.access->find_vhost(asked["vhost"]);
+  const auto within = find_topology(asked, asked["vhost"]);
+  if (!entry || !within) return error_response(404, "there is no virtual host '" + asked["vhost"] + "'");
+  auto after = entry->policies;
+  if (next != nullptr) {
+    after.of(kind).set(next->value);
+  } else if (!after.of(kind).erase(asked["policy"])) {
+    return error_response(404, "there is no policy '" + asked["policy"] + "' there");
+  }
+  auto out = plan_of_policies(*within, entry->policies, after);
+  out["warnings"] = next == nullptr ? json::array{} : list_of(next->warnings);
+  return json_response(out);
+}
+
 void set(const call& asked, policy_kind kind, const responder& answer) {
   const auto fields = json_body(asked.request);
   if (!fields) return answer(error_response(fields.error()));
   auto checked = policy_of(kind, asked["policy"], *fields);
   if (!checked) return answer(error_response(checked.error()));
+  if (parameter_in(asked.request.query, "plan")) return answer(planned_policy(asked, kind, &*checked));
   asked.node.administration.change(
       put_policy{kind, asked["vhost"], std::move(checked->value)},
       [answer, warnings = std::move(checked->warnings)](const result<access_answer>& done) {
@@ -70,6 +99,7 @@ void set(const call& asked, policy_kind kind, const responder& answer) {
 }
 
 void remove(const call& asked, policy_kind kind, const responder& answer) {
+  if (parameter_in(asked.request.query, "plan")) return answer(planned_policy(asked, kind, nullptr));
   change(asked, remove_policy{kind, asked["vhost"], asked["policy"]}, answer);
 }
 

@@ -65,6 +65,17 @@ std::string percent_encoded(std::string_view segment) {
   return out;
 }
 
+std::optional<std::string> parameter_in(std::string_view query, std::string_view name) {
+  while (!query.empty()) {
+    const auto one = query.substr(0, query.find('&'));
+    query.remove_prefix(std::min(one.size() + 1, query.size()));
+    if (one.substr(0, one.find('=')) != name) continue;
+    const auto value = one.substr(std::min(name.size() + 1, one.size()));
+    return percent_decoded(value).value_or(std::string{value});
+  }
+  return std::nullopt;
+}
+
 result<std::size_t> whole_number(std::string_view name, std::string_view value, std::size_t min,
                                  std::size_t max) {
   std::size_t out = 0;

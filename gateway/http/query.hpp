@@ -29,6 +29,9 @@ using query_parameters = std::vector<std::pair<std::string, std::string>>;
 // "path=%2Fvhosts&depth=2" → path and depth, in this order, decoded. `refused`: an escape is wrong.
 [[nodiscard]] result<query_parameters> parse_query(std::string_view query);
 
+// Gives the first value of this parameter, decoded as far as it can be; nothing: the query lacks it.
+[[nodiscard]] std::optional<std::string> parameter_in(std::string_view query, std::string_view name);
+
 // The value of a parameter that has to be a number in these bounds; else `refused`, with a text that names the parameter.
 [[nodiscard]] result<std::size_t> whole_number(std::string_view name, std::string_view value, std::size_t min,
                                                std::size_t max);

@@ -44,6 +44,8 @@ constexpr route table[] = {
   {"GET",    "/api/deprecated-features",           any_tag,              list_nothing},
   {"GET",    "/api/deprecated-features/used",      any_tag,              list_nothing},
   {"GET",    "/api/problems",                      operators,            list_problems},
+  {"GET",    "/api/events",                        operators,            list_events},
+  {"GET",    "/api/health/history",                operators,            show_health_history},
   {"GET",    "/api/health/checks/alarms",          any_tag,              check_alarms},
   {"GET",    "/api/health/checks/local-alarms",    any_tag,              check_local_alarms},
   {"GET",    "/api/health/checks/is-in-service",   anybody,              check_service},

@@ -6,6 +6,7 @@
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
 #include "gateway/http/login.hpp"
+#include "gateway/http/query.hpp"
 #include "mailbox/readable_text.hpp"
 
 #include <algorithm>
@@ -83,6 +84,7 @@ void answer_sign_in(administration& node, const request& asked, const std::strin
   const browser_pass pass{name, now, now, access->passes().epoch()};
   auto told = answer_about(*who, pass);
   give_pass(told, asked, pass, access->passes().key());
+  node.keep("signed_in", "dashboard", "user " + in_quotes(name) + " from " + asked.remote.to_string(), name);
   answer(std::move(told));
 }
 
@@ -168,7 +170,12 @@ void sign_in(const call& asked, const responder& answer) {
 response show_sign_in(const call& asked) {
   const auto access = asked.node.administration.access();
   const auto pass = pass_of(access.get(), asked.request);
-  if (!pass) return nobody_is_signed_in(asked.request);
+  if (!pass) {
+    auto nobody = nobody_is_signed_in(asked.request);
+    // A browser writes every 401 to its console, and a first visit is no error.
+    if (parameter_in(asked.request.query, "optional")) nobody.status = 200;
+    return nobody;
+  }
   auto told = answer_about(*access->users().find(pass->user), *pass);
   auto next = *pass;
   next.renewed_at = date_now();

@@ -14,6 +14,7 @@
 #include <climits>
 #include <cstdio>
 #include <cstring>
+#include <ctime>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -260,11 +261,17 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const tls_settings&
       text_of(X509_get_subject_name(own)) + ", valid until " + time_text(X509_get0_notAfter(own));
   int days = 0, seconds = 0;
   if (ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(own)) == 1) {
-    made->days_left_ = days < 0 || seconds < 0 ? std::min(days, -1) : days;
+    made->ends_at_ = (std::time(nullptr) + std::int64_t{days} * 86'400 + seconds) * 1000;
   }
   made->gap_ = find_gap(settings.certificate);
   ERR_clear_error();
   return std::shared_ptr<const tls_context>{std::move(made)};
+}
+
+int tls_context::days_left() const noexcept {
+  const auto seconds = ends_at_ / 1000 - std::time(nullptr);
+  const auto days = static_cast<int>(seconds / 86'400);
+  return seconds < 0 ? std::min(days, -1) : days;
 }
 
 // --- one client's -------------------------------------------------------------------------------------------------

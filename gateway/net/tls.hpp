@@ -53,7 +53,9 @@ public:
   // "CN=node, valid until Nov 21 23:00:00 2027 GMT", for the log.
   [[nodiscard]] const std::string& description() const noexcept { return description_; }
   // Days until the node's certificate is no longer valid; negative: since when it is not.
-  [[nodiscard]] int days_left() const noexcept { return days_left_; }
+  [[nodiscard]] int days_left() const noexcept;
+  // Says when that is, in milliseconds since 1970.
+  [[nodiscard]] std::int64_t ends_at() const noexcept { return ends_at_; }
   // The fault in the order of the certificates between the node's and its root; empty: there is none.
   [[nodiscard]] const std::string& gap() const noexcept { return gap_; }
   [[nodiscard]] tls_login login() const noexcept { return login_; }
@@ -65,7 +67,7 @@ private:
   SSL_CTX* context_ = nullptr;
   tls_login login_;
   std::string description_, gap_;
-  int days_left_ = 0;
+  std::int64_t ends_at_ = 0;
 };
 
 // The context of new connections, which any thread may replace.

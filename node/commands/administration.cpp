@@ -5,6 +5,7 @@
 #include "node/commands/definitions_upload.hpp"
 #include "node/commands/order.hpp"
 #include "node/commands/password_prompt.hpp"
+#include "node/commands/plans.hpp"
 #include "node/commands/text_table.hpp"
 #include "node/commands/usage_error.hpp"
 #include "node/password_text.hpp"
@@ -35,11 +36,12 @@ namespace json = boost::json;
 
 struct access_options {
   std::string vhost = "/", name, password, description, queue_type, configure, write, read, exchange, limited;
-  std::string pattern, definition, apply_to = "all", limit, reason, file;
+  std::string pattern, definition, apply_to = "all", limit, reason, file, permission, resource, routing_key;
   std::vector<std::string> tags;
   std::int64_t priority = 0, value = 0;
   bool of_operator = false, has_vhost = false, has_user = false, if_exists = false, if_missing = false;
   bool lists_each = false, is_hashed = false, is_global = false;
+  bool is_plan = false;
 };
 using options_ptr = std::shared_ptr<access_options>;
 
@@ -69,6 +71,10 @@ public:
     }
     command& of_operator() {
       app->add_flag("--operator", options->of_operator, "An operator policy, which caps the others");
+      return *this;
+    }
+    command& with_plan() {
+      app->add_flag("--plan", options->is_plan, "Only show which queues would change, and how");
       return *this;
     }
     command& if_there() {
@@ -262,6 +268,22 @@ std::string permission_path(const char* kind, const access_options& o) {
   return std::string{"/api/"} + kind + '/' + percent_encoded(o.vhost) + '/' + percent_encoded(o.name);
 }
 
+void add_permission_check(group& permissions) {
+  permissions
+      .add("check", "May a user do this? Names the pattern that decides",
+           [](const command_context& c, const access_options& o) {
+             const auto key = o.routing_key.empty() ? "" : "&routing_key=" + percent_encoded(o.routing_key);
+             return show_permission_plan(c, permission_path("permissions", o) +
+                                                "?plan&permission=" + percent_encoded(o.permission) +
+                                                "&name=" + percent_encoded(o.resource) + key);
+           })
+      .in_vhost()
+      .needs("USER", &access_options::name, "Who")
+      .needs("PERMISSION", &access_options::permission, "configure, write or read")
+      .needs("NAME", &access_options::resource, "The queue or exchange")
+      .takes("--routing-key", &access_options::routing_key, "With this key, at a topic exchange");
+}
+
 void add_permissions(CLI::App& app, command_context& context) {
   group permissions{app, context, "permissions", "What users may configure, write and read"};
   permissions.add("list", "All permissions", [](const command_context& c, const access_options&) {
@@ -296,6 +318,7 @@ void add_permissions(CLI::App& app, command_context& context) {
       .if_there()
       .in_vhost()
       .needs("USER", &access_options::name, "Whose");
+  add_permission_check(permissions);
   permissions.add("list-topic", "All topic permissions", [](const command_context& c, const access_options&) {
     return list(c, "/api/topic-permissions",
                 {{"VHOST", "vhost"},
@@ -364,12 +387,12 @@ void add_policies(CLI::App& app, command_context& context) {
       c.err << "posthorn: the definition is a JSON object, as '{\"max-length\": 1000}'\n";
       return exit_code::wrong_usage;
     }
-    return order(c, "PUT", policy_path(o),
-                 json::object{{"pattern", text_of(o.pattern)},
-                              {"definition", std::move(definition)},
-                              {"priority", o.priority},
-                              {"apply-to", text_of(o.apply_to)}},
-                 "set policy " + o.name + " in virtual host " + o.vhost);
+    const json::object body{{"pattern", text_of(o.pattern)},
+                            {"definition", std::move(definition)},
+                            {"priority", o.priority},
+                            {"apply-to", text_of(o.apply_to)}};
+    if (o.is_plan) return show_policy_plan(c, "PUT", policy_path(o), json::serialize(body));
+    return order(c, "PUT", policy_path(o), body, "set policy " + o.name + " in virtual host " + o.vhost);
   });
   set.in_vhost()
       .needs("NAME", &access_options::name, "Of the policy")
@@ -377,18 +400,21 @@ void add_policies(CLI::App& app, command_context& context) {
       .needs("DEFINITION", &access_options::definition, "JSON, as '{\"max-length\": 1000}'")
       .takes("--apply-to", &access_options::apply_to,
              "all, queues, classic_queues, quorum_queues,\nstreams, exchanges")
+      .with_plan()
       .of_operator();
   set.app->add_option("--priority", set.options->priority, "The highest one applies (0)")->option_text("N");
   policies
       .add("clear", "Delete a policy",
            [](const command_context& c, const access_options& o) {
+             if (o.is_plan) return show_policy_plan(c, "DELETE", policy_path(o), "");
              return order_to_delete(c, policy_path(o),
                                     "deleted policy " + o.name + " of virtual host " + o.vhost, o.if_exists);
            })
       .if_there()
       .in_vhost()
       .needs("NAME", &access_options::name, "Of the policy")
-      .of_operator();
+      .of_operator()
+      .with_plan();
 }
 
 // A limit belongs to a virtual host or to a user, but not to both.

@@ -64,8 +64,12 @@ std::string problems_text(const json::array& problems) {
   std::string out;
   for (const auto& one : problems) {
     const auto count = number_at(one, "count");
+    const auto vhost = text_at(one, "vhost");
+    const auto how_many = text_at(one, "code") == "dead_letters" ? " has " + with_thousands(count)
+                          : count > 1 ? " and " + with_thousands(count - 1) + " more"
+                                      : "";
     out += "\nproblem  " + text_at(one, "code") + ": " + printable(text_at(one, "path")) +
-           (count > 1 ? " and " + with_thousands(count - 1) + " more" : "") + ": " +
+           (vhost.empty() || vhost == "/" ? "" : " in " + printable(vhost)) + how_many + ": " +
            printable(text_at(one, "reason")) + "\n         " + printable(text_at(one, "remedy")) + '\n';
   }
   return out;

@@ -6,3 +6,7 @@ dashboard_shop_schema = static_library('dashboard_shop_schema', dashboard_shop_c
 executable('dashboard_shop', 'shop.cpp', dependencies: [posthorn_api_dep, caf_dep, boost_dep,
   declare_dependency(link_with: dashboard_shop_schema, sources: dashboard_shop_capnp[1],
     include_directories: include_directories('.', is_system: true))])
+
+# This is posthornd as -Ddashboard=disabled makes it: the linker takes the empty table of files, and leaves the full one out.
+executable('posthornd_without_dashboard', '../../node/posthornd.cpp', '../../dashboard/without.cpp',
+  include_directories: root_inc, dependencies: node_dep)

@@ -1,0 +1,46 @@
+// Notes twelve figures of the node every 10 s, and keeps them in memory for 24 hours, so that an overview has a past.
+//
+// Threads   `watch` from one thread at a time; `since` from any.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+class broker;
+
+class health_history {
+public:
+  static constexpr std::int64_t interval_ms = 10'000;
+  static constexpr std::size_t notes_max = 8640;
+  // Rates, and the time of a sync, are averages since the note before.
+  static constexpr std::array<std::string_view, 12> names{
+      "published_per_s", "confirmed_per_s", "delivered_per_s", "acknowledged_per_s",
+      "syncs_per_s",     "sync_us",         "ready",           "unacknowledged",
+      "connections",     "channels",        "memory_bytes",    "disk_free_bytes"};
+
+  struct note {
+    std::int64_t at = 0;  // milliseconds since 1970
+    std::array<float, names.size()> figures{};
+  };
+
+  // The broker calls this about once a second.
+  void watch(const broker& node);
+  // Gives the notes from this time on, the oldest first.
+  [[nodiscard]] std::vector<note> since(std::int64_t from) const;
+
+private:
+  std::int64_t noted_at_ = 0;
+  std::array<double, names.size()> totals_{};  // as they were at the last note
+
+  mutable std::mutex mutex_;
+  std::deque<note> notes_;
+};
+
+}  // namespace posthorn
