@@ -52,7 +52,7 @@ export async function ask<T>(
 }
 
 // 401 also says that this user may not do this one thing.
-async function checkSession(): Promise<void> {
+export async function checkSession(): Promise<void> {
   try {
     await ask('GET', '/api/session');
   } catch (error) {

@@ -3,44 +3,70 @@
 import { signal } from '@preact/signals';
 import { health } from '../live/health';
 import type { Health, Hello } from '../live/protocol';
-import { connection, hello } from '../live/socket';
-import { counted, duration, time } from '../parts/words';
+import { connection, heardAt, hello } from '../live/socket';
+import { counted, duration, printable, time } from '../parts/words';
+import { ask } from './api';
 import { isUtc } from './settings';
 
 export const news = signal('');
 export const isNews = signal(false);
 
-let before: { hello: Hello; health: Health | undefined; at: number } | null = null;
+let before: Hello | null = null;
 let assets = '';
+/** The connection was lost at this time, by the node's clock. */
+let lostAt = 0;
 
 export function startNews(): void {
+  let ahead = 0;
+  heardAt.subscribe(at => {
+    if (at) ahead = at - Date.now();
+  });
+  connection.subscribe(({ state, since }) => {
+    if (state === 'lost') lostAt = since + ahead;
+  });
   hello.subscribe(now => {
     if (!now) return;
     if (assets && now.assets !== assets) offerReload();
     assets ||= now.assets;
-    if (before && before.hello.incarnation !== now.incarnation) tellRestart(before, now);
-    else before = { hello: now, health: undefined, at: 0 };
-  });
-  health.subscribe(picture => {
-    if (picture && before) before = { ...before, health: picture.value, at: picture.at };
+    if (before && before.started_at !== now.started_at) void tellRestart(before, now, health.peek()?.value);
+    before = now;
   });
 }
 
-// The first picture of the new process says what is there now.
-function tellRestart(old: NonNullable<typeof before>, now: Hello): void {
-  const away = old.at ? now.started_at - old.at : 0;
-  before = { hello: now, health: undefined, at: 0 };
-  const stop = health.subscribe(picture => {
-    if (!picture || picture.at < now.started_at) return;
-    const more = old.health ? picture.value.ready - old.health.ready : 0;
-    const difference =
-      more === 0 ? '' : ` Since then, ${counted(Math.abs(more), 'message')} ${more > 0 ? 'more' : 'fewer'} wait.`;
-    news.value =
-      `The node started again at ${time(now.started_at, isUtc.value)}` +
-      `${away > 0 ? `, it was away for ${duration(Math.max(1000, away))}` : ''}.${difference}`;
-    isNews.value = true;
-    queueMicrotask(() => stop());
+async function tellRestart(last: Hello, now: Hello, old: Health | undefined): Promise<void> {
+  const away = lostAt ? `, it was away for ${duration(Math.max(1000, now.started_at - lostAt))}` : '';
+  const start = `The node started again at ${time(now.started_at, isUtc.value)}${away}.`;
+  news.value = start;
+  isNews.value = true;
+  if (!old) return;
+  const [why, fresh] = await Promise.all([reasonOfStart(last.started_at), healthSince(now.started_at)]);
+  const changes = [change(fresh.queues - old.queues, 'queue'), change(fresh.ready - old.ready, 'message')];
+  const changed = changes.filter(Boolean).join(', ') || 'as many queues and messages as before';
+  news.value = `${start}${why && ` Why: ${printable(why)}.`} Since then: ${changed}.`;
+}
+
+const change = (by: number, what: string) => (by ? `${counted(Math.abs(by), what)} ${by > 0 ? 'more' : 'fewer'}` : '');
+
+function healthSince(at: number): Promise<Health> {
+  return new Promise(tell => {
+    const stop = health.subscribe(picture => {
+      if (!picture || picture.at < at) return;
+      tell(picture.value);
+      queueMicrotask(() => stop());
+    });
   });
+}
+
+// The event of the start reaches the store a moment after the node answers.
+async function reasonOfStart(after: number): Promise<string> {
+  const path = `/api/events?count=10000&from=${after + 1}`;
+  for (let tries = 0; tries < 20; tries++) {
+    const events = await ask<{ kind: string; reason: string }[]>('GET', path).catch(() => []);
+    const start = events.find(one => one.kind === 'node_started');
+    if (start) return start.reason;
+    await new Promise(next => setTimeout(next, 250));
+  }
+  return '';
 }
 
 // Another version of this page is there. It loads by itself where nothing would be lost.

@@ -1,85 +1,18 @@
 // Finds anything by its name: pages, queues, exchanges, users. What it leads to asks the same questions as a button there.
 
 import { signal } from '@preact/signals';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { shortened } from '../parts/words';
-import { apiPath, ask } from './api';
+import { type Found, find, ordersOfPages } from './finder';
 import { seenEntries } from './menu';
-import { go, link } from './router';
-import { isAdministrator, isMonitoring, may } from './session';
+import { go } from './router';
 
 export const isPaletteOpen = signal(false);
-
-interface Found {
-  kind: string;
-  name: string;
-  where?: string;
-  href: string;
-}
-
-interface Named {
-  name: string;
-  vhost: string;
-  type: string;
-}
-
-const most = 7;
-
-async function find(text: string, abort: AbortSignal): Promise<Found[]> {
-  const list = (what: string) =>
-    ask<{ items: Named[] }>(
-      'GET',
-      `${apiPath(what)}?${new URLSearchParams({ page: '1', page_size: `${most}`, name: text, columns: 'name,vhost,type' })}`,
-      undefined,
-      { signal: abort },
-    ).then(
-      answer => answer.items,
-      () => [],
-    );
-  const [queues, exchanges, users, actors] = await Promise.all([
-    list('queues'),
-    list('exchanges'),
-    isAdministrator.value
-      ? ask<{ name: string }[]>('GET', '/api/users', undefined, { signal: abort }).catch(() => [])
-      : [],
-    isMonitoring.value && text.length > 1
-      ? ask<string[]>('GET', `/api/actors/names?count=${most}&prefix=${encodeURIComponent(text)}`, undefined, {
-          signal: abort,
-        }).catch(() => [])
-      : [],
-  ]);
-  const found: Found[] = queues
-    .filter(one => one.type !== 'actor')
-    .map(one => ({
-      kind: one.type === 'stream' ? 'stream' : 'queue',
-      name: one.name,
-      where: one.vhost,
-      href: link('queues', one.vhost, one.name),
-    }));
-  const only = queues.length === 1 ? queues[0] : undefined;
-  if (only && only.type !== 'actor') {
-    const at = link('queues', only.vhost, only.name);
-    if (may('write', only.vhost, 'amq.default'))
-      found.push({ kind: 'do', name: `Publish to ${only.name}`, where: only.vhost, href: `${at}?do=publish` });
-    if (may('read', only.vhost, only.name) && only.type !== 'stream')
-      found.push({ kind: 'do', name: `Empty ${only.name}`, where: only.vhost, href: `${at}?do=empty` });
-  }
-  for (const one of exchanges.filter(one => one.name !== '')) {
-    found.push({ kind: 'exchange', name: one.name, where: one.vhost, href: link('exchanges', one.vhost, one.name) });
-  }
-  for (const one of users.filter(one => one.name.toLowerCase().includes(text.toLowerCase())).slice(0, most)) {
-    found.push({ kind: 'user', name: one.name, href: `/access?user=${encodeURIComponent(one.name)}` });
-  }
-  for (const one of actors) {
-    found.push({ kind: 'actor', name: one, href: `/actors?actor=${encodeURIComponent(one)}` });
-  }
-  return found;
-}
 
 export function Palette() {
   const dialog = useRef<HTMLDialogElement>(null);
   const isOpen = isPaletteOpen.value;
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (isOpen) dialog.current?.showModal();
     else dialog.current?.close();
   }, [isOpen]);
@@ -90,7 +23,7 @@ export function Palette() {
       class="palette"
       aria-label="Find, or do anything"
       onClose={() => {
-        isPaletteOpen.value = false;
+        isPaletteOpen.value = dialog.current?.open ?? false;
       }}
       onClick={event => event.target === dialog.current && dialog.current?.close()}
     >
@@ -125,7 +58,11 @@ function Search() {
   const pages = seenEntries()
     .filter(entry => entry.name.toLowerCase().includes(text.toLowerCase()))
     .map((entry): Found => ({ kind: 'page', name: entry.name, href: entry.path }));
-  const all = [...pages, ...found];
+  const all = [
+    ...pages,
+    ...ordersOfPages().filter(one => text && one.name.toLowerCase().includes(text.toLowerCase())),
+    ...found,
+  ];
   const at = Math.min(chosen, all.length - 1);
   const open = (one: Found | undefined) => {
     if (!one) return;
@@ -142,7 +79,7 @@ function Search() {
         aria-controls="found"
         aria-activedescendant={`found-${at}`}
         aria-label="Name of a page, queue, exchange, actor or user"
-        placeholder="Name of a page, queue, exchange, actor or user"
+        placeholder="A name, an actor’s path, or an order: empty orders.dead"
         autocomplete="off"
         spellcheck={false}
         value={text}
@@ -155,7 +92,10 @@ function Search() {
           if (by) {
             event.preventDefault();
             setChosen((at + by + all.length) % all.length);
-          } else if (event.key === 'Enter') open(all[at]);
+          } else if (event.key === 'Enter') {
+            event.preventDefault();
+            open(all[at]);
+          }
         }}
       />
       <div id="found" role="listbox" aria-label="What was found">

@@ -1,7 +1,7 @@
 // Who is signed in, and what this user may do. What one may not do is not shown.
 
 import { computed, signal } from '@preact/signals';
-import { ApiError, apiPath, ask, onSignedOut } from './api';
+import { apiPath, ask, onSignedOut } from './api';
 
 export type Tag = 'administrator' | 'monitoring' | 'policymaker' | 'management';
 
@@ -43,13 +43,10 @@ async function enter({ name, tags }: Known): Promise<void> {
 }
 
 export async function loadSession(): Promise<void> {
-  try {
-    await enter(await ask<Known>('GET', '/api/session'));
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 401) throw error;
-    isLocal.value = error.answer.is_local === true;
-    me.value = null;
-  }
+  const known = await ask<Known | { is_local: boolean }>('GET', '/api/session?optional');
+  if ('name' in known) return enter(known);
+  isLocal.value = known.is_local;
+  me.value = null;
 }
 
 export async function signIn(username: string, password: string): Promise<void> {

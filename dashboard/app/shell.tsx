@@ -10,12 +10,12 @@ import { headline } from '../parts/problem';
 import { Logo, Shape } from '../parts/shapes';
 import { SheetPlace } from '../parts/sheet';
 import { Toasts } from '../parts/toasts';
-import { duration, rate, time } from '../parts/words';
+import { duration, rate, shortened, time } from '../parts/words';
 import { useKey } from './keys';
 import { type Entry, entries, seenEntries } from './menu';
 import { isNews, news } from './news';
 import { isPaletteOpen, Palette } from './palette';
-import { address, go } from './router';
+import { address, go, names } from './router';
 import { me, signOut } from './session';
 import { isUtc, letterKeys, themeChoice, zone } from './settings';
 import { openKeys } from './shortcuts';
@@ -294,7 +294,9 @@ function Announcer() {
   useSignalEffect(() => {
     const problems = health.value?.value.problems ?? [];
     const { text, kind } = headline(problems);
-    document.title = health.value && kind !== 'calm' ? `(${problems.length}) ${text} – Posthorn` : 'Posthorn';
+    const shown =
+      names.value.length > 1 ? shortened(names.value.at(-1) ?? '') : entries.find(one => one && isAt(one.path))?.name;
+    document.title = [kind !== 'calm' && `(${problems.length}) ${text}`, shown, 'Posthorn'].filter(Boolean).join(' – ');
     if (!health.value || healthError.value || text === last.current.text) return;
     window.clearTimeout(last.current.timer);
     last.current.timer = window.setTimeout(

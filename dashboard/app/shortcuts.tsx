@@ -6,13 +6,15 @@ import { letterKeys } from './settings';
 
 const shown = (keys: string): string[] =>
   keys
+    .replace(/^ $/, 'Space')
+    .replace('Arrow', '')
     .replace('ctrl', 'Ctrl')
     .replace('Escape', 'Esc')
     .split(' ')
     .map(key => (key.length === 1 ? key.toUpperCase() : key));
 
 export function openKeys(): void {
-  const keys = listKeys();
+  const keys = [...new Map(listKeys().map(key => [key.keys, key])).values()];
   const groups = [
     { title: 'Here', keys: keys.filter(key => !key.keys.startsWith('g ')) },
     { title: 'Go to', keys: keys.filter(key => key.keys.startsWith('g ')) },
@@ -22,19 +24,21 @@ export function openKeys(): void {
       {letterKeys.value === 'off' && <p>Single letters are switched off, in the menu behind your name.</p>}
       <div class="keys">
         {groups.map(group => (
-          <dl key={group.title}>
+          <section key={group.title}>
             <h3>{group.title}</h3>
-            {group.keys.map(key => (
-              <div key={key.keys}>
-                <dt>
-                  {shown(key.keys).map(one => (
-                    <kbd key={one}>{one}</kbd>
-                  ))}
-                </dt>
-                <dd>{key.does}</dd>
-              </div>
-            ))}
-          </dl>
+            <dl>
+              {group.keys.map(key => (
+                <div key={key.keys}>
+                  <dt>
+                    {shown(key.keys).map(one => (
+                      <kbd key={one}>{one}</kbd>
+                    ))}
+                  </dt>
+                  <dd>{key.does}</dd>
+                </div>
+              ))}
+            </dl>
+          </section>
         ))}
       </div>
     </Sheet>,

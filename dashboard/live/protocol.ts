@@ -73,7 +73,10 @@ export interface Problem {
   code: string;
   severity: Severity;
   path?: string;
+  /** This is set if `path` is the name of a queue. */
+  vhost?: string;
   reason: string;
+  remedy?: string;
   count?: number;
   since?: number;
 }
@@ -85,6 +88,7 @@ export interface Health {
   delivered: number;
   acknowledged: number;
   ready: number;
+  queues: number;
   sync_us: number;
   memory_bytes: number;
   memory_limit_bytes: number;

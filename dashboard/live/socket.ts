@@ -1,6 +1,7 @@
 // The one WebSocket of this tab. Who wants to see something calls want(), and drops it when it leaves the screen.
 
 import { computed, signal } from '@preact/signals';
+import { checkSession } from '../app/api';
 import type { CellFrame, Frame, Hello, Want } from './protocol';
 import { readCells } from './rows';
 
@@ -58,8 +59,9 @@ export function connect(): void {
     if (document.hidden) send({ op: 'pause' });
   };
   opened.onmessage = event => hear(event.data);
-  opened.onclose = () => {
+  opened.onclose = ({ reason }) => {
     if (socket !== opened) return;
+    if (reason === 'signed out') void checkSession();
     socket = null;
     if (connection.value.state !== 'lost') connection.value = { state: 'lost', since: Date.now() };
     const wait = Math.min(5000, 250 * 2 ** attempt++) * (0.75 + Math.random() / 2);

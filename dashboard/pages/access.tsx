@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
+import { useOrder } from '../app/orders';
 import { address, setQuery } from '../app/router';
 import { me } from '../app/session';
 import { isNarrow } from '../app/settings';
@@ -12,7 +13,9 @@ import { Filter, filterOf } from '../parts/filter';
 import { closeSheet, openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
-import { counted, shortened } from '../parts/words';
+import { count, shortened } from '../parts/words';
+import { Question } from './access-question';
+import { EditVhost, Vhosts } from './access-vhosts';
 
 const tags: [string, string][] = [
   ['administrator', 'does everything'],
@@ -33,7 +36,7 @@ interface User {
   tags: string[] | string;
   limits: Record<string, number>;
 }
-interface Vhost {
+export interface Vhost {
   name: string;
   description: string;
   default_queue_type?: string;
@@ -42,7 +45,7 @@ interface Limits {
   vhost: string;
   value: Record<string, number>;
 }
-interface Access {
+export interface Access {
   users: User[];
   permissions: Permission[];
   vhosts: Vhost[];
@@ -54,6 +57,8 @@ const tagsOf = (user: User): string[] =>
 
 export function AccessPage() {
   const see = address.value.query.get('see') === 'vhosts' ? 'vhosts' : 'users';
+  const chosen = address.value.query.get('user');
+  useOrder({ new: () => openSheet(see === 'users' ? <NewUser /> : <EditVhost />) });
   const { answer } = usePoll<Access>(
     async signal => {
       const read = <T,>(what: string) => ask<T>('GET', apiPath(what), undefined, { signal });
@@ -95,7 +100,16 @@ export function AccessPage() {
       <Answer of={answer.value}>
         {access =>
           see === 'users' ? (
-            <Users access={access} at={answer.value.at} />
+            <>
+              <Question
+                key={chosen}
+                chosen={chosen}
+                at={answer.value.at}
+                users={access.users.map(one => one.name)}
+                vhosts={access.vhosts.map(one => one.name)}
+              />
+              <Users access={access} at={answer.value.at} />
+            </>
           ) : (
             <Vhosts access={access} at={answer.value.at} />
           )
@@ -134,6 +148,15 @@ function Users({ access, at }: { access: Access; at: number }) {
         ) : (
           <span class="muted">no virtual host</span>
         ),
+    },
+    {
+      title: 'At most',
+      width: 'minmax(110px, 1fr)',
+      from: 600,
+      cell: row =>
+        Object.entries(row.limits)
+          .map(([what, most]) => `${count(most)} ${what.replace('max-', '')}`)
+          .join(', '),
     },
   ];
   if (user && isNarrow.value) {
@@ -174,6 +197,10 @@ function Users({ access, at }: { access: Access; at: number }) {
 function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
   const own = tagsOf(user);
   const isMe = user.name === me.value?.name;
+  useOrder({
+    password: () => openSheet(<Password name={user.name} />),
+    delete: !isMe && (() => openSheet(<DeleteUser name={user.name} />)),
+  });
   const free = vhosts.filter(vhost => !user.where.some(one => one.vhost === vhost.name));
   return (
     <>
@@ -232,16 +259,8 @@ function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
         )}
         <Open run={() => openSheet(<EditTags user={user} />)}>Tags…</Open>
         <Open run={() => openSheet(<Password name={user.name} />)}>Password…</Open>
-        {own.length > 0 && (
-          <Act
-            run={async () => {
-              await ask('DELETE', apiPath('users', user.name, 'sessions'));
-              return `${shortened(user.name)} has to sign in again in all browsers`;
-            }}
-          >
-            Sign out everywhere
-          </Act>
-        )}
+        <Open run={() => openSheet(<UserLimits user={user} />)}>Limits…</Open>
+        {own.length > 0 && <Open run={() => openSheet(<SignOut name={user.name} />)}>Sign out everywhere…</Open>}
         {!isMe && (
           <Open kind="no" run={() => openSheet(<DeleteUser name={user.name} />)}>
             Delete…
@@ -424,130 +443,53 @@ function DeleteUser({ name }: { name: string }) {
   );
 }
 
-interface VhostRow extends Vhost {
-  users: number;
-  limits: Record<string, number>;
-}
-
-function Vhosts({ access, at }: { access: Access; at: number }) {
-  const sort = address.value.query.get('sort') ?? 'name';
-  const name = filterOf();
-  const rows = access.vhosts.map(
-    (vhost): VhostRow => ({
-      ...vhost,
-      users: access.permissions.filter(one => one.vhost === vhost.name).length,
-      limits: access.limits.find(one => one.vhost === vhost.name)?.value ?? {},
-    }),
-  );
-  const list = useWhole<VhostRow>({ value: rows, at, error: null }, { sort, name, textOf: row => row.name });
-  const columns: Column<VhostRow>[] = [
-    { title: 'Name', sort: 'name', width: 'minmax(120px, 1fr)', cell: row => shortened(row.name, 60) },
-    {
-      title: 'Description',
-      sort: 'description',
-      width: 'minmax(120px, 2fr)',
-      from: 700,
-      cell: row => <span class="muted">{shortened(row.description ?? '', 100)}</span>,
-    },
-    { title: 'Users', sort: 'users', width: '60px', isNumber: true, cell: row => row.users || '' },
-    { title: 'Connections at most', width: '140px', isNumber: true, cell: row => row.limits['max-connections'] ?? '' },
-    { title: 'Queues at most', width: '110px', isNumber: true, cell: row => row.limits['max-queues'] ?? '' },
-  ];
-  return (
-    <Table
-      label="Virtual hosts"
-      columns={columns}
-      list={list}
-      keyOf={row => row.name}
-      open={row => openSheet(<EditVhost vhost={row} />)}
-      sort={sort}
-      onSort={to => setQuery({ sort: to })}
-      filter={name}
-      onClear={() => setQuery({ name: null })}
-      phone={row => ({ title: shortened(row.name, 34), detail: counted(row.users, 'user') })}
-      empty={<Empty title="No virtual host" />}
-    />
-  );
-}
-
-const limitNames: [string, string][] = [
-  ['max-connections', 'Connections at most'],
-  ['max-queues', 'Queues at most'],
-];
-
-function EditVhost({ vhost }: { vhost?: VhostRow }) {
-  const [name, setName] = useState(vhost?.name ?? '');
+function SignOut({ name }: { name: string }) {
   return (
     <Sheet
-      title={vhost ? `Virtual host ${shortened(vhost.name)}` : 'New virtual host'}
-      verb={vhost ? 'Save' : 'Make it'}
-      isReady={name !== ''}
-      run={async fields => {
-        await ask('PUT', `${apiPath('vhosts', name)}${vhost ? '' : '?if-new'}`, {
-          description: fields.get('description'),
-        });
-        for (const [limit] of limitNames) {
-          const value = String(fields.get(limit));
-          const before = vhost?.limits[limit];
-          if (value !== '') await ask('PUT', apiPath('vhost-limits', name, limit), { value: Number(value) });
-          else if (before !== undefined) await ask('DELETE', apiPath('vhost-limits', name, limit));
-        }
-        return vhost ? `${shortened(name)} is changed` : `${shortened(name)} is there. Give somebody permissions in it`;
+      title={`Sign ${shortened(name)} out everywhere`}
+      verb="Sign out everywhere"
+      isDangerous
+      run={async () => {
+        await ask('DELETE', apiPath('users', name, 'sessions'));
+        return `${shortened(name)} has to sign in again in all browsers`;
       }}
     >
-      {!vhost && (
-        <label class="field">
-          <span>Name</span>
-          <input
-            value={name}
-            autocomplete="off"
-            spellcheck={false}
-            onInput={event => setName(event.currentTarget.value)}
-          />
-        </label>
-      )}
-      <label class="field">
-        <span>Description</span>
-        <input name="description" defaultValue={vhost?.description ?? ''} autocomplete="off" />
-      </label>
-      <div class="pair">
-        {limitNames.map(([limit, text]) => (
-          <label key={limit} class="field">
-            <span>{text}</span>
-            <input
-              name={limit}
-              type="number"
-              min="0"
-              placeholder="no limit"
-              defaultValue={vhost?.limits[limit] === undefined ? '' : `${vhost.limits[limit]}`}
-            />
-          </label>
-        ))}
-      </div>
-      {vhost && vhost.name !== '/' && (
-        <p>
-          <button type="button" class="no" onClick={() => openSheet(<DeleteVhost name={vhost.name} />)}>
-            Delete this virtual host…
-          </button>
-        </p>
-      )}
+      <p>
+        All browsers of this user have to sign in again{name === me.value?.name && ', this one too'}. Its AMQP
+        connections stay.
+      </p>
     </Sheet>
   );
 }
 
-function DeleteVhost({ name }: { name: string }) {
+const limited = ['connections', 'channels'];
+
+function UserLimits({ user }: { user: User }) {
   return (
     <Sheet
-      title={`Delete the virtual host ${shortened(name)}`}
-      verb="Delete it with all that is in it"
-      isDangerous
-      typed={name}
-      run={async () => {
-        await ask('DELETE', apiPath('vhosts', name));
-        return `${shortened(name)} is deleted`;
+      title={`Limits of ${shortened(user.name)}`}
+      verb="Save"
+      run={async fields => {
+        for (const what of limited) {
+          const path = apiPath('user-limits', user.name, `max-${what}`);
+          if (fields.get(what) !== '') await ask('PUT', path, { value: Number(fields.get(what)) });
+          else if (`max-${what}` in user.limits) await ask('DELETE', path);
+        }
+        return `The limits of ${shortened(user.name)} hold for what it opens from now on`;
       }}
     >
-      <p>Its queues with their messages, its exchanges and policies go with it, and its connections are closed.</p>
+      {limited.map(what => (
+        <label key={what} class="field">
+          <span>At most so many {what}</span>
+          <input
+            name={what}
+            type="number"
+            min="0"
+            placeholder="no limit"
+            defaultValue={`${user.limits[`max-${what}`] ?? ''}`}
+          />
+        </label>
+      ))}
     </Sheet>
   );
 }

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
+import { useOrder } from '../app/orders';
 import { address, go, link, names, setQuery } from '../app/router';
 import { isAdministrator, me } from '../app/session';
 import { useList } from '../live/lists';
@@ -202,6 +203,7 @@ export function ConnectionPage() {
 
 function Shown({ connection, isGone }: { connection: Connection; isGone: boolean }) {
   const properties = Object.entries(connection.client_properties).filter(([, value]) => typeof value !== 'object');
+  useOrder({ close: !isGone && isAdministrator.value && (() => openSheet(<Close connection={connection} />)) });
   return (
     <>
       <div class="title">

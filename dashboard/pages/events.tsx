@@ -1,8 +1,11 @@
 // What happened at 03:07?
 
 import { ask } from '../app/api';
-import { address, setQuery } from '../app/router';
+import { useOrder } from '../app/orders';
+import { address, go, setQuery } from '../app/router';
 import { isAdministrator } from '../app/session';
+import { isUtc } from '../app/settings';
+import { eventsKept, useEvents } from '../live/events';
 import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
 import { Open } from '../parts/act';
@@ -13,17 +16,7 @@ import { openSheet, Sheet } from '../parts/sheet';
 import { Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { count, counted, printable, shortened } from '../parts/words';
-
-interface Event {
-  number: number;
-  at: number;
-  path: string;
-  kind: string;
-  reason: string;
-  restarts: number;
-  /** How often it happened within a second, in one group and for one reason. */
-  count?: number;
-}
+import type { Happening as Event } from '../picture/past';
 
 const words: Record<string, [string, Kind]> = {
   started: ['started', 'running'],
@@ -34,59 +27,99 @@ const words: Record<string, [string, Kind]> = {
   overran: ['hung in a message', 'trying'],
   escalated: ['gave up its group', 'bad'],
   gave_up: ['was given up', 'bad'],
+  node_started: ['node started', 'running'],
+  node_stopped: ['node stopped', 'stopped'],
+  alarm_raised: ['alarm raised', 'bad'],
+  alarm_cleared: ['alarm cleared', 'running'],
+  login_refused: ['login refused', 'trying'],
+  signed_in: ['signed in', 'running'],
+  action: ['action', 'running'],
+  action_refused: ['action refused', 'trying'],
+  settings: ['settings', 'running'],
 };
 const wordOf = (kind: string): [string, Kind] => words[kind] ?? [kind, 'stopped'];
 
 const columns: Column<Event>[] = [
-  { title: 'Time', sort: 'at', width: '118px', cell: one => <When at={one.at} /> },
+  { title: 'Time', sort: 'at', width: '136px', cell: one => <When at={one.at} /> },
   {
     title: 'What',
     sort: 'kind',
-    width: '160px',
+    width: '140px',
     cell: one => (
       <>
         <Shape kind={wordOf(one.kind)[1]} word="" /> {wordOf(one.kind)[0]}
-        {(one.count ?? 1) > 1 && <span class="tag beside-name">{count(one.count!)} times</span>}
       </>
     ),
   },
   {
     title: 'Where',
     sort: 'path',
-    width: 'minmax(140px, 1fr)',
+    width: 'minmax(140px, 2fr)',
     cell: one => <span class="mono">{shortened(one.path, 80)}</span>,
   },
-  { title: 'Why', width: 'minmax(140px, 2fr)', cell: one => <span class="muted">{printable(one.reason)}</span> },
+  { title: 'Reason', width: 'minmax(140px, 2fr)', cell: one => <span class="muted">{printable(one.reason)}</span> },
   {
-    title: 'Restarts',
-    sort: 'restarts',
+    title: 'Times',
+    sort: 'count',
     width: '64px',
     isNumber: true,
-    from: 800,
-    cell: one => (one.restarts > 0 ? count(one.restarts) : ''),
+    cell: one => ((one.count ?? 1) > 1 ? count(one.count!) : ''),
   },
 ];
 
-const kept = 10_000;
+const isOfActor = (one: Event) => one.path.startsWith('/');
+const momentOf = (name: string) => Math.max(0, Math.round(Number(address.value.query.get(name)))) || 0;
+
+/** One end of the time that is shown. The address has it in milliseconds, so that it means the same in every time zone. */
+function Moment({ name }: { name: 'from' | 'to' }) {
+  const at = momentOf(name);
+  const shown = new Date(at - (isUtc.value ? 0 : new Date(at).getTimezoneOffset() * 60_000));
+  return (
+    <label class="check muted moment">
+      {name}
+      <input
+        key={`${isUtc.value}`}
+        type="datetime-local"
+        defaultValue={at ? shown.toJSON()?.slice(0, 16) : ''}
+        onChange={event => {
+          const typed = Date.parse(event.currentTarget.value + (isUtc.value ? 'Z' : ''));
+          setQuery({ [name]: typed > 0 ? `${typed + (name === 'to' ? 59_999 : 0)}` : null });
+        }}
+      />
+    </label>
+  );
+}
+
+function open(one: Event): void {
+  if (isOfActor(one)) go(`${supervisionOf(one.path)}&time=${one.at}`);
+  else
+    openSheet(
+      <Sheet title={`Event: ${wordOf(one.kind)[0]}`}>
+        <p class="mono name">{printable(one.path)}</p>
+        <p class="name">{printable(one.reason)}</p>
+        <p class="muted">
+          {counted(one.count ?? 1, 'time')}, last at <When at={one.at} />
+        </p>
+      </Sheet>,
+    );
+}
 
 export function Events() {
   const sort = address.value.query.get('sort') ?? '-at';
   const name = filterOf();
-  const { answer } = usePath<Event[]>(`/api/actors/events?count=${kept}`, 3000);
+  const { answer } = useEvents('/api/events', 2000, momentOf('from'), momentOf('to'));
   const list = useWhole<Event>(answer.value, {
     sort,
     name,
     textOf: one => `${one.path} ${wordOf(one.kind)[0]} ${one.reason}`,
   });
+  useOrder({ drill: isAdministrator.value && (() => openSheet(<Drill />)) });
   const slice = list.answer.value.value;
   return (
     <>
       <div class="bar">
         <h1>Events</h1>
         <Filter label="Filter by path, word or reason" matching={slice?.matching} total={slice?.total} />
-        <span class="muted">
-          {slice && !name && `${counted(slice.total, 'event')}, the last ${count(kept)} are kept`}
-        </span>
         <span class="end">
           {slice && slice.matching > 0 && (
             <button type="button" onClick={() => save([...slice.rows.values()])}>
@@ -96,18 +129,25 @@ export function Events() {
           {isAdministrator.value && <Open run={() => openSheet(<Drill />)}>Drill…</Open>}
         </span>
       </div>
+      <div class="bar">
+        <Moment name="from" />
+        <Moment name="to" />
+        <span class="muted">{answer.value.value && inShort(answer.value.value)}</span>
+      </div>
       <Table
         label="Events"
         columns={columns}
         list={list}
         keyOf={one => `${one.number}`}
-        hrefOf={one => supervisionOf(one.path)}
+        open={open}
         sort={sort}
         onSort={to => setQuery({ sort: to })}
         filter={name}
         onClear={() => setQuery({ name: null })}
         phone={one => ({
-          title: `${actorName(one.path)} ${wordOf(one.kind)[0]}`,
+          title: isOfActor(one)
+            ? `${actorName(one.path)} ${wordOf(one.kind)[0]}`
+            : `${wordOf(one.kind)[0]}: ${printable(one.path)}`,
           figure: (
             <span class="muted">
               <When at={one.at} />
@@ -115,10 +155,21 @@ export function Events() {
           ),
           detail: printable(one.reason) || one.path,
         })}
-        empty={<Empty title="Nothing has happened yet" />}
+        empty={
+          <Empty title="Nothing happened in this time">
+            <p>
+              The node keeps its last {count(eventsKept)} events. <a href="/events">Show all of them</a>
+            </p>
+          </Empty>
+        }
       />
     </>
   );
+}
+
+function inShort(events: Event[]): string {
+  const troubles = events.filter(one => ['bad', 'trying'].includes(wordOf(one.kind)[1])).length;
+  return `${counted(events.length, 'event')}, ${troubles ? count(troubles) : 'none'} of them about trouble.`;
 }
 
 function save(events: Event[]): void {
@@ -132,20 +183,29 @@ function save(events: Event[]): void {
 }
 
 function Drill() {
+  const totals = usePath<{ object_totals: { connections: number } }>('/api/overview?columns=object_totals', 5000).answer
+    .value.value?.object_totals;
   return (
     <Sheet
       title="Drill: publishers have to wait"
       verb="Begin the drill"
       isDangerous
-      run={async () => {
-        await ask('POST', '/api/alarms/memory/raise');
+      run={async fields => {
+        await ask('POST', `/api/alarms/${fields.get('resource')}/raise`);
         return 'Publishers wait now. The overview ends the drill';
       }}
     >
       <p>
-        All publishers wait as if memory was low, until the drill is ended on the overview. So you see what your
-        programs do then. Nothing gets lost.
+        All publishers{totals && ` among ${counted(totals.connections, 'connection')}`} wait until the drill is ended on
+        the overview. So you see what your programs do then. Nothing gets lost.
       </p>
+      <label class="field">
+        <span>As if this was low</span>
+        <select name="resource">
+          <option>memory</option>
+          <option>disk</option>
+        </select>
+      </label>
     </Sheet>
   );
 }

@@ -1,17 +1,19 @@
 // Is anything wrong?
 
+import { useMemo } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { isAdministrator } from '../app/session';
 import { health, healthError, samples } from '../live/health';
 import { usePath } from '../live/polled';
 import type { Problem } from '../live/protocol';
-import { rateNow, ratesOf } from '../live/samples';
+import { rateNow, ratesOf, spanMs } from '../live/samples';
 import { Act } from '../parts/act';
 import { actorName, headline, summary, tell } from '../parts/problem';
 import { Shape } from '../parts/shapes';
-import { Empty, Loading } from '../parts/states';
+import { Failed, Loading } from '../parts/states';
 import { Timeline } from '../parts/timeline';
 import { bytes, count, counted, duration, micros, rate } from '../parts/words';
+import { Particulars } from './overview-remedies';
 
 interface Totals {
   object_totals: Record<'connections' | 'channels' | 'consumers' | 'exchanges' | 'queues', number>;
@@ -31,13 +33,7 @@ export function Overview() {
     return (
       <>
         <h1 class="unseen">Overview</h1>
-        {error ? (
-          <Empty title="The node does not say how it is">
-            <p>{error.reason}</p>
-          </Empty>
-        ) : (
-          <Loading />
-        )}
+        {error ? <Failed title="The node does not say how it is" reason={error.reason} /> : <Loading />}
       </>
     );
   }
@@ -53,7 +49,7 @@ export function Overview() {
       {problems.length > 0 && (
         <ul class="problems">
           {problems.slice(0, shownMax).map(problem => (
-            <ProblemRow key={`${problem.code} ${problem.path} ${problem.reason}`} problem={problem} />
+            <ProblemRow key={`${problem.code} ${problem.vhost} ${problem.path}`} problem={problem} />
           ))}
         </ul>
       )}
@@ -87,10 +83,11 @@ function ProblemRow({ problem }: { problem: Problem }) {
   const told = tell(problem);
   return (
     <li>
-      <Shape kind={problem.severity} />
+      <Shape kind={problem.severity} word={problem.severity === 'bad' ? 'broken' : 'needs a look'} />
       <div>
         <b>{told.title}</b>
         {told.detail && <p>{told.detail}</p>}
+        <Particulars problem={problem} />
       </div>
       {problem.since ? <time>{duration(Date.now() - problem.since)}</time> : <span />}
       <div class="acts">
@@ -140,9 +137,24 @@ function EndDrill({ resource }: { resource: string }) {
   );
 }
 
+type History = Record<'at' | 'published_per_s' | 'delivered_per_s' | 'ready' | 'sync_us', number[]>;
+
 function Charts() {
   const all = samples.value;
-  const times = all.map(one => one.at);
+  // The node's notes fill the time before this page was opened.
+  const from = useMemo(() => (all[0]?.at ?? Date.now()) - spanMs, []);
+  const history = usePath<History>(`/api/health/history?from=${from}`, spanMs).answer.value.value;
+  const notes = history?.at.filter(at => at < (all[0]?.at ?? 0)).length ?? 0;
+  const since = (what: keyof History, seen: (number | null)[]) => {
+    const past = history?.[what].slice(0, notes) ?? [];
+    // No sync between two notes says nothing about the disk: the line goes on as it was.
+    if (what === 'sync_us') for (let at = 1; at < past.length; at++) past[at] ||= past[at - 1]!;
+    return [...past, seen[0] ?? past.at(-1) ?? null, ...seen.slice(1)];
+  };
+  const times = since(
+    'at',
+    all.map(one => one.at),
+  );
   const last = all.at(-1);
   return (
     <div class="charts">
@@ -152,21 +164,37 @@ function Charts() {
           { label: 'in', colour: 'muted' },
           { label: 'out', colour: 'accent', isFilled: true },
         ]}
-        values={[times, ratesOf(all, 'published'), ratesOf(all, 'delivered')]}
+        values={[
+          times,
+          since('published_per_s', ratesOf(all, 'published')),
+          since('delivered_per_s', ratesOf(all, 'delivered')),
+        ]}
         now={[rateNow(all, 'published'), rateNow(all, 'delivered')]}
         format={rate}
       />
       <Timeline
         title="Messages that wait"
         lines={[{ label: 'waiting', colour: 'accent', isFilled: true }]}
-        values={[times, all.map(one => one.ready)]}
+        values={[
+          times,
+          since(
+            'ready',
+            all.map(one => one.ready),
+          ),
+        ]}
         now={[last?.ready ?? null]}
         format={count}
       />
       <Timeline
         title="A disk sync takes"
         lines={[{ label: 'time', colour: 'accent', isFilled: true }]}
-        values={[times, all.map(one => one.sync_us)]}
+        values={[
+          times,
+          since(
+            'sync_us',
+            all.map(one => one.sync_us),
+          ),
+        ]}
         now={[last?.sync_us ?? null]}
         format={micros}
       />
@@ -184,8 +212,8 @@ function Limits() {
         name="Memory"
         used={now.memory_bytes}
         limit={now.memory_limit_bytes}
-        text={`${bytes(now.memory_bytes)} of ${bytes(now.memory_limit_bytes)}`}
-        beyond="beyond it, publishers wait"
+        text={bytes(now.memory_bytes) + (now.memory_limit_bytes ? ` of ${bytes(now.memory_limit_bytes)}` : '')}
+        beyond={now.memory_limit_bytes ? 'beyond it, publishers wait' : 'no limit is set'}
       />
       {node && (
         <Meter

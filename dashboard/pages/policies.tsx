@@ -1,10 +1,12 @@
 // What applies to which queue?
 
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
+import { useOrder } from '../app/orders';
 import { address, setQuery } from '../app/router';
 import { isAdministrator, isPolicymaker, ownVhosts } from '../app/session';
 import { useWhole } from '../live/lists';
+import { usePlan } from '../live/plan';
 import { usePoll } from '../live/polled';
 import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
@@ -13,8 +15,10 @@ import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { useVhostColumn, useVhosts } from '../parts/vhost';
 import { count, counted, printable, shortened } from '../parts/words';
+import { changedBy, type PolicyPlan, Preview, rulesOf } from './policy-plan';
 
 interface Policy {
+  matches: number;
   name: string;
   vhost: string;
   pattern: string;
@@ -28,10 +32,6 @@ interface Row extends Policy {
 }
 
 const targets = ['queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges', 'all'];
-const rulesOf = (definition: Record<string, unknown>) =>
-  Object.entries(definition)
-    .map(([name, value]) => `${name}: ${typeof value === 'string' ? value : JSON.stringify(value)}`)
-    .join(', ');
 const keyOf = (row: Row) => `${row.isOperators}\n${row.vhost}\n${row.name}`;
 
 const columns: Column<Row>[] = [
@@ -59,9 +59,17 @@ const columns: Column<Row>[] = [
     cell: row => <span class="muted">{shortened(rulesOf(row.definition), 160)}</span>,
   },
   { title: 'Priority', sort: 'priority', width: '60px', isNumber: true, cell: row => count(row.priority) },
+  {
+    title: 'Matches now',
+    sort: 'matches',
+    width: '90px',
+    isNumber: true,
+    cell: row => (row.matches ? count(row.matches) : ''),
+  },
 ];
 
-const mayChange = (row: Row) => (row.isOperators ? isAdministrator.value : isPolicymaker.value);
+const mayChange = (row: Row) =>
+  isAdministrator.value || (!row.isOperators && isPolicymaker.value && ownVhosts.value.includes(row.vhost));
 
 export function Policies() {
   const vhostColumn = useVhostColumn<Row>();
@@ -69,7 +77,7 @@ export function Policies() {
   const name = filterOf();
   const { answer } = usePoll(
     async signal => {
-      const read = (what: string) => ask<Policy[]>('GET', apiPath(what), undefined, { signal });
+      const read = (what: string) => ask<Policy[]>('GET', `${apiPath(what)}?matches`, undefined, { signal });
       const [own, operators] = await Promise.all([read('policies'), read('operator-policies')]);
       const row = (isOperators: boolean) => (one: Policy) => ({ ...one, isOperators, appliesTo: one['apply-to'] });
       return [...own.map(row(false)), ...operators.map(row(true))];
@@ -82,12 +90,22 @@ export function Policies() {
     name,
     textOf: row => `${row.name} ${row.pattern} ${rulesOf(row.definition)}`,
   });
+  const mayMake = isAdministrator.value || (isPolicymaker.value && ownVhosts.value.length > 0);
+  useOrder({
+    new: mayMake && (() => openSheet(<Edit />)),
+    import: isAdministrator.value && (() => openSheet(<Import />)),
+  });
+  const idle = answer.value.value?.filter(one => one.matches === 0).length;
   const slice = list.answer.value.value;
   return (
     <>
       <div class="bar">
         <h1>Policies</h1>
         <Filter label="Filter" matching={slice?.matching} total={slice?.total} />
+        <span class="muted">
+          {!!slice?.total &&
+            `${counted(slice.total, 'policy', 'policies')}, ${idle ? `${count(idle)} without a match` : 'all in use'}`}
+        </span>
         <span class="end">
           {isAdministrator.value && (
             <>
@@ -97,7 +115,7 @@ export function Policies() {
               <Open run={() => openSheet(<Import />)}>Import…</Open>
             </>
           )}
-          {isPolicymaker.value && <Open run={() => openSheet(<Edit />)}>New policy…</Open>}
+          {mayMake && <Open run={() => openSheet(<Edit />)}>New policy…</Open>}
         </span>
       </div>
       <Table
@@ -126,34 +144,44 @@ export function Policies() {
   );
 }
 
+function parsed(text: string, what: string): Record<string, unknown> {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw new Error(`${what} is no JSON: ${(error as Error).message}`);
+  }
+}
+
 function Edit({ policy }: { policy?: Row }) {
   const vhosts = useVhosts();
   const choices = isAdministrator.value ? vhosts : ownVhosts.value;
   const [name, setName] = useState(policy?.name ?? '');
-  const [vhost, setVhost] = useState(policy?.vhost ?? '/');
+  const [vhost, setVhost] = useState(policy?.vhost ?? ownVhosts.value[0] ?? '/');
   const [isOperators, setOperators] = useState(policy?.isOperators ?? false);
   const [pattern, setPattern] = useState(policy?.pattern ?? '');
-  const path = apiPath(isOperators ? 'operator-policies' : 'policies', vhost, name);
+  const [target, setTarget] = useState(policy?.['apply-to'] ?? 'queues');
+  const [priority, setPriority] = useState(`${policy?.priority ?? 0}`);
+  const [rules, setRules] = useState(JSON.stringify(policy?.definition ?? { 'max-length': 1000 }, null, 2));
+  const path = (called: string) => apiPath(isOperators ? 'operator-policies' : 'policies', vhost, called);
+  const body = () => ({
+    pattern,
+    definition: parsed(rules, 'What it lays down'),
+    priority: Number(priority),
+    'apply-to': target,
+  });
+  const plan = usePlan<PolicyPlan>(
+    name || pattern ? async signal => ask('PUT', `${path(name || 'new')}?plan`, body(), { signal }) : null,
+    JSON.stringify([path(name), pattern, rules, priority, target]),
+  );
   return (
     <Sheet
       title={policy ? `Policy ${shortened(policy.name)}` : 'New policy'}
       verb="Save"
       isWide
       isReady={name !== ''}
-      run={async fields => {
-        let definition: unknown;
-        try {
-          definition = JSON.parse(String(fields.get('definition')));
-        } catch (error) {
-          throw new Error(`What it lays down is no JSON: ${(error as Error).message}`);
-        }
-        await ask('PUT', path, {
-          pattern,
-          definition,
-          priority: Number(fields.get('priority')),
-          'apply-to': fields.get('target'),
-        });
-        return `${shortened(name)} applies`;
+      run={async () => {
+        await ask('PUT', path(name), body());
+        return `${shortened(name)} applies${plan.value && !plan.isOld ? `: ${changedBy(plan.value)} changed` : ''}`;
       }}
     >
       <div class="pair">
@@ -196,9 +224,9 @@ function Edit({ policy }: { policy?: Row }) {
         </label>
         <label class="field">
           <span>Of</span>
-          <select name="target" defaultValue={policy?.['apply-to'] ?? 'queues'}>
+          <select value={target} onChange={event => setTarget(event.currentTarget.value)}>
             {targets.map(one => (
-              <option key={one} value={one} selected={one === (policy?.['apply-to'] ?? 'queues')}>
+              <option key={one} value={one}>
                 {one.replace('_', ' ')}
               </option>
             ))}
@@ -206,18 +234,13 @@ function Edit({ policy }: { policy?: Row }) {
         </label>
         <label class="field">
           <span>Priority</span>
-          <input name="priority" type="number" defaultValue={`${policy?.priority ?? 0}`} />
+          <input type="number" value={priority} onInput={event => setPriority(event.currentTarget.value)} />
         </label>
       </div>
       <p class="hint">Of several policies that match a name, only the one with the highest priority applies.</p>
       <label class="field">
         <span>It lays down</span>
-        <textarea
-          name="definition"
-          rows={6}
-          spellcheck={false}
-          defaultValue={JSON.stringify(policy?.definition ?? { 'max-length': 1000 }, null, 2)}
-        />
+        <textarea rows={4} spellcheck={false} value={rules} onInput={event => setRules(event.currentTarget.value)} />
       </label>
       {!policy && isAdministrator.value && (
         <label class="check">
@@ -232,18 +255,22 @@ function Edit({ policy }: { policy?: Row }) {
           </button>
         </p>
       )}
+      <Preview of={plan} />
     </Sheet>
   );
 }
 
 function Delete({ policy }: { policy: Row }) {
+  const path = apiPath(policy.isOperators ? 'operator-policies' : 'policies', policy.vhost, policy.name);
+  const plan = usePlan<PolicyPlan>(signal => ask('DELETE', `${path}?plan`, undefined, { signal }), path);
   return (
     <Sheet
       title={`Delete the policy ${shortened(policy.name)}`}
       verb="Delete it"
+      isWide
       isDangerous
       run={async () => {
-        await ask('DELETE', apiPath(policy.isOperators ? 'operator-policies' : 'policies', policy.vhost, policy.name));
+        await ask('DELETE', path);
         return `${shortened(policy.name)} no longer applies`;
       }}
     >
@@ -251,6 +278,7 @@ function Delete({ policy }: { policy: Row }) {
         It no longer applies to names like <b class="mono">{printable(policy.pattern)}</b>; the next policy that matches
         them does.
       </p>
+      <Preview of={plan} />
     </Sheet>
   );
 }
@@ -261,9 +289,16 @@ interface Report {
 }
 
 function Import() {
-  const input = useRef<HTMLInputElement>(null);
   const [file, setFile] = useState<File | null>(null);
   const [report, setReport] = useState<Report | null>(null);
+  const read = usePlan(
+    file && (async () => parsed(await file.text(), file.name)),
+    `${file?.name} ${file?.lastModified}`,
+  );
+  const lists = Object.entries(read.value ?? {}).flatMap(([what, all]) =>
+    Array.isArray(all) && all.length > 0 ? [{ what, size: all.length }] : [],
+  );
+  const total = lists.reduce((sum, one) => sum + one.size, 0);
   if (report) {
     const said = [...report.left_out, ...report.warnings];
     return (
@@ -280,10 +315,11 @@ function Import() {
   return (
     <Sheet
       title="Import definitions"
-      verb="Import"
-      isReady={file !== null}
+      verb={total ? `Import ${counted(total, 'definition')}` : 'Import'}
+      isDangerous
+      isReady={total > 0 && !read.isOld}
       run={async () => {
-        const answer = await ask<Report>('POST', '/api/definitions?report=true', JSON.parse(await file!.text()));
+        const answer = await ask<Report>('POST', '/api/definitions?report=true', read.value);
         setReport({ left_out: answer.left_out ?? [], warnings: answer.warnings ?? [] });
         return null;
       }}
@@ -295,12 +331,17 @@ function Import() {
       <label class="field">
         <span>File</span>
         <input
-          ref={input}
           type="file"
           accept=".json,application/json"
           onChange={event => setFile(event.currentTarget.files?.[0] ?? null)}
         />
       </label>
+      <p role="status" class={read.fault ? 'fault' : ''}>
+        {read.fault ??
+          (read.value &&
+            (printable(lists.map(one => `${one.what.replace('_', ' ')}: ${count(one.size)}`).join(', ')) ||
+              'This file defines nothing.'))}
+      </p>
     </Sheet>
   );
 }

@@ -3,6 +3,8 @@
 import { useMemo } from 'preact/hooks';
 import { apiPath } from '../app/api';
 import { useKey } from '../app/keys';
+import { useOrder } from '../app/orders';
+import { isAdministrator, may } from '../app/session';
 import { isNarrow } from '../app/settings';
 import { bodyOf, type Message as MessageRow } from '../live/message';
 import { usePath } from '../live/polled';
@@ -51,9 +53,10 @@ export function Panel({ path, followed, reasons, past }: Props) {
         <button type="button" class="quiet" aria-label="Close" onClick={() => choose(null)}>
           {isNarrow.value ? 'Back' : '×'}
         </button>
-        <p class="path mono name">{path}</p>
+        <p class="path mono name">{printable(path)}</p>
       </header>
       {severity && <Why path={path} actor={actor} failure={failure} reason={reason} severity={severity} />}
+      {error && reason && !severity && <p class="why bad name">{printable(reason.text)}</p>}
       {!actor && !error && <Loading lines={5} />}
       {error && (
         <p class="muted">
@@ -62,7 +65,8 @@ export function Panel({ path, followed, reasons, past }: Props) {
       )}
       {actor && !error && (
         <>
-          {!isPast && <Orders actor={actor} followed={followed} />}
+          {!isPast && isAdministrator.value && <Orders actor={actor} followed={followed} />}
+          {isPast && <p class="hint">What follows is of now: the node keeps only life and death.</p>}
           <Message actor={actor} isFailing={!!severity} />
           <Restarts actor={actor} parent={followed.tree.byPath.get(parentOf(path))} />
           <State path={path} />
@@ -89,7 +93,7 @@ function Why({ path, actor, failure, reason, severity }: WhyProps) {
   const others = reason?.paths.filter(one => one !== path) ?? [];
   return (
     <section class={`why ${severity}`}>
-      <strong class="name">{text}</strong>
+      <strong class="name">{printable(text)}</strong>
       <p>
         {whatBefell(failure?.kind ?? actor?.last_failure?.kind)}
         {times > 1 ? ` ${counted(times, 'time')}` : ''}
@@ -157,7 +161,7 @@ const readableRaw = (name = ''): string => {
 /** The message in front: the one that a failing actor is tried with again. */
 function Message({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
   const box = mailboxOf(actor.path);
-  const isWaiting = !!box && (isFailing || (actor.mailbox_depth ?? 0) > 0);
+  const isWaiting = !!box && may('read', ...box) && (isFailing || (actor.mailbox_depth ?? 0) > 0);
   const from = actor.head ? `&from=${actor.head}` : '';
   const first = usePath<MessageRow[]>(
     isWaiting ? `${apiPath('queues', ...box, 'messages')}?count=1${from}` : null,
@@ -232,7 +236,10 @@ function State({ path }: { path: string }) {
   const durable = /^\/actors\/([^/]+)\/([^/]+)$/.exec(path);
   const isDurable = durable !== null && durable[1] !== 'clients';
   const name = isDurable ? `${readableRaw(durable[1])}/${readableRaw(durable[2])}` : '';
-  const answer = usePath<Known>(isDurable ? `/api/actors/state?${new URLSearchParams({ name })}` : null, 2000);
+  const answer = usePath<Known>(
+    isDurable && may('read', '/', name) ? `/api/actors/state?${new URLSearchParams({ name })}` : null,
+    2000,
+  );
   const known = answer.answer.value.value;
   if (!known) return null;
   return (
@@ -316,14 +323,18 @@ function Orders({ actor, followed }: { actor: Actor; followed: Followed }) {
         <p>{question}</p>
       </Sheet>,
     );
-  useKey('r', 'restart what is selected', () => document.getElementById('restart-actor')?.click());
+  useKey('r', 'restart what is selected', () => document.querySelector<HTMLElement>('.orders .restart')?.click());
+  const byLink = (order: Order) =>
+    !whyOff(order, actor) &&
+    (() => ask(order, questions[order] ?? 'Its successor goes on with the messages that wait.'));
+  useOrder({ restart: byLink('restart'), kill: byLink('kill') });
   return (
     <div class="orders">
       {(['restart', 'kill'] as const).map(order => {
         const off = whyOff(order, actor);
         const question = questions[order];
         const name = order === 'kill' ? 'Kill' : 'Restart';
-        const kind = order === 'kill' ? 'no' : '';
+        const kind = order === 'kill' ? 'no' : 'restart';
         if (off) {
           return (
             <span key={order} title={off}>

@@ -6,7 +6,7 @@ import { ask } from '../app/api';
 import { useKey } from '../app/keys';
 import { address, setQuery } from '../app/router';
 import { isUtc, theme } from '../app/settings';
-import { usePoll } from '../live/polled';
+import { useEvents } from '../live/events';
 import type { Actor, Failure } from '../live/protocol';
 import { time } from '../parts/words';
 import { coloursOf } from '../picture/painter';
@@ -30,7 +30,6 @@ const spans: [string, string, number][] = [
   ['all', 'All', 0],
 ];
 const speeds = [1, 10, 60];
-const eventsMax = 10_000;
 const refreshMs = 5000;
 
 export interface PastView {
@@ -45,11 +44,7 @@ export function usePast(): PastView {
   const query = address.value.query.get('time');
   const at = useSignal<number | null>(null);
   at.value = query ? Number(query) || null : null;
-  const events = usePoll<Happening[]>(
-    signal => ask('GET', `/api/actors/events?count=${eventsMax}`, undefined, { signal }),
-    'events',
-    refreshMs,
-  );
+  const events = useEvents('/api/actors/events', refreshMs);
   const happenings = events.answer.value.value ?? [];
   const slots = useSignal<ReadonlyMap<string, number>>(new Map());
   const down = useMemo(() => (at.value === null ? null : downAt(happenings, at.value)), [at.value, happenings]);

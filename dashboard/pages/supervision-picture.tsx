@@ -6,7 +6,7 @@ import { useKey } from '../app/keys';
 import { setQuery } from '../app/router';
 import { isNarrow, theme } from '../app/settings';
 import { Shape } from '../parts/shapes';
-import { count } from '../parts/words';
+import { count, printable } from '../parts/words';
 import { type Filter, matchesActor, matchesOctet } from '../picture/filter';
 import type { Followed } from '../picture/follow';
 import { type Area, areaOf, type Layout, layOut, neighbourOf, type Spot, spotAt, type Way } from '../picture/layout';
@@ -330,15 +330,26 @@ function Tip(props: { label: Label; area: Area | null; index: number; width: num
   const isAbove = area.y > height - 40;
   const y = isAbove ? area.y - 34 - 28 * (index % 2) : area.y + area.height + 8;
   return (
-    <button
-      type="button"
-      class={`tip ${label.severity}`}
-      style={{ left: `${x}px`, top: `${y}px` }}
-      onClick={() => choose(label.path)}
-    >
-      <Shape kind={label.severity} />
-      <b>{nameOf(label.path)}</b> {label.reason}
-    </button>
+    <>
+      <i
+        class="new-mark"
+        style={{
+          left: `${area.x - 6}px`,
+          top: `${area.y - 6}px`,
+          width: `${area.width + 12}px`,
+          height: `${area.height + 12}px`,
+        }}
+      />
+      <button
+        type="button"
+        class={`tip ${label.severity}`}
+        style={{ left: `${x}px`, top: `${y}px` }}
+        onClick={() => choose(label.path)}
+      >
+        <Shape kind={label.severity} />
+        <b>{nameOf(label.path)}</b> {printable(label.reason)}
+      </button>
+    </>
   );
 }
 
@@ -369,7 +380,7 @@ function Hint(props: {
       class="hover"
       style={{ top: `${at.y + 18}px`, ...(isRight ? { right: `${width - at.x}px` } : { left: `${at.x + 12}px` }) }}
     >
-      {text}
+      {printable(text)}
     </p>
   );
 }

@@ -1,12 +1,16 @@
 // What fails, and why? The whole node in one picture, the reasons above it, and the past below it.
 
+import { computed } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useKey } from '../app/keys';
 import { address, setQuery } from '../app/router';
 import { isNarrow } from '../app/settings';
+import { health } from '../live/health';
+import type { Failure } from '../live/protocol';
+import { hasLeftTheTree } from '../parts/problem';
 import { Shape } from '../parts/shapes';
-import { Empty, Loading } from '../parts/states';
-import { count, duration } from '../parts/words';
+import { Failed, Loading } from '../parts/states';
+import { count, duration, printable } from '../parts/words';
 import { isEmpty, parseFilter } from '../picture/filter';
 import { type Figure, Followed } from '../picture/follow';
 import { findIn, type Tree } from '../picture/tree';
@@ -24,6 +28,18 @@ const figures: [Figure, string][] = [
   ['rate', 'Rate'],
   ['restarts', 'Restarts'],
 ];
+
+/** Groups that have left the tree get a card, and mark their supervisors. As a text, this changes only when they do. */
+const endedGroups = computed(() =>
+  JSON.stringify(
+    (health.value?.value.problems ?? [])
+      .filter(hasLeftTheTree)
+      .map(({ path, reason, since }) => [
+        path,
+        { slot: -1, state: 'failed', reason, count: 1, first_at: since, last_at: since },
+      ]),
+  ),
+);
 
 /** Follows the tree while the page is there. */
 function useFollowed(figure: Figure): Followed {
@@ -51,7 +67,12 @@ export function Supervision() {
   const top = tree.byPath.get(query.get('at') ?? '/') ?? tree.root;
 
   const isNow = past.at.value === null;
-  const failures = past.failures.value ?? followed.failures;
+  const ended = endedGroups.value;
+  const present = useMemo(
+    () => new Map<string, Failure>([...JSON.parse(ended), ...followed.failures]),
+    [ended, followed.failures],
+  );
+  const failures = past.failures.value ?? present;
   const facts = useMemo(() => {
     const troubles = troublesOf(tree, failures, isNow);
     return { troubles, worst: worstByGroup(troubles), reasons: reasonsOf(tree, failures, top?.path, isNow) };
@@ -78,11 +99,7 @@ export function Supervision() {
   });
 
   if (followed.error.value && version === 0) {
-    return (
-      <Empty title="The tree of actors did not come">
-        <p>{followed.error.value.reason}. It is asked for again every second.</p>
-      </Empty>
-    );
+    return <Failed title="The tree of actors did not come" reason={followed.error.value.reason} />;
   }
   if (!top) return <Loading lines={12} />;
   if (isNarrow.value && chosen) return <Panel path={chosen} followed={followed} reasons={facts.reasons} past={past} />;
@@ -180,7 +197,7 @@ function Reasons({ reasons, chosen }: { reasons: Reason[]; chosen: string | null
         >
           <Shape kind={reason.severity} />
           <strong>{reason.title}</strong>
-          <span>{reason.text}</span>
+          <span>{printable(reason.text)}</span>
           {reason.since > 0 && <time>{roughly(Date.now() - reason.since)}</time>}
         </button>
       ))}

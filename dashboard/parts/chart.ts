@@ -44,7 +44,7 @@ export class Chart {
     this.plot = new uPlot(
       {
         ...this.size(),
-        padding: [8, 16, 0, 0],
+        padding: [8, 28, 0, 0],
         legend: { show: false },
         ms: 1,
         tzDate: at => (options.isUtc ? uPlot.tzDate(new Date(at), 'Etc/UTC') : new Date(at)),
@@ -69,6 +69,7 @@ export class Chart {
                 new Date(at).toLocaleTimeString(undefined, {
                   hour: '2-digit',
                   minute: '2-digit',
+                  ...(moments.some(one => one % 60_000) ? { second: '2-digit' } : {}),
                   hour12: false,
                   ...(options.isUtc ? { timeZone: 'UTC' } : {}),
                 }),
@@ -78,6 +79,7 @@ export class Chart {
             ...axis,
             size: 52,
             space: 36,
+            incrs: Array.from({ length: 36 }, (_, index) => [1, 2, 5][index % 3]! * 10 ** Math.floor(index / 3)),
             values: (_plot, values) => values.map(value => options.format(value)),
           },
         ],

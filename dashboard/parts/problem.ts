@@ -2,7 +2,7 @@
 
 import { link } from '../app/link';
 import type { Problem } from '../live/protocol';
-import { count, counted, shortened } from './words';
+import { count, counted, printable, shortened } from './words';
 
 export interface ToldProblem {
   title: string;
@@ -51,23 +51,38 @@ function alike(problem: Problem): string {
 
 export const supervisionOf = (path: string): string => `/supervision?actor=${encodeURIComponent(path)}`;
 
+/** A group of a program that has used up its restarts is no longer in the tree. */
+export const hasLeftTheTree = ({ code, reason }: Problem): boolean =>
+  code === 'given_up' && reason.startsWith('the group has ended');
+
 export function tell(problem: Problem): ToldProblem {
   const path = problem.path ?? '/';
   const many = (problem.count ?? 1) > 1;
   const seen = { href: supervisionOf(path), look: 'Look at it', restart: null };
-  const detail = problem.reason;
+  const detail = printable(problem.reason);
+  const vhost = problem.vhost ?? '/';
+  const queue = shortened(path, 40) + (vhost === '/' ? '' : ` (${shortened(vhost, 20)})`);
+  const others = many ? ` and ${counted((problem.count ?? 1) - 1, 'more queue')}` : '';
+  const inQueue = { ...seen, href: link('queues', vhost, path), detail };
   switch (problem.code) {
     case 'memory':
     case 'disk':
       return {
-        title:
-          problem.code === 'memory' ? 'Publishers wait: memory is low' : 'Publishers wait: the disk is almost full',
-        detail: 'Consumers go on, and make room. The largest queues hold the most of it.',
+        title: detail.endsWith('drill')
+          ? `Publishers wait: a drill of low ${problem.code}`
+          : problem.code === 'memory'
+            ? 'Publishers wait: memory is low'
+            : 'Publishers wait: the disk is almost full',
+        detail: detail.endsWith('drill')
+          ? 'Somebody has raised the alarm by hand. Consumers go on.'
+          : 'Consumers go on, and make room.',
         href: '/queues?sort=-message_bytes',
         look: 'The largest queues',
         restart: null,
       };
     case 'given_up':
+      if (hasLeftTheTree(problem))
+        return { ...seen, title: `${actorName(path)} is given up`, detail: `${detail}; ${problem.remedy}` };
       return many
         ? { ...seen, title: `${alike(problem)} are given up alike`, detail }
         : { ...seen, title: `${actorName(path)} is given up`, detail, restart: path };
@@ -91,16 +106,24 @@ export function tell(problem: Problem): ToldProblem {
       };
     case 'unknown_type':
       return { ...seen, title: `Messages wait for a program that knows their type`, detail };
-    case 'dead_letters': {
-      const queue = namesIn(path).at(-1) ?? path;
+    case 'journal':
+      return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
+    case 'restarts_low':
+      return { ...seen, title: `${actorName(path)} runs out of restarts`, detail };
+    case 'certificate':
+      return { ...seen, href: null, title: detail, detail: `To renew it, ${problem.remedy}.` };
+    case 'nobody_takes':
+      return { ...inQueue, title: `Nobody takes the messages of ${queue}${others}` };
+    case 'stuck':
+      return { ...inQueue, title: `The consumers of ${queue}${others} do not answer` };
+    case 'filling':
+      return { ...inQueue, title: `${queue}${others} ${many ? 'fill' : 'fills'} up` };
+    case 'dead_letters':
       return {
-        title: `${counted(problem.count ?? 1, 'dead letter')} ${many ? 'wait' : 'waits'} in ${shortened(queue, 40)}`,
-        detail,
-        href: link('queues', '/', queue),
+        ...inQueue,
+        title: `${counted(problem.count ?? 1, 'dead letter')} ${many ? 'wait' : 'waits'} in ${queue}`,
         look: 'Look, and send back',
-        restart: null,
       };
-    }
     default:
       return { ...seen, href: problem.path ? seen.href : null, title: detail, detail: '' };
   }
@@ -124,10 +147,13 @@ export function summary(problems: Problem[]): string {
     problems.filter(one => codes.includes(one.code)).reduce((all, one) => all + (one.count ?? 1), 0);
   const ended = sum('given_up', 'unable');
   const trying = sum('failing', 'handler_stuck', 'restarts_low');
+  const piled = Math.max(sum('nobody_takes', 'stuck'), sum('filling'));
   const parts = [
-    sum('memory', 'disk') > 0 && 'Publishers have to wait',
+    sum('journal') > 0 && 'The store cannot write',
+    sum('memory', 'disk') > 0 && 'publishers have to wait',
     ended > 0 && `${counted(ended, 'actor')} ${ended === 1 ? 'is' : 'are'} given up`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'tries' : 'try'} again`,
+    piled > 0 && `messages pile up in ${counted(piled, 'queue')}`,
     sum('dead_letters') > 0 && 'dead letters wait',
   ].filter(part => part !== false);
   if (parts.length === 0)

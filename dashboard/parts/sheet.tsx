@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { reasonOf } from '../app/api';
 import { refresh } from '../live/polled';
 import { isOnline } from '../live/socket';
@@ -23,14 +23,14 @@ export function closeSheet(): void {
 export function SheetPlace() {
   const dialog = useRef<HTMLDialogElement>(null);
   const content = shown.value?.content;
-  useEffect(() => {
+  useLayoutEffect(() => {
     const element = dialog.current;
     if (!element) return;
-    if (content && !element.open) {
-      element.showModal();
+    if (content) {
+      if (!element.open) element.showModal();
       const first =
         element.querySelector<HTMLElement>('[data-first]') ??
-        element.querySelector<HTMLElement>('input, select, textarea, button');
+        element.querySelector<HTMLElement>(':is(input, select, textarea, button):enabled');
       first?.focus();
     } else if (!content && element.open) {
       element.close();
@@ -42,7 +42,7 @@ export function SheetPlace() {
       ref={dialog}
       class="sheet"
       aria-labelledby="sheet-title"
-      onClose={closeSheet}
+      onClose={() => dialog.current?.open || closeSheet()}
       onClick={event => {
         if (event.target === dialog.current) closeSheet();
       }}

@@ -1,6 +1,7 @@
 // What stands where there is nothing to see: it says why, and what to do.
 
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { me } from '../app/session';
 import { isUtc } from '../app/settings';
 import type { Polled } from '../live/polled';
@@ -75,10 +76,16 @@ export function Answer<T>({ of, children }: { of: Polled<T>; children: (value: T
     return <Empty title="You may not see this">{<p>{of.error.reason}</p>}</Empty>;
   }
   if (of.error.status === 404) return <Empty title="There is no such thing">{<p>{of.error.reason}</p>}</Empty>;
+  return <Failed title="This did not come" reason={of.error.reason} />;
+}
+
+/** Says what failed, since when, and that it is tried again. */
+export function Failed({ title, reason }: { title: string; reason: string }) {
+  const [since] = useState(Date.now);
   return (
-    <Empty title="This did not come">
+    <Empty title={title}>
       <p>
-        {of.error.reason}, since {time(of.error.since, isUtc.value)}. It is asked again every few seconds.
+        {reason}, since {time(since, isUtc.value)}. It is asked again every few seconds.
       </p>
     </Empty>
   );

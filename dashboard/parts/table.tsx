@@ -69,7 +69,7 @@ function Rows<Row>(props: Props<Row> & { slice: Slice<Row> }) {
     const observer = new ResizeObserver(measure);
     observer.observe(element);
     return () => observer.disconnect();
-  }, []);
+  }, [slice.matching === 0]);
 
   const from = Math.max(0, Math.floor(view.top / rowHeight) - 4);
   const shownCount = Math.min(slice.matching - from, Math.ceil(view.height / rowHeight) + 8);
@@ -97,6 +97,11 @@ function Rows<Row>(props: Props<Row> & { slice: Slice<Row> }) {
   const hasFocus = () => box.current?.contains(document.activeElement) ?? false;
   useKey('j', 'next row', () => move(hasFocus() ? active + 1 : active));
   useKey('k', 'row before', () => move(hasFocus() ? active - 1 : active));
+
+  useKey('x', 'select the row', () => {
+    const row = slice.rows.get(active);
+    if (row && props.isChosen) open?.(row);
+  });
 
   function press(row: Row, event: Event) {
     if ((event.target as Element).closest('a, button, input') || getSelection()?.toString()) return;
@@ -153,7 +158,7 @@ function Rows<Row>(props: Props<Row> & { slice: Slice<Row> }) {
         setView({ top: element.scrollTop, height: element.clientHeight, width: element.clientWidth });
       }}
       onKeyDown={onKeyDown}
-      onPointerEnter={event => event.pointerType === 'mouse' && list.hold(true)}
+      onPointerOver={event => event.pointerType === 'mouse' && list.hold(true)}
       onPointerLeave={() => list.hold(false)}
     >
       {!isNarrow.value && (

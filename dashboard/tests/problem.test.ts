@@ -31,7 +31,13 @@ test('dead letters lead to their queue, and only what was given up can be starte
   assert.equal(tell(aProblem('failing', '/user/a/b')).restart, null);
 });
 
+test('a problem of a queue leads into its virtual host, whatever its name is', () => {
+  const told = tell({ ...aProblem('nobody_takes', 'a/b', 3), vhost: 'shop' });
+  assert.equal(told.title, 'Nobody takes the messages of a/b (shop) and 2 more queues');
+  assert.equal(told.href, '/queues/shop/a%2Fb');
+});
+
 test('a problem that this page does not know yet is told in the node’s words', () => {
-  assert.equal(tell(aProblem('certificate', '/', 1, 'it ends in 9 days')).title, 'it ends in 9 days');
+  assert.equal(tell(aProblem('new_code', '/', 1, 'it ends in 9 days')).title, 'it ends in 9 days');
   assert.equal(headline([aProblem('certificate', '/', 1, 'it ends in 9 days')]).text, 'it ends in 9 days');
 });

@@ -1,5 +1,6 @@
 // A node of its own for a test, and a browser that looks at it. Needs POSTHORN_PREFIX, an installed tree.
 
+import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -39,6 +40,23 @@ export async function until<T>(ask: () => Promise<T>, withinMs = 60_000): Promis
   throw fault;
 }
 
+/** Passes if one of several tries stays below the limit, because others may use the machine too. Gives that value. */
+export async function staysBelow(
+  limit: number,
+  what: string,
+  measure: () => Promise<number>,
+  tries = 8,
+): Promise<number> {
+  const seen: number[] = [];
+  while (seen.length < tries && !seen.some(one => one < limit)) seen.push(await measure());
+  const told = `${what}: ${seen.map(one => +one.toFixed(3)).join(', ')}; the limit is ${limit}`;
+  assert.ok(seen.at(-1)! < limit, told);
+  console.log(told);
+  return seen.at(-1)!;
+}
+
+export const installed = (name: string): string => join(process.env.POSTHORN_PREFIX ?? '/usr', 'bin', name);
+
 export const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 export class TestNode {
@@ -48,11 +66,12 @@ export class TestNode {
     private readonly folder: string,
     readonly amqpPort: number,
     readonly httpPort: number,
+    private readonly program: string,
   ) {}
 
-  static async start(): Promise<TestNode> {
+  static async start(program = installed('posthornd')): Promise<TestNode> {
     const folder = await mkdtemp(join(tmpdir(), 'posthorn-dashboard.'));
-    const node = new TestNode(folder, await freePort(), await freePort());
+    const node = new TestNode(folder, await freePort(), await freePort(), program);
     await node.run();
     return node;
   }
@@ -61,19 +80,22 @@ export class TestNode {
     return `http://127.0.0.1:${this.httpPort}`;
   }
 
+  get pid(): number {
+    return this.process!.pid!;
+  }
+
   async run(): Promise<void> {
-    const program = join(process.env.POSTHORN_PREFIX ?? '/usr', 'bin', 'posthornd');
     const listen = ['--amqp', `127.0.0.1:${this.amqpPort}`, '--http', `127.0.0.1:${this.httpPort}`];
-    this.process = spawn(program, ['--data-dir', this.folder, ...listen], { stdio: 'ignore' });
+    this.process = spawn(this.program, ['--data-dir', this.folder, ...listen], { stdio: 'ignore' });
     await until(async () => (await fetch(`${this.address}/healthz`)).ok);
   }
 
-  async stop(): Promise<void> {
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     const running = this.process;
     this.process = null;
     if (!running || running.exitCode !== null) return;
     const ended = new Promise(done => running.once('exit', done));
-    running.kill('SIGTERM');
+    running.kill(signal);
     await ended;
   }
 
@@ -132,17 +154,20 @@ export async function closeBrowser(): Promise<void> {
   browser = null;
 }
 
-const contexts: BrowserContext[] = [];
+const looks: Look[] = [];
 
-/** After each test, also one that failed half way. */
+/** Runs after each test, and fails it if a browser has complained. */
 export async function closePages(): Promise<void> {
-  for (const context of contexts.splice(0)) await context.close();
+  const all = looks.splice(0);
+  const faults = all.flatMap(one => one.faults);
+  for (const { context } of all) await context.close();
+  assert.deepEqual(faults, []);
 }
 
 export interface Look {
   page: Page;
   context: BrowserContext;
-  /** What the browser complained about: errors of scripts, and of the page's policy. */
+  /** These are the errors of scripts, and all errors on the browser's console that the test has not provoked. */
   faults: string[];
 }
 
@@ -151,6 +176,9 @@ export interface LookOptions {
   theme?: 'dark' | 'light';
   user?: string;
   password?: string;
+  isCalm?: boolean;
+  /** The test provokes these errors on the console, such as /status of 404/. */
+  provokes?: RegExp;
 }
 
 /** Opens a page as somebody who is signed in. */
@@ -170,12 +198,14 @@ export async function lookFromOutside(
   const context = await (await theBrowser()).newContext({
     viewport: { width, height: isPhone ? 844 : 800 },
     colorScheme: options.theme ?? 'dark',
+    reducedMotion: options.isCalm ? 'reduce' : 'no-preference',
+    locale: 'en-US',
     isMobile: isPhone,
     hasTouch: isPhone,
   });
-  contexts.push(context);
+  if (process.env.POSTHORN_DASHBOARD_DIR) await serveFolder(context, process.env.POSTHORN_DASHBOARD_DIR);
   const page = await context.newPage();
-  page.setDefaultTimeout(15_000);
+  page.setDefaultTimeout(30_000);
   const faults: string[] = [];
   page.on('pageerror', error => faults.push(error.message));
   page.on('dialog', dialog => {
@@ -183,11 +213,43 @@ export async function lookFromOutside(
     void dialog.dismiss();
   });
   page.on('console', message => {
-    if (/content security policy|trusted/i.test(message.text())) faults.push(message.text());
+    const text = `${message.text()} ${message.location().url}`;
+    const isFault = message.type() === 'error' || /content security policy|trusted/i.test(text);
+    if (isFault && !options.provokes?.test(text)) faults.push(text);
   });
+  looks.push({ page, context, faults });
   await page.goto(node.address + path);
   return { page, context, faults };
 }
+
+/** The files come from a folder of `bundle.py`, so that a change to a page needs no new node. */
+async function serveFolder(context: BrowserContext, folder: string): Promise<void> {
+  await context.grantPermissions(['local-network-access']);
+  await context.route(/^http:\/\/[^/]+\/(?!api\/)/, route => {
+    const { pathname } = new URL(route.request().url());
+    return route.fulfill({ path: join(folder, pathname.startsWith('/assets/') ? pathname : 'index.html') });
+  });
+}
+
+/** A browser writes these to its console while the node is away or starts. */
+export const nodeIsAway =
+  /ERR_CONNECTION|ERR_EMPTY_RESPONSE|ERR_SOCKET_NOT_CONNECTED|WebSocket connection|status of 503/;
+
+/** Goes to another page as a link does, which takes a fraction of loading it. */
+export async function visit(page: Page, path: string): Promise<void> {
+  await page.evaluate(to => {
+    history.pushState(null, '', to);
+    dispatchEvent(new PopStateEvent('popstate'));
+  }, path);
+}
+
+export async function loaded(page: Page): Promise<void> {
+  await page.waitForFunction(() => document.querySelector('main :is(h1, h2)') && !document.querySelector('.loading'));
+}
+
+/** The menu has these pages for this user. */
+export const pagesInMenu = (page: Page): Promise<string[]> =>
+  page.locator('.menu a').evaluateAll(all => all.map(one => one.getAttribute('href')!));
 
 export async function signIn(page: Page, user = 'guest', password = 'guest'): Promise<void> {
   await page

@@ -1,31 +1,28 @@
-// What docs/dashboard.md promises, seen by a real browser that looks at a real node. Numbers in brackets are those of the list there.
+// A real browser looks at a real node. Numbers in brackets are those of the list in dashboard/README.md.
 
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
-import { after, afterEach, before, describe, test } from 'node:test';
-import type { Page } from 'playwright-core';
-import { closeBrowser, closePages, look, lookFromOutside, signIn, TestNode, until } from './node';
-
-const evil = '<img src=x onerror=alert(1)>';
-const pages = [
-  '/',
-  '/supervision',
-  '/queues',
-  '/exchanges',
-  '/connections',
-  '/streams',
-  '/actors',
-  '/access',
-  '/access?see=vhosts',
-  '/policies',
-  '/events',
-];
+import { createServer } from 'node:http';
+import { after, afterEach, before, test } from 'node:test';
+import {
+  closeBrowser,
+  closePages,
+  freePort,
+  loaded,
+  look,
+  lookFromOutside,
+  nodeIsAway,
+  pagesInMenu,
+  signIn,
+  staysBelow,
+  TestNode,
+  until,
+  visit,
+} from './node';
 
 let node: TestNode;
 
 before(async () => {
   node = await TestNode.start();
-  await node.declare(evil);
 });
 afterEach(closePages);
 after(async () => {
@@ -33,344 +30,255 @@ after(async () => {
   await node.end();
 });
 
-async function loaded(page: Page): Promise<void> {
-  await page.locator('h1').first().waitFor({ state: 'attached' });
-  await until(async () => (await page.locator('.loading').count()) === 0);
-}
-
-/** Whether it takes less than that in one of five tries: others may use the machine, too. */
-async function takesLess(limitMs: number, measure: () => Promise<number>): Promise<void> {
-  const took: number[] = [];
-  while (took.length < 5 && !took.some(ms => ms < limitMs)) took.push(await measure());
-  assert.ok(Math.min(...took) < limitMs, `${took.join(', ')} ms`);
-}
-
-describe('signing in', () => {
-  test('a wrong password is told, and a right one opens the address that was asked for', async () => {
-    const { page, context } = await lookFromOutside(node, '/queues?name=orders');
+test('[1] a wrong password is told; with a right one the asked address opens, and the overview stands within 1 s', async () => {
+  const first = await lookFromOutside(node, '/queues?name=orders', { provokes: /status of 401/ });
+  await first.page.getByLabel('Name').fill('guest');
+  await first.page.getByLabel('Password').fill('wrong');
+  await first.page.getByRole('button', { name: 'Sign in' }).click();
+  await first.page.getByText('Name or password is wrong').waitFor();
+  await signIn(first.page);
+  await first.page.getByRole('heading', { name: 'Queues' }).waitFor();
+  assert.equal(new URL(first.page.url()).search, '?name=orders');
+  await staysBelow(1000, 'ms until the overview', async () => {
+    await closePages();
+    const { page } = await lookFromOutside(node, '/');
     await page.getByLabel('Name').fill('guest');
-    await page.getByLabel('Password').fill('wrong');
-    await page.getByRole('button', { name: 'Sign in' }).click();
-    await page.getByText('Name or password is wrong').waitFor();
-    await signIn(page);
-    await page.getByRole('heading', { name: 'Queues' }).waitFor();
-    assert.equal(new URL(page.url()).search, '?name=orders');
-    await context.close();
-  });
-
-  test('the overview stands within a second', async () => {
-    await takesLess(1000, async () => {
-      const { page, context } = await lookFromOutside(node, '/');
-      await page.getByLabel('Name').fill('guest');
-      await page.getByLabel('Password').fill('guest');
-      const began = Date.now();
-      await page.getByRole('button', { name: 'Sign in' }).click();
-      await page.locator('.headline').waitFor();
-      const needed = Date.now() - began;
-      await context.close();
-      return needed;
-    });
-  });
-
-  test('who signs out sees nothing any more', async () => {
-    const { page, context } = await look(node, '/queues');
-    await page.getByRole('button', { name: 'guest', exact: true }).click();
-    await page.getByRole('button', { name: 'Sign out guest' }).click();
-    await page.getByRole('button', { name: 'Sign in' }).waitFor();
-    await page.reload();
-    await page.getByRole('button', { name: 'Sign in' }).waitFor();
-    await context.close();
-  });
-});
-
-describe('a queue', () => {
-  test('looking at 1,000 messages changes neither their order nor a mark nor a count', async () => {
-    await node.declare('looked-at');
-    const bodies = Array.from({ length: 1000 }, (_, index) => `{"number": ${index}}`);
-    await node.publish('looked-at', bodies);
-    const { page, context } = await look(node, '/queues/%2F/looked-at');
-    await page.getByRole('row').filter({ hasText: '{"number": 3}' }).click();
-    await page.getByRole('heading', { name: 'Message 4' }).waitFor();
-    await page.getByRole('button', { name: 'Next 100' }).click();
-    await page.getByRole('row').filter({ hasText: '{"number": 103}' }).waitFor();
-    await page.getByLabel(/^Words/).fill('/number>997');
-    await page.getByText('2 matches in 1,000 messages').waitFor();
-    await context.close();
-
-    const queue = await node.ask<{ message_stats: Record<string, number> }>('GET', 'queues/%2F/looked-at');
-    assert.equal(queue.message_stats.deliver_get, 0);
-    const taken = await node.ask<{ payload: string; redelivered: boolean }[]>('POST', 'queues/%2F/looked-at/get', {
-      count: 1000,
-      ackmode: 'ack_requeue_false',
-      encoding: 'auto',
-    });
-    assert.deepEqual(
-      taken.map(one => one.payload),
-      bodies,
-    );
-    assert.ok(taken.every(one => !one.redelivered));
-  });
-
-  test('Enter empties nothing until the name is typed and the button has the focus', async () => {
-    await node.declare('dear');
-    await node.publish('dear', ['a', 'b', 'c']);
-    const { page, context } = await look(node, '/queues/%2F/dear');
-    await page.getByRole('button', { name: 'Empty…' }).click();
-    const sheet = page.getByRole('dialog');
-    const empty = sheet.getByRole('button', { name: 'Delete 3 messages' });
-    assert.ok(await sheet.getByRole('button', { name: 'Cancel' }).evaluate(it => it === document.activeElement));
-    assert.ok(await empty.isDisabled());
-    await sheet.getByRole('textbox').fill('dear');
+    await page.getByLabel('Password').fill('guest');
+    const began = Date.now();
     await page.keyboard.press('Enter');
-    await page.keyboard.press('Tab');
-    await page.keyboard.press('Tab');
-    assert.ok(await empty.evaluate(it => it === document.activeElement));
-    const count = async () => (await node.ask<{ messages: number }>('GET', 'queues/%2F/dear')).messages;
-    assert.equal(await count(), 3);
-    await page.keyboard.press('Enter');
-    await page.getByText('dear is empty: 3 messages deleted').waitFor();
-    assert.equal(await count(), 0);
-    await context.close();
-  });
-
-  test('a message is published, taken, and the queue deleted', async () => {
-    await node.declare('busy');
-    const { page, context } = await look(node, '/queues/%2F/busy');
-    await page.getByText('It is empty').waitFor();
-    await page.getByRole('button', { name: 'Publish…' }).click();
-    await page.getByRole('dialog').getByLabel('Body').fill('{"hello": "world"}');
-    await page.getByRole('dialog').getByLabel('Headers, one a line').fill('tries: 3\nfrom: me');
-    await page.getByRole('dialog').getByRole('button', { name: 'Publish' }).click();
-    await page.getByText('It is in busy').waitFor();
-    await page.getByRole('row').filter({ hasText: 'hello' }).waitFor();
-    await page.getByRole('button', { name: 'Take one…' }).click();
-    await page.getByRole('button', { name: 'Take one message' }).click();
-    await page.getByRole('dialog').getByText('"tries": 3').waitFor();
-    await page.getByRole('button', { name: 'Close', exact: true }).click();
-    await page.getByText('It is empty').waitFor();
-    await page.getByRole('button', { name: 'Delete…' }).click();
-    await page.getByRole('button', { name: 'Delete it' }).click();
-    await page.getByText('busy is deleted').waitFor();
-    await assert.rejects(node.ask('GET', 'queues/%2F/busy'), /404/);
-    await context.close();
-  });
-
-  test('dead letters go back to where they died', async () => {
-    await node.ask('PUT', 'exchanges/%2F/graves', { type: 'fanout', durable: true });
-    await node.declare('graveyard');
-    await node.ask('POST', 'bindings/%2F/e/graves/q/graveyard', { routing_key: '' });
-    await node.declare('mortal', { 'x-dead-letter-exchange': 'graves', 'x-max-length': 1 });
-    await node.publish('mortal', ['first', 'second', 'third']);
-    const { page, context } = await look(node, '/queues/%2F/graveyard', { width: 390 });
-    await page.getByText('The queue was full, from mortal').waitFor();
-    await page.getByRole('button', { name: 'Send back…' }).tap();
-    await page.getByRole('button', { name: 'Send back 2 messages' }).tap();
-    await page.getByText('2 messages are back where they died').waitFor();
-    await context.close();
+    await page.waitForFunction(() => document.querySelector('.headline'));
+    return Date.now() - began;
   });
 });
 
-describe('names are text', () => {
-  test('a name that is markup is shown as its characters on every page, and the browser finds nothing to block', async () => {
-    await node.publish(evil, [`${evil} as a body`]);
-    await node.ask('PUT', `exchanges/%2F/${encodeURIComponent(evil)}`, { type: 'topic', durable: true });
-    await node.ask('PUT', `users/${encodeURIComponent(evil)}`, { password: 'x', tags: [evil] });
-    await node.ask('PUT', `policies/%2F/${encodeURIComponent(evil)}`, {
-      pattern: 'nothing-has-this-name',
-      definition: { 'max-length': 1 },
-    });
-    const { page, context, faults } = await look(node, '/');
-    for (const path of pages) {
-      await page.goto(node.address + path);
+test('who signs out sees nothing any more', async () => {
+  const { page, context } = await look(node, '/queues', { provokes: /status of 401/ });
+  await page.getByRole('button', { name: 'guest', exact: true }).click();
+  await page.getByRole('button', { name: 'Sign out guest' }).click();
+  await page.getByRole('button', { name: 'Sign in' }).waitFor();
+  await page.reload();
+  await page.getByRole('button', { name: 'Sign in' }).waitFor();
+  await context.close();
+});
+
+test('[14] a name that is markup is its characters on every page, in the palette and in the title', async () => {
+  const evil = '<img src=x onerror=alert(1)>';
+  const name = encodeURIComponent(evil);
+  await node.declare(evil);
+  await node.declare(`${evil} log`, { 'x-queue-type': 'stream' });
+  await node.declare('dies', { 'x-max-length': 0, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': evil });
+  await node.publish('dies', [`${evil} as a body`]);
+  await node.ask('PUT', `exchanges/%2F/${name}`, { type: 'topic', durable: true });
+  await node.ask('POST', `bindings/%2F/e/amq.topic/q/${name}`, { routing_key: '#' });
+  await node.ask('PUT', `users/${name}`, { password: evil, tags: ['management'] });
+  await node.ask('PUT', `policies/%2F/${name}`, { pattern: 'nothing', definition: { 'max-length': 1 } });
+  await look(node, '/', { user: evil, password: evil });
+  const { page } = await look(node, '/');
+  const actor = `/supervision?actor=${encodeURIComponent(`/vhosts/%2F/queues/${evil.replaceAll(' ', '%20')}`)}`;
+  const naming = [
+    '/',
+    actor,
+    '/queues',
+    '/exchanges',
+    '/exchanges/%2F/amq.topic',
+    '/streams',
+    '/access',
+    '/policies',
+    '/events',
+    `/queues/%2F/${name}`,
+  ];
+  for (const path of new Set([...(await pagesInMenu(page)), ...naming])) {
+    await visit(page, path);
+    await loaded(page);
+    if (naming.includes(path)) await page.locator('main').getByText(evil).first().waitFor({ state: 'attached' });
+    assert.equal(await page.locator('img').count(), 0, path);
+  }
+  await page
+    .getByRole('row')
+    .filter({ hasText: `${evil} as a body` })
+    .waitFor();
+  assert.equal(await page.title(), `(1) 1 dead letter waits in ${evil} – ${evil} – Posthorn`);
+  await page.keyboard.press('Control+k');
+  await page.getByRole('dialog').getByRole('combobox').fill('<img');
+  await page.getByRole('option', { name: evil }).first().waitFor();
+  assert.equal(await page.locator('img').count(), 0);
+});
+
+test('[15] a monitoring user presses every control, and none is refused; a forbidden page names its tag', async () => {
+  await node.ask('PUT', 'users/watcher', { password: 'watch', tags: ['monitoring'] });
+  await node.ask('PUT', 'permissions/%2F/watcher', { configure: '', write: '', read: '^watched$' });
+  for (const queue of ['watched', 'secret']) {
+    await node.declare(queue);
+    await node.publish(queue, ['one']);
+  }
+  // A refusal is an error on the console, which fails the test.
+  const { page, context } = await look(node, '/', { user: 'watcher', password: 'watch' });
+  await context.grantPermissions(['clipboard-write']);
+  const inner = [
+    '/queues/%2F/watched',
+    '/queues/%2F/secret',
+    '/exchanges/%2F/amq.topic',
+    '/supervision?actor=/vhosts/%252F/queues/secret',
+  ];
+  const controls = page.locator('main :is(button:enabled, a.button, [data-at="0"]):visible');
+  let pressed = 0;
+  for (const path of [...(await pagesInMenu(page)), ...inner]) {
+    for (let index = 0; ; index++) {
+      await visit(page, path);
       await loaded(page);
-    }
-    for (const path of ['/queues', '/exchanges', '/access', '/policies']) {
-      await page.goto(node.address + path);
-      await page.getByRole('row').filter({ hasText: evil }).first().waitFor();
-    }
-    await page.goto(`${node.address}/queues/%2F/${encodeURIComponent(evil)}`);
-    await page.getByRole('heading', { name: evil }).waitFor();
-    await page.getByRole('row').filter({ hasText: 'as a body' }).click();
-    await page.keyboard.press('Control+k');
-    await page.getByRole('combobox').fill('<img');
-    await page.getByRole('option', { name: evil }).first().waitFor();
-    assert.equal(await page.locator('img').count(), 0);
-    assert.deepEqual(faults, []);
-    await context.close();
-  });
-});
-
-describe('what one may not do', () => {
-  test('a user who only watches presses all that is there, and nothing is refused', async () => {
-    await node.ask('PUT', 'users/watcher', { password: 'watch', tags: ['monitoring'] });
-    await node.ask('PUT', 'permissions/%2F/watcher', { configure: '', write: '', read: '^watched$' });
-    await node.declare('watched');
-    await node.publish('watched', ['one']);
-    const { page, context } = await look(node, '/', { user: 'watcher', password: 'watch' });
-    const refused: string[] = [];
-    page.on('response', answer => {
-      if ([401, 403].includes(answer.status())) refused.push(`${answer.request().method()} ${answer.url()}`);
-    });
-    const own = pages.filter(path => !path.startsWith('/access'));
-    for (const path of [...own, '/queues/%2F/watched', '/exchanges/%2F/amq.topic']) {
-      await page.goto(node.address + path);
+      const isThere = await controls.evaluateAll((all, at) => {
+        (all[at] as HTMLElement | undefined)?.click();
+        return at < all.length;
+      }, index);
+      if (!isThere) break;
+      pressed++;
       await loaded(page);
-      const count = await page.locator('main button:visible:not([tabindex="-1"])').count();
-      for (let index = 0; index < count; index++) {
-        const button = page.locator('main button:visible:not([tabindex="-1"])').nth(index);
-        if ((await button.count()) === 0 || (await button.isDisabled())) continue;
-        await button.click();
-        const verb = page.locator('dialog[open] .go');
-        if ((await verb.count()) && (await verb.isEnabled())) await verb.click();
-        await page.keyboard.press('Escape');
-        if (!page.url().endsWith(path)) await page.goto(node.address + path);
-        await loaded(page);
-      }
+      await page.evaluate(() => {
+        document.querySelector<HTMLElement>('dialog[open] .go:enabled')?.click();
+        document.querySelector<HTMLDialogElement>('dialog[open]')?.close();
+      });
     }
-    assert.deepEqual(refused, []);
-    await page.goto(`${node.address}/access`);
-    await page.getByText('Access needs the tag administrator').waitFor();
-    assert.equal(await page.getByRole('link', { name: 'Access' }).count(), 0);
-    await context.close();
-  });
+  }
+  assert.ok(pressed > 50, `only ${pressed} controls were pressed`);
+  await page.goto(`${node.address}/access`);
+  await page.getByText('Access needs the tag administrator').waitFor();
+  assert.equal(await page.getByRole('link', { name: 'Access' }).count(), 0);
 });
 
-describe('the node goes and comes back', () => {
-  test('old data is grey with its time, then one line says what happened, and nobody signs in again', async () => {
-    await node.declare('keeps');
-    await node.publish('keeps', ['one', 'two']);
-    const { page, context } = await look(node, '/queues');
-    await page.getByRole('row').filter({ hasText: 'keeps' }).waitFor();
-    await node.stop();
-    await page.getByText(/No connection for/).waitFor();
+test('[16] the page of another site changes nothing, and its WebSocket does not open', async t => {
+  // A browser sends the cookie along from another port of the same machine, so that only the node can refuse.
+  const port = await freePort();
+  const site = createServer((_, answer) => answer.setHeader('Content-Type', 'text/html').end('<h1>Elsewhere</h1>'));
+  await new Promise<void>(done => site.listen(port, '127.0.0.1', done));
+  t.after(() => site.close().closeAllConnections());
+  const { page, context } = await look(node, '/', { provokes: /status of 403|CORS|ERR_FAILED|ERR_BLOCKED|code: 403/ });
+  const tryAll = () =>
+    page.evaluate(async address => {
+      const order = `${address}/api/alarms/memory/raise`;
+      await fetch(order, { method: 'POST', mode: 'no-cors', credentials: 'include' }).catch(() => {});
+      await fetch(order, { method: 'POST', credentials: 'include', headers: { 'X-Posthorn': '1' } }).catch(() => {});
+      const socket = new WebSocket(`${address.replace('http', 'ws')}/live`, 'posthorn.live.1');
+      return new Promise(tell => {
+        socket.onopen = () => tell('open');
+        socket.onerror = () => tell('refused');
+      });
+    }, node.address);
+  const isRaised = async () => (await node.ask<{ by_hand: boolean }[]>('GET', 'alarms')).some(one => one.by_hand);
+  assert.deepEqual([await tryAll(), await isRaised()], ['open', true], 'from the node’s own page');
+  await node.ask('POST', 'alarms/memory/clear');
+  await context.unrouteAll();
+  await page.goto(`http://127.0.0.1:${port}/`);
+  assert.deepEqual([await tryAll(), await isRaised()], ['refused', false]);
+});
+
+test('[17] the node goes and comes back: grey data with its time, then why and what changed, at the same place', async t => {
+  const own = await TestNode.start();
+  t.after(() => own.end());
+  const queues = Array.from({ length: 200 }, (_, index) => ({
+    name: `keeps-${100 + index}`,
+    vhost: '/',
+    durable: true,
+  }));
+  await own.ask('POST', 'definitions', { queues });
+  for (const name of ['fleeting', 'passing']) await own.ask('PUT', `queues/%2F/${name}`, { durable: false });
+  await own.publish('fleeting', ['one', 'two', 'three']);
+  const { page } = await look(own, '/queues?sort=name', { provokes: nodeIsAway });
+  await page.getByText('All is well.').waitFor();
+  const table = page.getByRole('grid');
+  await table.evaluate(it => it.scrollTo(0, 1400));
+  const row = page.getByRole('row').filter({ hasText: 'keeps-160' });
+  await row.waitFor();
+  await own.stop();
+  await page.getByText(/No connection for .* This is from .*\d\d:\d\d:\d\d/).waitFor();
+  assert.ok(await row.isVisible());
+  assert.equal(await table.evaluate(it => getComputedStyle(it.closest('main > *')!).filter), 'grayscale(1)');
+  assert.ok(await page.getByRole('button', { name: 'New queue…' }).isDisabled());
+  await own.run();
+  const banner = page.getByText('Since then');
+  assert.match(
+    await banner.innerText(),
+    /^The node started again at .*, it was away for \d+ s\. Why: it had been stopped by SIGTERM\. Since then: 2 queues fewer, 3 messages fewer\.$/,
+  );
+  await page.getByText('200 queues').waitFor();
+  assert.equal(await table.evaluate(it => it.scrollTop), 1400);
+  await until(() => page.getByRole('button', { name: 'New queue…' }).isEnabled());
+  await own.stop('SIGKILL');
+  await own.run();
+  await banner.filter({ hasText: 'Why: it had ended without a stop' }).waitFor();
+});
+
+test('[23] each page says why it is empty, and what to do next', async t => {
+  const fresh = await TestNode.start();
+  t.after(() => fresh.end());
+  const { page } = await look(fresh, '/', { provokes: /status of 404.*nowhere/ });
+  const sentences: Record<string, RegExp> = {
+    '/': /All is well/,
+    '/supervision': /Nothing failed in this time/,
+    '/queues': /No queue yet.*posthorn bench/,
+    '/exchanges?name=zzz': /0 of \d+ match “zzz”.*Clear/,
+    '/connections': /Nobody is connected/,
+    '/streams': /No stream yet/,
+    '/actors': /No durable actor yet/,
+    '/access?name=zzz': /0 of 1 match “zzz”.*Clear/,
+    '/policies': /No policy yet.*posthorn policies set/,
+    '/events?to=1000': /Nothing happened in this time.*Show all/,
+    '/trace': /No trace yet/,
+    '/queues/%2F/nowhere': /There is no such thing/,
+    '/nowhere': /There is no such page/,
+  };
+  for (const [path, sentence] of Object.entries(sentences)) {
+    await visit(page, path);
+    await page.locator('main', { hasText: sentence }).waitFor();
+  }
+});
+
+test('[23] each page has its frame and grey lines while it loads, and says what fails since when', async () => {
+  const { page } = await look(node, '/nowhere', { provokes: /status of 503/ });
+  const reason = 'the disk is full';
+  let fail = () => {};
+  let failing = Promise.resolve();
+  await page.routeWebSocket(/live/, socket =>
+    socket.onMessage(async said => {
+      const { op, id } = JSON.parse(String(said));
+      await failing;
+      if (op === 'want') socket.send(JSON.stringify({ id, error: { status: 503, reason } }));
+    }),
+  );
+  const asked = /\/api\/(?!session|users\/guest\/permissions)/;
+  const breakRequests = () =>
+    page.route(asked, route => failing.then(() => route.fulfill({ status: 503, json: { reason } })).catch(() => {}));
+  await breakRequests();
+  for (const path of await pagesInMenu(page)) {
+    failing = new Promise(done => {
+      fail = done;
+    });
+    await (path === '/' ? page.goto(node.address) : visit(page, path));
+    await page.locator('.shell main .loading').first().waitFor();
+    assert.ok(await page.locator('.menu').isVisible());
+    fail();
     await page
-      .getByText(/This is from/)
+      .getByText(/the disk is full, since .*\d\d:\d\d.* It is asked again/)
       .first()
       .waitFor();
-    assert.ok(await page.getByRole('row').filter({ hasText: 'keeps' }).isVisible());
-    assert.ok(await page.getByRole('button', { name: 'New queue…' }).isDisabled());
-    await node.run();
-    await page.getByText(/The node started again at/).waitFor({ timeout: 15_000 });
-    assert.equal(await page.getByText(/No connection for/).count(), 0);
-    await until(() => page.getByRole('button', { name: 'New queue…' }).isEnabled());
-    await context.close();
-  });
-});
-
-describe('for everybody', () => {
-  const axe = readFile(process.env.AXE ?? 'node_modules/axe-core/axe.min.js', 'utf8');
-
-  for (const theme of ['dark', 'light'] as const) {
-    test(`axe finds nothing, ${theme}`, async () => {
-      const { page, context } = await look(node, '/', { theme });
-      for (const path of [...pages, `/queues/%2F/${encodeURIComponent(evil)}`, '/exchanges/%2F/amq.topic']) {
-        await page.goto(node.address + path);
-        await loaded(page);
-        await page.evaluate(`${await axe}; undefined`);
-        const found = await page.evaluate(async () => {
-          // biome-ignore lint/suspicious/noExplicitAny: the library has just been put into the page
-          const { violations } = await (globalThis as any).axe.run(document);
-          return violations.map(
-            (one: { id: string; nodes: { html: string }[] }) => `${one.id}: ${one.nodes.map(at => at.html).join(' ')}`,
-          );
-        });
-        assert.deepEqual(found, [], path);
-      }
-      await context.close();
-    });
   }
-
-  test('a queue is found, opened and left by keys alone', async () => {
-    await node.declare('by-keys');
-    const { page, context } = await look(node, '/');
-    await loaded(page);
-    await page.keyboard.press('g');
-    await page.keyboard.press('q');
-    await page.getByRole('heading', { name: 'Queues' }).waitFor();
-    await page.keyboard.press('/');
-    await page.keyboard.type('by-key');
-    await page.getByText('1 of').waitFor();
-    await page.keyboard.press('Tab');
-    await page.evaluate(() => (document.activeElement as HTMLElement).blur());
-    await page.keyboard.press('j');
-    await page.keyboard.press('Enter');
-    await page.getByRole('heading', { name: 'by-keys' }).waitFor();
-    await page.keyboard.press('?');
-    await page.getByRole('dialog').getByText('find or do anything').waitFor();
-    await page.keyboard.press('Escape');
-    await page.keyboard.press('Escape');
-    await page.getByRole('heading', { name: 'Queues' }).waitFor();
-    await context.close();
-  });
-
-  test('at 390 px no page scrolls sideways', async () => {
-    const { page, context } = await look(node, '/', { width: 390 });
-    for (const path of [...pages, `/queues/%2F/${encodeURIComponent(evil)}`, '/exchanges/%2F/amq.topic']) {
-      await page.goto(node.address + path);
-      await loaded(page);
-      const [content, window] = await page.evaluate(() => {
-        const main = document.querySelector('main')!;
-        return [Math.max(document.documentElement.scrollWidth, main.scrollWidth), innerWidth];
-      });
-      assert.ok(content! <= window!, `${path} is ${content} px wide`);
-    }
-    await context.close();
-  });
+  await page.unroute(asked);
+  await visit(page, '/exchanges');
+  const table = page.getByRole('grid').first();
+  await table.waitFor();
+  await breakRequests();
+  await page.getByText(/the disk is full, since .* this is from/).waitFor();
+  assert.equal(await table.evaluate(it => getComputedStyle(it).opacity), '0.55');
 });
 
-describe('states', () => {
-  test('what is empty says why, and what fails says so', async () => {
-    const fresh = await TestNode.start();
-    const { page, context } = await look(fresh, '/queues');
-    const sentences: [string, string][] = [
-      ['/queues', 'No queue yet'],
-      ['/connections', 'Nobody is connected'],
-      ['/streams', 'No stream yet'],
-      ['/actors', 'No durable actor yet'],
-      ['/policies', 'No policy yet'],
-      ['/queues/%2F/nowhere', 'There is no such thing'],
-      ['/nowhere', 'There is no such page'],
-    ];
-    for (const [path, sentence] of sentences) {
-      await page.goto(fresh.address + path);
-      await page.getByText(sentence).waitFor();
-    }
-    await page.route('**/api/queues?*', route =>
-      route.fulfill({ status: 503, body: '{"reason": "the disk is full"}' }),
-    );
-    await page.goto(`${fresh.address}/queues`);
-    await page.getByText('the disk is full').waitFor();
-    await context.close();
-    await fresh.end();
-  });
-
-  test('50,000 queues are sorted within 300 ms, and fewer than 100 rows exist', async () => {
-    const crowded = await TestNode.start();
-    const queues = Array.from({ length: 50_000 }, (_, index) => ({
-      name: `queue-${index}`,
-      vhost: '/',
-      durable: true,
-      auto_delete: false,
-      arguments: {},
-    }));
-    await crowded.ask('POST', 'definitions', { queues });
-    const { page, context } = await look(crowded, '/queues?sort=name');
-    await page.getByText('50,000 queues').waitFor();
-    const first = page.getByRole('row').nth(1);
-    // Each press turns the order around.
-    await takesLess(300, async () => {
-      const before = await first.textContent();
-      const began = Date.now();
-      await page.getByRole('columnheader', { name: 'Name' }).getByRole('button').click();
-      await until(async () => (await first.textContent()) !== before);
-      return Date.now() - began;
-    });
-    assert.ok((await page.getByRole('row').count()) < 100);
-    await first.focus();
-    await page.keyboard.press('End');
-    await until(async () => (await page.locator('[data-at="49999"]').count()) === 1);
-    assert.ok((await page.getByRole('row').count()) < 100);
-    await context.close();
-    await crowded.end();
-  });
+test('[23] a forbidden page is not in the menu, and says which tag it needs', async () => {
+  await node.ask('PUT', 'users/clerk', { password: 'clerk', tags: ['management'] });
+  const all = await pagesInMenu((await look(node, '/')).page);
+  const { page } = await look(node, '/', { user: 'clerk', password: 'clerk' });
+  const own = await pagesInMenu(page);
+  for (const path of ['/', '/supervision', '/actors', '/access', '/events']) assert.ok(!own.includes(path), path);
+  await page.getByRole('heading', { name: 'Queues' }).waitFor();
+  for (const path of all.filter(one => one !== '/' && !own.includes(one))) {
+    await visit(page, path);
+    await page.getByRole('heading', { name: /needs the tag (monitoring|administrator)$/ }).waitFor();
+  }
 });

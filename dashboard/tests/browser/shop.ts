@@ -13,7 +13,7 @@ export class Shop {
 
   private constructor(
     private readonly folder: string,
-    private readonly httpPort: number,
+    readonly httpPort: number,
     readonly amqpPort: number,
     private readonly orders: number,
   ) {}
@@ -29,18 +29,26 @@ export class Shop {
     return `http://127.0.0.1:${this.httpPort}`;
   }
 
+  get pid(): number {
+    return this.program!.pid!;
+  }
+
   async run(): Promise<void> {
     const options = [join(this.folder, 'store'), this.httpPort, this.amqpPort, this.orders].map(String);
     const program = spawn(shopProgram as string, options, {
-      stdio: ['pipe', 'pipe', 'inherit'],
+      stdio: ['pipe', 'pipe', 'pipe'],
     });
     this.program = program;
     let said = '';
+    let logged = '';
+    program.stderr.on('data', text => {
+      logged = (logged + text).slice(-2000);
+    });
     program.stdout.on('data', text => {
       said += text;
     });
     await until(async () => {
-      if (program.exitCode !== null) throw new Error(`The shop ended with ${program.exitCode}`);
+      if (program.exitCode !== null) throw new Error(`The shop ended with ${program.exitCode}: ${logged}`);
       return said.includes('ready');
     }, 120_000);
   }

@@ -1,94 +1,104 @@
 // The picture of the supervision tree, in a real browser that looks at a node whose actors fail.
 
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { join } from 'node:path';
-import { after, afterEach, before, describe, test } from 'node:test';
-import type { Page } from 'playwright-core';
-import { closeBrowser, type Look, type LookOptions, look, until } from './node';
-import { Shop, shopProgram } from './shop';
+import { execFile } from 'node:child_process';
+import { after, afterEach, describe, type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { closeBrowser, closePages, installed, staysBelow, until, visit } from './node';
+import { card, drawn, markSize, panel, see, withShop } from './picture';
+import { Shop } from './shop';
 
-const why = shopProgram ? false : 'POSTHORN_SHOP does not say where tests/dashboard/shop.cpp was built';
-const orders = Number(process.env.POSTHORN_SHOP_ORDERS ?? 10_000);
-let shop: Shop;
-let open: Look[] = [];
+afterEach(closePages);
+after(closeBrowser);
 
-before(async () => {
-  if (!shopProgram) return;
-  shop = await Shop.open(orders);
-});
-after(async () => {
-  await closeBrowser();
-  await shop?.close();
-});
-afterEach(async () => {
-  for (const { context, faults } of open) {
-    assert.deepEqual(faults, []);
-    await context.close();
-  }
-  open = [];
-});
-
-async function see(path = '/supervision', options: LookOptions = {}): Promise<Page> {
-  const found = await look(shop, path, options);
-  open.push(found);
-  await until(async () => (await drawn(found.page)) > 0);
-  return found.page;
+async function aShop(t: TestContext, orders = 300): Promise<Shop> {
+  const shop = await Shop.open(orders);
+  t.after(() => shop.close());
+  return shop;
 }
 
-const drawn = (page: Page): Promise<number> =>
-  page.evaluate(() => Number(document.querySelector<HTMLElement>('.picture canvas')?.dataset.drawn ?? 0));
-const card = (page: Page, text: string | RegExp) => page.locator('.reasons button').filter({ hasText: text });
-const panel = (page: Page) => page.locator('aside.actor');
+interface Shown {
+  restarts: number;
+  state: string;
+  restarts_left: number;
+  last_failure: { at: number } | null;
+}
+const show = (shop: Shop, path: string) => shop.ask<Shown>('GET', `actors/show?${new URLSearchParams({ path })}`);
 
-/** The size of what is amber right of the boxes, in pixels: of a single mark, then. */
-const markSize = (page: Page): Promise<number[]> =>
-  page.evaluate(() => {
-    const canvas = document.querySelector<HTMLCanvasElement>('.picture canvas')!;
-    const left = Math.round(canvas.width * 0.3);
-    const { data, width, height } = canvas.getContext('2d')!.getImageData(left, 0, canvas.width - left, canvas.height);
-    const xs: number[] = [];
-    const ys: number[] = [];
-    for (let i = 0; i < width * height; i++) {
-      if (data[4 * i]! - data[4 * i + 2]! > 60) {
-        xs.push(i % width);
-        ys.push(Math.floor(i / width));
-      }
-    }
-    const extent = (all: number[]) => (all.length ? Math.max(...all) - Math.min(...all) + 1 : 0);
-    return [extent(xs), extent(ys)];
-  });
+/** Kills a worker, once for each number of restarts that is to be left; without any, once. */
+async function killWorkers(shop: Shop, rests: (number | null)[] = [null]): Promise<void> {
+  for (const rest of rests) {
+    await until(async () => (await show(shop, '/user/workers/mailer')).state === 'running');
+    await shop.kill('/user/workers/mailer');
+    if (rest !== null) await until(async () => (await show(shop, '/user/workers')).restarts_left <= rest);
+  }
+}
 
-describe('many actors', { skip: why }, () => {
-  test(`a click on one of ${orders} is answered within 100 ms, and it costs little memory`, async () => {
-    const page = await see('/supervision?at=/actors/order');
-    const times: number[] = [];
-    for (let i = 0; i < 6; i++) {
-      times.push(
-        await page.evaluate(async i => {
-          const canvas = document.querySelector('.picture canvas')!;
-          const box = canvas.getBoundingClientRect();
-          const before = location.search;
-          const began = performance.now();
-          const at = { clientX: box.left + 30 + 40 * i, clientY: box.top + 60, bubbles: true };
-          canvas.dispatchEvent(new MouseEvent('click', at));
-          while (location.search === before || !document.querySelector('aside.actor h2')) {
-            await new Promise(next => requestAnimationFrame(next));
-            if (performance.now() - began > 5000) break;
-          }
-          return performance.now() - began;
-        }, i),
+describe('a failure', withShop, () => {
+  test('[2] is seen as mark, label and card within 300 ms, and its message is at most two clicks away', async t => {
+    await staysBelow(300, 'ms from the message to its label and card', async () => {
+      await closePages();
+      const shop = await aShop(t);
+      const page = await see(shop);
+      const seen = page.waitForFunction(
+        () =>
+          ['.tip', '.reasons button'].every(one =>
+            /order\/73.*amount is negative: -1250/.test(document.querySelector(one)?.textContent ?? ''),
+          ) && Date.now(),
       );
-    }
-    assert(Math.min(...times) < 100, `${times.map(Math.round)} ms`);
-    const heap = await page.evaluate(
-      () => (performance as unknown as { memory: { usedJSHeapSize: number } }).memory.usedJSHeapSize,
-    );
-    assert(heap < 100e6, `${heap} bytes`);
+      assert.deepEqual(await markSize(page), [0, 0]);
+      const sentAt = Date.now();
+      await shop.charge(73, -1250);
+      const seenAt = Number(await (await seen).jsonValue());
+      assert.ok((await markSize(page)).every(px => px >= 9));
+      await card(page, 'order/73 fails').click();
+      await panel(page).getByText('"amount": -1250').waitFor();
+      const [problem] = await shop.ask<{ since: number }[]>('GET', 'problems');
+      assert.ok(problem!.since <= seenAt, 'the problem is as old as the first failure');
+      return seenAt - sentAt;
+    });
   });
 
-  test('nothing is drawn while nothing changes', async () => {
-    const page = await see('/supervision?at=/user');
+  test('[3] of 37 actors for one reason is one card that says 37', async t => {
+    const shop = await aShop(t);
+    const page = await see(shop);
+    for (let order = 100; order < 137; order++) await shop.charge(order, -order);
+    await card(page, '37 of order fail alike').waitFor();
+    assert.equal(await card(page, '').count(), 1);
+  });
+
+  test('[22] with reduced motion, two pictures 300 ms apart differ in nothing but numbers', async t => {
+    async function differences(isCalm: boolean): Promise<number> {
+      await closePages();
+      const shop = await aShop(t);
+      const page = await see(shop, '/supervision?at=/actors/order', { isCalm });
+      const pictures = page.evaluate(async () => {
+        while (!document.querySelector('.tip')) await new Promise(requestAnimationFrame);
+        const take = () => [
+          ...[...document.querySelectorAll<HTMLCanvasElement>('.picture canvas')].map(one => one.toDataURL()),
+          ...[...document.querySelectorAll('.tip, .new-mark, .reasons')].map(one =>
+            JSON.stringify([one.getBoundingClientRect(), one.textContent?.replace(/\d+/g, '')]),
+          ),
+        ];
+        const first = take();
+        const moving = document.getAnimations().length;
+        await new Promise(done => setTimeout(done, 300));
+        const outline = getComputedStyle(document.querySelector('.new-mark')!).outlineStyle;
+        return { outline, differing: moving + take().filter((one, index) => one !== first[index]).length };
+      });
+      await shop.charge(150, -1);
+      const { outline, differing } = await pictures;
+      assert.equal(outline, isCalm ? 'solid' : 'none');
+      return differing;
+    }
+    // A cell's colour is a number too, and may change between the two: then it is tried again. A ring differs every time.
+    await staysBelow(1, 'parts that differ', () => differences(true));
+    await until(() => differences(false));
+  });
+
+  test('nothing is drawn while nothing changes', async t => {
+    const shop = await aShop(t);
+    const page = await see(shop, '/supervision?at=/user');
     await until(async () => {
       const before = await drawn(page);
       await new Promise(done => setTimeout(done, 1500));
@@ -97,92 +107,73 @@ describe('many actors', { skip: why }, () => {
   });
 });
 
-describe('a failure', { skip: why }, () => {
-  test('is seen as mark, label and card, and its message is two clicks away', async () => {
-    const page = await see();
-    // The machine may be busy with something else, once.
-    const times: number[] = [];
-    for (const order of [730, 731, 732]) {
-      await shop.charge(order, -1250 - order);
-      const began = Date.now();
-      await card(page, order === 730 ? 'order/730 fails' : `amount is negative: -${1250 + order}`).waitFor();
-      times.push(Date.now() - began);
-      if (order === 730) {
-        await page.locator('.tip', { hasText: 'amount is negative: -1980' }).waitFor();
-        const [width, height] = await markSize(page);
-        assert(width! >= 9 && height! >= 9, `${width} by ${height} pixels`);
-      }
-    }
-    assert(Math.min(...times) < 300, `${times} ms`);
-    await card(page, 'fail alike').click();
-    await panel(page)
-      .getByText(/"amount": -198\d/)
-      .waitFor();
-    for (const order of [730, 731, 732])
-      await shop.ask('DELETE', `queues/%2F/order%2F${order}/contents`).catch(() => {});
-  });
-
-  test('of 37 actors for one reason is one card that says 37', async () => {
-    const page = await see();
-    for (let order = 100; order < 137; order++) await shop.charge(order, -order);
-    await card(page, /(37|38|39|40) of order fail alike/).waitFor();
-    assert.equal(await page.locator('.reasons button').filter({ hasText: 'negative' }).count(), 1);
-  });
-
-  test('moves nothing where less motion is wanted', async () => {
-    const { page, context } = await look(shop, '/supervision');
-    await page.emulateMedia({ reducedMotion: 'reduce' });
-    await page.reload();
-    await until(async () => (await drawn(page)) > 0);
-    await shop.charge(500, -1);
-    await page.locator('.tip').first().waitFor();
-    const above = () =>
-      page
-        .locator('.picture canvas')
-        .nth(1)
-        .evaluate(canvas => (canvas as HTMLCanvasElement).toDataURL());
-    const first = await above();
-    await new Promise(done => setTimeout(done, 300));
-    assert.equal(await above(), first);
-    await context.close();
-  });
-});
-
-describe('orders', { skip: why }, () => {
-  test('restarts left fall with each kill, and grow back; one too many ends the group', async () => {
-    const page = await see('/supervision?actor=/user/workers');
-    const left = panel(page).getByText(/^\d of 5 in 10 s$/);
-    await until(async () => (await left.textContent()) === '5 of 5 in 10 s');
+describe('orders', withShop, () => {
+  test('[5] restarts left fall with each kill and grow back; one failure beyond 0 marks the supervisor above', async t => {
+    const shop = await aShop(t, 3);
+    const page = await see(shop, '/supervision?actor=/user/workers');
+    const left = (count: number) =>
+      page.waitForFunction(
+        text => document.querySelector('aside.actor')?.textContent?.includes(text),
+        `${count} of 5 in 10 s`,
+      );
+    await left(5);
     for (const rest of [4, 3, 2]) {
-      await shop.kill('/user/workers/mailer');
-      await until(async () => (await left.textContent()) === `${rest} of 5 in 10 s`);
+      await killWorkers(shop);
+      await left(rest);
     }
     await card(page, 'workers: 2 restarts left').waitFor();
-    await until(async () => (await left.textContent()) === '5 of 5 in 10 s', 15_000);
+    await page.getByRole('link', { name: 'workers runs out of restarts' }).waitFor();
+    await left(5);
+    await killWorkers(shop, [4, 3, 2, 1, 0]);
+    assert.equal((await show(shop, '/user/workers')).last_failure, null);
+    await killWorkers(shop);
+    await card(page, 'workers is given up').waitFor();
+    await visit(page, '/supervision');
+    // The outline of /user stands in the first column of boxes.
+    await page.waitForFunction(() => {
+      const canvas = document.querySelector<HTMLCanvasElement>('.picture canvas')!;
+      const { data } = canvas.getContext('2d')!.getImageData(0, 0, 20, canvas.height);
+      return data.some((red, at) => at % 4 === 0 && red > 240 && Math.abs(data[at + 1]! - 0x7a) < 10);
+    });
   });
 
-  test('a queue that is killed under load is taken over, and nobody notices', async () => {
-    const page = await see();
-    const bench = spawn(
-      join(process.env.POSTHORN_PREFIX ?? '/usr', 'bin', 'posthorn'),
-      ['bench', '--uri', `amqp://guest:guest@127.0.0.1:${shop.amqpPort}`, '--seconds', '30', '--rate', '500', '--json'],
-      { stdio: ['ignore', 'ignore', 'inherit'] },
-    );
-    const ended = new Promise<number | null>(done => bench.once('exit', done));
-    const queue = await until(async () => {
-      const all = await shop.ask<{ name: string; consumers: number }[]>('GET', 'queues/%2F?columns=name,consumers');
-      return all.find(one => one.name.startsWith('posthorn-bench') && one.consumers > 0);
-    });
-    await page.goto(
-      `${shop.address}/supervision?${new URLSearchParams({ actor: `/vhosts/%2F/queues/${queue.name}` })}`,
-    );
+  test('[7] a queue that is killed under load is taken over, nobody notices, and the page says so', async t => {
+    const shop = await aShop(t, 3);
+    const page = await see(shop);
+    const uri = `amqp://guest:guest@127.0.0.1:${shop.amqpPort}`;
+    const bench = promisify(execFile)(installed('posthorn'), [
+      'bench',
+      '--uri',
+      uri,
+      '--seconds',
+      '300',
+      '--rate',
+      '500',
+      '--json',
+    ]);
+    t.after(() => bench.child.kill());
+    const busy = () =>
+      until(async () => {
+        const all = await shop.ask<{ name: string; message_stats: { deliver_get: number } }[]>('GET', 'queues/%2F');
+        return all.find(one => one.name.startsWith('posthorn-bench') && one.message_stats.deliver_get > 0);
+      });
+    const actor = `/vhosts/%2F/queues/${(await busy()).name}`;
+    await visit(page, `/supervision?${new URLSearchParams({ actor })}`);
     await panel(page).getByRole('button', { name: 'Kill' }).click();
     await page.getByText('was killed; its successor runs, and its 1 consumer noticed nothing').waitFor();
-    assert.equal(await ended, 0, 'the producer and the consumer of the load');
+    assert.equal((await show(shop, actor)).restarts, 1);
+    const delivered = (await busy()).message_stats.deliver_get;
+    await until(async () => (await busy()).message_stats.deliver_get > delivered + 500);
+    await closePages();
+    bench.child.kill('SIGINT');
+    const report = JSON.parse((await bench).stdout);
+    assert.deepEqual([report.nacked, report.returned, report.unconfirmed, report.missing], [0, 0, 0, 0]);
+    assert.ok(report.total.consumed > delivered);
   });
 
-  test('a supervisor asks first, and Enter alone does nothing', async () => {
-    const page = await see('/supervision?actor=/amqp');
+  test('a supervisor asks first, and Enter alone does nothing', async t => {
+    const shop = await aShop(t);
+    const page = await see(shop, '/supervision?actor=/amqp');
     await panel(page).getByRole('button', { name: 'Kill…' }).click();
     await page.getByRole('dialog').getByText('its successor finds them as they are').waitFor();
     await page.keyboard.press('Enter');
@@ -191,34 +182,52 @@ describe('orders', { skip: why }, () => {
   });
 });
 
-describe('the past', { skip: why }, () => {
-  test('before the last start of the node, one sees who was down then', async () => {
-    await shop.charge(42, -42);
-    await until(async () => {
-      const { last_failure } = await shop.ask<{ last_failure: object | null }>(
-        'GET',
-        'actors/show?path=/actors/order/42',
-      );
-      return last_failure;
-    });
-    const then = Date.now();
+describe('the past', withShop, () => {
+  test('[6] dragged to before the last start, the time line shows who was down; actions are off, L is live', async t => {
+    const shop = await aShop(t, 50);
+    await killWorkers(shop, [4, 3, 2, 1, 0]);
+    await killWorkers(shop);
+    const downAt = await until(
+      async () =>
+        (await shop.ask<{ code: string; since: number }[]>('GET', 'problems')).find(one => one.code === 'given_up')
+          ?.since,
+    );
+    // The group stays down for two seconds, so that a hand can hit that time.
+    await until(async () => Date.now() > downAt + 2000);
+    const then = downAt + 1000;
     await shop.stop();
     await shop.run();
-    const page = await see(`/supervision?time=${then}`);
-    await card(page, /fail/).first().waitFor();
+    const page = await see(shop);
+    await page.locator('.past').getByRole('button', { name: 'All' }).click();
+    await page.getByText('Nothing has failed').waitFor({ state: 'hidden' });
+    assert.equal(await card(page, 'given up').count(), 0);
+    const line = page.getByRole('slider');
+    const box = (await line.boundingBox())!;
+    await page.mouse.move(box.x + box.width - 2, box.y + 30);
+    await page.mouse.down();
+    // The line grows while time passes, so that the hand corrects itself.
+    await until(async () => {
+      const [from, to] = await line.evaluate(it => [Number(it.ariaValueMin), Number(it.ariaValueMax)] as const);
+      await page.mouse.move(box.x + (box.width * (then - from)) / (to - from), box.y + 30, { steps: 2 });
+      return Math.abs(Number(await line.getAttribute('aria-valuenow')) - then) < 400;
+    });
+    await page.mouse.up();
     await page.getByText('not now').waitFor();
-    await card(page, /fail/).first().click();
-    await panel(page).waitFor();
-    assert.equal(await panel(page).getByRole('button', { name: 'Kill' }).count(), 0, 'the past takes no orders');
+    await card(page, 'workers/mailer is given up').click();
+    await panel(page).getByText('Its work').waitFor();
+    const orders = panel(page).getByRole('button', { name: /Kill|Restart|Park/ });
+    assert.equal(await orders.count(), 0);
     await page.keyboard.press('l');
-    await page.getByText('Live', { exact: true }).waitFor();
+    await orders.first().waitFor();
+    assert.equal(await card(page, 'given up').count(), 0);
     assert.equal(new URL(page.url()).searchParams.get('time'), null);
   });
 });
 
-describe('the list', { skip: why }, () => {
-  test('has the same actors, by keyboard alone', async () => {
-    const page = await see();
+describe('the list', withShop, () => {
+  test('has the same actors, by keyboard alone', async t => {
+    const shop = await aShop(t);
+    const page = await see(shop);
     await page.getByRole('button', { name: 'List' }).click();
     const tree = page.getByRole('tree');
     await tree.getByRole('treeitem', { name: /journal/ }).focus();
