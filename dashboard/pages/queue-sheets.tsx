@@ -10,7 +10,7 @@ import type { QueueRow } from '../live/queue';
 import { Sheet } from '../parts/sheet';
 import { bytes, printableText, shortened } from '../parts/words';
 import { headersOf } from './headers';
-import { Destination } from './route';
+import { Destination, type Plan } from './route';
 
 const types: [string, string][] = [
   ['classic', 'For most things.'],
@@ -112,7 +112,24 @@ interface Sent {
   key: string;
   type: string;
   headers: string;
+  properties: string;
   body: string;
+}
+
+// The node takes each property as a text, the numbers too.
+function messageOf(form: Sent): object {
+  const given = Object.entries(headersOf(form.properties)).map(([name, value]) => [name, String(value)]);
+  return {
+    properties: {
+      delivery_mode: 2,
+      content_type: form.type || undefined,
+      ...Object.fromEntries(given),
+      headers: headersOf(form.headers),
+    },
+    routing_key: form.key,
+    payload: form.body,
+    payload_encoding: 'string',
+  };
 }
 
 // The last ten stay in this tab's memory, and nowhere else.
@@ -125,6 +142,7 @@ export function Publish({ vhost, exchange, routingKey }: { vhost: string; exchan
     key: routingKey,
     type: 'application/json',
     headers: '',
+    properties: '',
     body: '',
   });
   const set = (change: Partial<Sent>) => setForm({ ...form, ...change });
@@ -136,20 +154,17 @@ export function Publish({ vhost, exchange, routingKey }: { vhost: string; exchan
       verb="Publish"
       isWide
       run={async () => {
-        const { routed } = await ask<{ routed: boolean }>(
-          'POST',
-          apiPath('exchanges', vhost, form.exchange || 'amq.default', 'publish'),
-          {
-            properties: { delivery_mode: 2, content_type: form.type || undefined, headers: headersOf(form.headers) },
-            routing_key: form.key,
-            payload: form.body,
-            payload_encoding: 'string',
-          },
-        );
+        const path = apiPath('exchanges', vhost, form.exchange || 'amq.default', 'publish');
+        const message = messageOf(form);
+        const plan = await ask<Plan>('POST', `${path}?plan`, message);
+        const { routed } = await ask<{ routed: boolean }>('POST', path, message);
         lastSent.unshift(form);
         lastSent.length = Math.min(lastSent.length, 10);
         if (!routed) throw new Error('Nobody wanted it: no binding matches this key, and the message was dropped');
-        return form.exchange ? `Published to ${shortened(form.exchange)}` : `It is in ${shortened(form.key)}`;
+        const reached = form.exchange ? plan.queues.filter(Boolean).join(', ') : form.key;
+        return reached && plan.by_chance.length === 0
+          ? `It is in ${shortened(reached, 120)}`
+          : `Published to ${shortened(form.exchange)}`;
       }}
     >
       {lastSent.length > 0 && (
@@ -214,6 +229,16 @@ export function Publish({ vhost, exchange, routingKey }: { vhost: string; exchan
             value={form.headers}
             spellcheck={false}
             onInput={event => set({ headers: event.currentTarget.value })}
+          />
+        </label>
+        <label class="field">
+          <span>Properties, one a line</span>
+          <textarea
+            rows={2}
+            placeholder="priority: 5"
+            value={form.properties}
+            spellcheck={false}
+            onInput={event => set({ properties: event.currentTarget.value })}
           />
         </label>
       </div>
