@@ -36,6 +36,12 @@ void sequence_set::remove(const sequence_set& others) {
   for (const auto& [first, last] : others.ranges_) remove({first, last});
 }
 
+sequence_set sequence_set::take_ranges(std::size_t count_max) {
+  sequence_set out;
+  while (!empty() && out.ranges_.size() < count_max) out.ranges_.insert(ranges_.extract(ranges_.begin()));
+  return out;
+}
+
 sequence sequence_set::first_outside(sequence from) const noexcept {
   const auto next = ranges_.upper_bound(from);
   if (next == ranges_.begin() || std::prev(next)->second < from) return from;

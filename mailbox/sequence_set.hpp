@@ -5,6 +5,7 @@
 
 #include "mailbox/ids.hpp"
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <vector>
@@ -23,6 +24,8 @@ public:
   void add(const sequence_set& others);
   void remove(sequence_range range);
   void remove(const sequence_set& others);
+  // Takes the lowest ranges out, up to so many.
+  [[nodiscard]] sequence_set take_ranges(std::size_t count_max);
 
   [[nodiscard]] bool empty() const noexcept { return ranges_.empty(); }
   [[nodiscard]] bool contains(sequence at) const noexcept { return first_outside(at) != at; }

@@ -91,8 +91,13 @@ void erase_bin_entry(broker& node, const message_bin::claim& which, std::functio
     return post_repair(port_of(**queue), erase_binned{std::move(*entry)}, std::move(answer));
   }
   // The queue is deleted, so that no actor writes for its mailbox any more.
-  write_batch erasure{nullptr, entry->mailbox, {}, std::make_shared<outgoing>()};
-  erasure.batch.erasures = entry->sequences.ranges();
+  write_batch erasure;
+  for (;;) {
+    erasure = {nullptr, entry->mailbox, {}, std::make_shared<outgoing>()};
+    erasure.batch.erasures = entry->sequences.take_ranges(message_bin::ranges_at_once).ranges();
+    if (entry->sequences.empty()) break;
+    context.journal->write(std::exchange(erasure, {}));
+  }
   erasure.with->writes.unbinned.push_back(entry->id);
   erasure.when_written = [&context, which, done = std::move(done)] {
     context.bin.remove(*which);

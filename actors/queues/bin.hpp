@@ -27,6 +27,8 @@ class message_bin {
 public:
   static constexpr std::chrono::milliseconds keeping_time = std::chrono::hours{24};
   static constexpr std::size_t entries_max = 10'000;
+  // A filter may leave an entry with a range for each message. One batch erases so many, and the last one the entry.
+  static constexpr std::size_t ranges_at_once = 1024;
 
   // Whoever fills, undoes or erases an entry holds a claim on it, so that nobody else does. It ends with its last copy.
   using claim = std::shared_ptr<const bin_id>;

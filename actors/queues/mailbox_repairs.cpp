@@ -36,7 +36,7 @@ std::optional<repair_outcome> mailbox_repairs::carry_out(const open_order& open,
   if (auto* some = std::get_if<take_messages>(&what)) return take(*some, fx);
   if (auto* all = std::get_if<take_all_messages>(&what)) return take_all(*all, fx);
   if (const auto* back = std::get_if<restore_binned>(&what)) return restore(*back);
-  if (const auto* gone = std::get_if<erase_binned>(&what)) return erase(*gone, fx);
+  if (auto* gone = std::get_if<erase_binned>(&what)) return erase(*gone, fx);
   return of_.box.is_written_up_to(open.last) ? std::optional{repair_outcome{}} : std::nullopt;
 }
 
@@ -111,9 +111,10 @@ std::optional<repair_outcome> mailbox_repairs::restore(const restore_binned& ord
   return repair_outcome{.count = order.counted.count, .size = order.counted.size};
 }
 
-std::optional<repair_outcome> mailbox_repairs::erase(const erase_binned& order, effects& fx) {
-  if (of_.box.batch_under_way()) return std::nullopt;
-  of_.box.erase_from_bin(order.entry.sequences, fx);
+std::optional<repair_outcome> mailbox_repairs::erase(erase_binned& order, effects& fx) {
+  if (!of_.writer.is_free()) return std::nullopt;
+  of_.box.erase_from_bin(order.entry.sequences.take_ranges(message_bin::ranges_at_once), fx);
+  if (!order.entry.sequences.empty()) return std::nullopt;
   take_out_of_bin(order.entry.id);
   return repair_outcome{.count = order.entry.count, .size = order.entry.size};
 }

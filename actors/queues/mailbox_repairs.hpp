@@ -56,7 +56,7 @@ private:
   // Each gives nothing if the order has to wait.
   std::optional<repair_outcome> carry_out(const open_order& open, effects& fx);
   std::optional<repair_outcome> restore(const restore_binned& order);
-  std::optional<repair_outcome> erase(const erase_binned& order, effects& fx);
+  std::optional<repair_outcome> erase(erase_binned& order, effects& fx);
   repair_outcome take(take_messages& order, effects& fx);
   repair_outcome take_all(take_all_messages& order, effects& fx);
 

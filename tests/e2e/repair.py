@@ -126,6 +126,11 @@ def test_the_bin_is_erased_after_a_day_by_hand_and_with_its_queue(t):
     b = bench(node)
     for queue in ("old", "gone", "by-hand", "by-amqp", "at-once"):
         b.fill(queue, numbered(10))
+    for queue in ("combed", "combed-and-gone"):
+        b.fill(queue, numbered(2400))
+        entries = [b.order(queue, "empty", filter="/odd=1"), b.order(queue, "empty" if queue == "combed" else "delete")]
+        for each in entries:
+            b.api.ask("DELETE", f"bin/{each['id']}", status=204)
     b.order("old", "empty")
     b.order("gone", "delete")
     b.api.ask("DELETE", f"bin/{b.order('by-hand', 'empty')['id']}", status=204)
