@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/node_events.hpp"
 #include "actors/queues/repair_order.hpp"
 #include "actors/queues/vhost.hpp"
 
@@ -121,6 +122,7 @@ void sweep_bin(broker& node) {
   const auto why = "the disk is low, so the bin is erased: " + std::to_string(count) +
                    (count == 1 ? " action" : " actions") + " cannot be undone any more";
   context.log(node_context::severity::warning, why);
+  keep_event(context, "bin_erased", "bin", why);
 }
 
 }  // namespace posthorn

@@ -29,6 +29,7 @@ const words: Record<string, [string, Kind]> = {
   gave_up: ['was given up', 'bad'],
   node_started: ['node started', 'running'],
   node_stopped: ['node stopped', 'stopped'],
+  bin_erased: ['bin erased', 'bad'],
   alarm_raised: ['alarm raised', 'bad'],
   alarm_cleared: ['alarm cleared', 'running'],
   login_refused: ['login refused', 'trying'],

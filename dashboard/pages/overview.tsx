@@ -13,6 +13,7 @@ import { Shape } from '../parts/shapes';
 import { Failed, Loading } from '../parts/states';
 import { Timeline } from '../parts/timeline';
 import { bytes, count, counted, duration, micros, rate } from '../parts/words';
+import { EmptyBin } from './bin-sheets';
 import { Particulars } from './overview-remedies';
 
 interface Totals {
@@ -92,6 +93,12 @@ function ProblemRow({ problem }: { problem: Problem }) {
       {problem.since ? <time>{duration(Date.now() - problem.since)}</time> : <span />}
       <div class="acts">
         {(problem.code === 'memory' || problem.code === 'disk') && <EndDrill resource={problem.code} />}
+        {problem.code === 'disk' && <EmptyBin />}
+        {problem.code === 'failing' && isAdministrator.value && problem.path?.startsWith('/actors/') && (
+          <a class="button" href={`${told.href}&do=park`}>
+            Park…
+          </a>
+        )}
         {told.restart && isAdministrator.value && (
           <Act
             run={async () => {

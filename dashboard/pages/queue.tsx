@@ -1,7 +1,7 @@
 // What is in it?
 
-import { useEffect } from 'preact/hooks';
 import { apiPath } from '../app/api';
+import { useOrder } from '../app/orders';
 import { address, link, names, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import { usePath } from '../live/polled';
@@ -31,16 +31,14 @@ function Shown({ queue }: { queue: QueueDetail }) {
   const wanted = address.value.query.get('see') as Part;
   const part = parts.includes(wanted) ? wanted : 'messages';
   const { vhost, name } = queue;
-  const order = address.value.query.get('do');
   useRunningMoves();
-  useEffect(() => {
-    if (order === 'empty') openSheet(<EmptyQueue queue={queue} />);
-    if (order === 'delete') openSheet(<DeleteQueue queue={queue} />);
-    if (order === 'send-back' || order === 'move')
-      openSheet(<MoveSheet vhost={vhost} queue={name} way={order === 'move' ? 'queue' : 'back'} />);
-    if (order === 'publish') openSheet(<Publish vhost={vhost} exchange="" routingKey={name} />);
-    if (order) setQuery({ do: null });
-  }, [order]);
+  useOrder({
+    publish: () => openSheet(<Publish vhost={vhost} exchange="" routingKey={name} />),
+    empty: mayTake(queue) && (() => openSheet(<EmptyQueue queue={queue} />)),
+    delete: mayTake(queue) && (() => openSheet(<DeleteQueue queue={queue} />)),
+    move: mayMove(queue) && (() => openSheet(<MoveSheet vhost={vhost} queue={name} way="queue" />)),
+    'send-back': mayMove(queue) && (() => openSheet(<MoveSheet vhost={vhost} queue={name} way="back" />)),
+  });
   return (
     <>
       <div class="title">

@@ -15,6 +15,7 @@ import { Answer, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { bytes, count, duration, printableText, rate, shortened } from '../parts/words';
 import { DeleteQueue } from './bin-sheets';
+import { mayTake } from './messages';
 import { Publish } from './queue-sheets';
 import { lagOf, type Stream } from './streams';
 
@@ -75,7 +76,7 @@ export function StreamPage() {
 
 function Delete({ stream }: { stream: Stream }) {
   const queue = usePath<QueueRow>(apiPath('queues', stream.vhost, stream.name), 2000).answer.value.value;
-  return queue ? (
+  return queue && mayTake(queue) ? (
     <Open kind="no" run={() => openSheet(<DeleteQueue queue={queue} />)}>
       Delete…
     </Open>

@@ -19,6 +19,8 @@ import { bytes, count, counted, duration, micros, printable } from '../parts/wor
 import type { Followed } from '../picture/follow';
 import { lastName, parentOf, type Supervisor, severityOf } from '../picture/tree';
 import { nameOf, type Reason } from '../picture/troubles';
+import { EditAndSend } from './message-details';
+import { ParkSheet } from './park-sheet';
 import { choose } from './supervision-address';
 import { consumersOf, giveOrder, type Order, whyOff } from './supervision-orders';
 import type { PastView } from './supervision-past';
@@ -67,7 +69,12 @@ export function Panel({ path, followed, reasons, past }: Props) {
         <>
           {!isPast && isAdministrator.value && <Orders actor={actor} followed={followed} />}
           {isPast && <p class="hint">What follows is of now: the node keeps only life and death.</p>}
-          <Message actor={actor} isFailing={!!severity} />
+          <Message
+            actor={actor}
+            isFailing={!!severity}
+            mayMend={!isPast && isAdministrator.value}
+            alike={reason?.paths ?? [path]}
+          />
           <Restarts actor={actor} parent={followed.tree.byPath.get(parentOf(path))} />
           <State path={path} />
           <Work actor={actor} isFailing={!!severity} />
@@ -158,8 +165,16 @@ const readableRaw = (name = ''): string => {
   }
 };
 
+interface MessageProps {
+  actor: Actor;
+  isFailing: boolean;
+  mayMend: boolean;
+  /** The paths of all that fail for its reason. */
+  alike: string[];
+}
+
 /** The message in front: the one that a failing actor is tried with again. */
-function Message({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
+function Message({ actor, isFailing, mayMend, alike }: MessageProps) {
   const box = mailboxOf(actor.path);
   const isWaiting = !!box && may('read', ...box) && (isFailing || (actor.mailbox_depth ?? 0) > 0);
   const from = actor.head ? `&from=${actor.head}` : '';
@@ -168,6 +183,10 @@ function Message({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
     2000,
   );
   const message = first.answer.value.value?.[0];
+  const actors = alike.flatMap(path => (path.startsWith('/actors/') && mailboxOf(path)?.[1]) || []);
+  const isMendable = isFailing && mayMend && actor.path.startsWith('/actors/') && !!message;
+  const park = () => openSheet(<ParkSheet actors={actors} />);
+  useOrder({ park: isMendable && park });
   if (!message) return null;
   const body = bodyOf(message);
   return (
@@ -182,6 +201,14 @@ function Message({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
         {message.routing_key && `, key ${printable(message.routing_key)}`}
       </p>
       <pre>{body.text.slice(0, 2048)}</pre>
+      {isMendable && box && (
+        <div class="acts">
+          <Open kind="go" run={park}>
+            {actors.length > 1 ? `Park for all ${count(actors.length)}…` : 'Park…'}
+          </Open>
+          <EditAndSend vhost="/" queue={box[1]} message={message} way="again" />
+        </div>
+      )}
     </section>
   );
 }

@@ -154,6 +154,7 @@ def test_the_bin_goes_first_when_the_disk_is_low(t):
     for _ in range(40):  # these fit only when the others are gone
         b.fill("q", [body] * 10)
     equal(b.bin(), [])
+    poll("an event says so", lambda: "the bin is erased" in json.dumps(b.api.ask("GET", "events")))
 
 
 def test_undoing_a_move_brings_the_originals_of_what_nobody_took(t):
