@@ -7,9 +7,7 @@ namespace posthorn::http {
 std::optional<response> refusal_to_look(const call& asked, const std::string& vhost,
                                         const std::string& queue) {
   if (asked.node.messages == nullptr) return error_response(404, "nothing is here");
-  if (asked.who->may_administer()) return std::nullopt;
-  const auto no = vhost_access{asked.access->users().permissions(asked.who->name, vhost)}.read_queue(queue);
-  return no ? std::optional{error_response(401, no->text)} : std::nullopt;
+  return refusal_to_see(asked, vhost, queue);
 }
 
 std::optional<response> refusal_to_take(const call& asked, const std::string& vhost,

@@ -10,7 +10,7 @@
 
 namespace posthorn::http {
 
-// Bodies are for who may read the queue, and for administrators. Nothing: the user may.
+// Refuses as `refusal_to_see` does, and where the node has no messages to show. Nothing: the user may.
 [[nodiscard]] std::optional<response> refusal_to_look(const call& asked, const std::string& vhost,
                                                       const std::string& queue);
 // Whoever takes messages out needs the permission to configure the queue as well.

@@ -108,7 +108,7 @@ exit_code list_reasons(const command_context& context, const messages_options& o
 }  // namespace
 
 void add_messages(CLI::App& app, command_context& context) {
-  auto* group = app.add_subcommand("messages", "Look into a queue; send back, move and park its messages");
+  auto* group = app.add_subcommand("messages", "Look into a queue; send back, move, park messages");
   group->require_subcommand(1);
   group->fallthrough();
   const auto add = [&](const char* name, const char* help, auto run) {

@@ -174,6 +174,8 @@ exit_code start_move(const command_context& context, const std::string& path, co
 }
 
 exit_code move_from_queue(const command_context& context, const move_options& o, const std::string& action) {
+  if (action == "move" && o.to_queue.has_value() == o.to_exchange.has_value())
+    return context.fail(refused("where to? Give either --to QUEUE or --exchange NAME"));
   const auto body = move_body_of(o);
   if (!body) return context.fail(body.error());
   return start_move(context,
@@ -203,9 +205,8 @@ public:
     add_changes(
         add_choice(add_for_queue(messages, "send-back", "Dead letters go to where each died", "send-back")));
     auto& move = add_for_queue(messages, "move", "They go to another queue, or through an exchange", "move");
-    auto* target = move.add_option_group("Target")->require_option(1);
-    target->add_option("--to", o_->to_queue, "A queue or a durable actor")->option_text("QUEUE");
-    target->add_option("--exchange", o_->to_exchange, "An exchange")->option_text("NAME");
+    move.add_option("--to", o_->to_queue, "The target: a queue or a durable actor")->option_text("QUEUE");
+    move.add_option("--exchange", o_->to_exchange, "Or an exchange")->option_text("NAME");
     move.add_option("--key", o_->key, "The routing key for the exchange (their own)")->option_text("KEY");
     add_changes(add_choice(move));
     add_choice(
