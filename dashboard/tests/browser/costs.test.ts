@@ -3,12 +3,13 @@
 // [18] and [19] watch for a few seconds; with POSTHORN_WATCH_SECONDS=60 they watch for as long as the promise says.
 
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as watchFor } from 'node:timers/promises';
-import { closeBrowser, closePages, freePort, loaded, look, staysBelow, TestNode, until } from './node';
+import { closeBrowser, closePages, freePort, installed, loaded, look, staysBelow, TestNode, until } from './node';
 import { card, firstDrawing, markSize, see, withShop } from './picture';
 import { Shop, shopProgram } from './shop';
 
@@ -110,20 +111,27 @@ describe('with 10,000 actors', withShop, () => {
     );
     await page.reload();
     await firstDrawing(page);
-    let published = 0;
+    // A steady load makes every picture another one.
+    const uri = `amqp://guest:guest@127.0.0.1:${shop.amqpPort}`;
+    const load = spawn(installed('posthorn'), ['bench', '--uri', uri, '--seconds', '900', '--rate', '100'], {
+      stdio: 'ignore',
+    });
+    t.after(() => load.kill('SIGKILL'));
+    await until(async () => heard.some(one => one.published > 50));
     await staysBelow(
       2,
       'MiB more in the node',
       async () => {
         const [node, browser] = ways.at(-1)!;
         node.unpipe(browser).pause();
-        const [before, began] = [await memoryOf(shop.pid), Date.now()];
-        while (Date.now() - began < watchMs) await Promise.all([shop.charge(published++ % 50, 1), watchFor(20)]);
+        const before = await memoryOf(shop.pid);
+        await watchFor(watchMs);
         const grown = (await memoryOf(shop.pid)) - before;
+        const published = (await shop.ask<{ message_stats: { publish: number } }>('GET', 'overview')).message_stats
+          .publish;
         const ended = Date.now();
         heard = [];
         node.pipe(browser);
-        await shop.charge(0, 1);
         const fresh = await until(async () => heard.find(one => one.at >= ended));
         assert.ok(fresh.published >= published, `${fresh.published} of ${published} messages`);
         assert.ok(heard.indexOf(fresh) <= 2, 'only the two pictures that were on their way are older');
