@@ -49,7 +49,8 @@ void mailbox_actor::discard(queue_message& message) { std::visit(removed_queue{p
 // --- messages come ----------------------------------------------------------------------------------------------
 
 void mailbox_actor::handle(publish_batch& message) {
-  peer_of(message.by, message.from);
+  auto& publisher = peer_of(message.by, message.from);
+  if (!watches_peers_) publisher.unsettled += message.messages.size();
   node_.counters.published->inc(static_cast<std::int64_t>(message.messages.size()));
   port_.figures().add(queue_event::published, message.messages.size());
   node_.reached("publish.received");

@@ -10,6 +10,15 @@ namespace {
 // A publisher's id holds that of its connection.
 connection_id connection_of(publisher_id by) noexcept { return {by.value >> 16}; }
 
+// A few connections stay known without being watched, since they are likely to publish again.
+constexpr std::size_t unwatched_kept_max = 4;
+
+std::uint64_t count_of_settled(const std::vector<settlement>& all) noexcept {
+  std::uint64_t count = 0;
+  for (const auto& s : all) count += s.last - s.first + 1;
+  return count;
+}
+
 }  // namespace
 
 void queue_peers::watch_all(worker_actor::pointer self) {
@@ -106,7 +115,9 @@ void queue_peers::send(worker_actor::pointer self, effects& out, queue_figures* 
   }
   for (auto* p : touched) {
     if (!p->deliveries.empty()) self->send(p->handle, deliver{std::exchange(p->deliveries, {})});
+    const bool is_done = p->unsettled != 0 && (p->unsettled -= count_of_settled(p->settlements)) == 0;
     if (!p->settlements.empty()) self->send(p->handle, settled{std::exchange(p->settlements, {})});
+    if (is_done && peers_.size() > unwatched_kept_max) peers_.erase(connection_id{p->id});
   }
   if (figures != nullptr && !out.deliveries.empty()) {
     figures->add(queue_event::delivered, counts[1]);

@@ -22,6 +22,8 @@ public:
     std::vector<consumer_id> consumers;
     std::vector<delivery> deliveries;
     std::vector<settlement> settlements;
+    // A connection that is not watched counts its publishes here, and may be forgotten when all of them are settled.
+    std::uint64_t unsettled = 0;
   };
   struct consumer {
     peer* of = nullptr;
