@@ -149,7 +149,8 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
     // Such a queue is a delay: its messages are meant to wait until they expire.
     if (rules->message_ttl && rules->dead_letter_exchange) return;
     if (!targets) targets = dead_letter_targets(within);
-    if (targets->contains(queue->name)) return add(problem_kind::dead_letters, head_since);
+    if (targets->contains(queue->name) || queue->name == parking_queue)
+      return add(problem_kind::dead_letters, head_since);
     if (const auto since = std::max(head_since, taken_at); is_long_ago(since))
       add(problem_kind::nobody_takes, since);
   });

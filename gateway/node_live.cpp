@@ -1,5 +1,6 @@
 #include "gateway/node_live.hpp"
 
+#include "actors/durable/actor_registry.hpp"
 #include "actors/node_numbers.hpp"
 #include "actors/runtime/event_bus.hpp"
 #include "actors/runtime/memory.hpp"
@@ -93,6 +94,12 @@ std::optional<http::live_failure> node_live::find_failure(std::string_view path)
   out.slot = found->slot;
   out.state = to_string(found->state);
   out.next_try_at = found->next_try_at;
+  if (path.starts_with(actor_registry::path_of(""))) {
+    const auto& node = running->context();
+    const auto awake = node.actors->find_awake(actor_registry::name_of(path));
+    if (const auto next = awake ? awake->next_try_at.load() : 0; next != 0)
+      out.next_try_at = node.clock.date_of(next);
+  }
   out.restarts_left = found->restarts_left;
   const bool is_down = found->state == child_state::failed || found->state == child_state::backing_off;
   if (is_down) {

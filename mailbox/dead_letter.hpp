@@ -26,6 +26,9 @@
 
 namespace posthorn {
 
+// Messages that an operator parks become dead letters in this queue of their virtual host.
+inline constexpr std::string_view parking_queue = "parked";
+
 // The reasons for which a queue gives a message up [amqp 63].
 enum class death_reason : std::uint8_t { rejected, expired, maxlen, delivery_limit };
 

@@ -5,6 +5,7 @@
 #include "actors/durable/turn_runner.hpp"
 #include "actors/queues/mailbox_actor.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -77,6 +78,9 @@ private:
     } else if (has_moved || port_.stands_since.load(std::memory_order_relaxed) == 0) {
       port_.stands_since.store(now, std::memory_order_relaxed);
     }
+    const auto next_try =
+        std::max(turns_.pause_end(), box_.delayed_count() != 0 ? box_.next_expiry().value_or(0) : 0);
+    port_.next_try_at.store(next_try > now ? next_try : 0, std::memory_order_relaxed);
     if (const auto why = turns_.failure()) {
       fail(*why);
     } else if (turns_.wants_turn(now)) {

@@ -57,6 +57,8 @@ public:
   void give_back_all(effects& fx);
   // The same for those whose type nobody knows.
   void give_back_unknown(effects& fx);
+  // No turn runs before this time.
+  [[nodiscard]] std::int64_t pause_end() const noexcept { return from_; }
   // The next turn does not wait because of the last failure.
   void end_pause() noexcept { from_ = 0; }
   // A message was given up, and its dead letter is on its way.

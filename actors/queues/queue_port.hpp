@@ -187,6 +187,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<bool> has_worked{false};
   // The same: since when messages wait and none was done with, in milliseconds since 1970; 0: none waits.
   std::atomic<std::int64_t> stands_since{0};
+  // A durable actor tries a failed message again at this time, in milliseconds since 1970; 0: none waits for that.
+  std::atomic<std::int64_t> next_try_at{0};
   // The same: the name of the type whose message has its turn now, which stands in its kind. Null: none has.
   std::atomic<const std::string*> in_turn{nullptr};
 

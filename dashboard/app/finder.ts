@@ -3,7 +3,7 @@
 import { supervisionOf } from '../parts/problem';
 import { ask } from './api';
 import { link } from './link';
-import { isAdministrator, isMonitoring, isPolicymaker, may } from './session';
+import { isAdministrator, isMonitoring, isPolicymaker, may, untilJudged } from './session';
 
 export interface Found {
   kind: string;
@@ -76,6 +76,9 @@ async function findThings(text: string, signal: AbortSignal): Promise<Found[]> {
     ),
     read<{ path: string; kind: string }[]>(isMonitoring.value, 'actors?children_max=40'),
   ]);
+  await Promise.all(
+    (queues?.items ?? []).flatMap(one => [one.name, 'amq.default'].map(each => untilJudged(one.vhost, each))),
+  );
   const fits = (one: string) => one.toLowerCase().includes(text.toLowerCase());
   const isPath = text.startsWith('/');
   const verbs = isAdministrator.value ? ['restart', 'kill'] : [];

@@ -1,6 +1,6 @@
 // Who is signed in, and what this user may do. What one may not do is not shown.
 
-import { computed, signal } from '@preact/signals';
+import { computed, type Signal, signal } from '@preact/signals';
 import { apiPath, ask, onSignedOut } from './api';
 
 export type Tag = 'administrator' | 'monitoring' | 'policymaker' | 'management';
@@ -66,28 +66,45 @@ onSignedOut(() => {
   me.value = null;
 });
 
-const patterns = new Map<string, RegExp | null>();
+type Right = 'configure' | 'write' | 'read';
 
-// The node decides; this only spares its users buttons that would be refused. A pattern that browsers do not know allows here
-// nothing that an administrator could miss: it is taken as one that fits.
-function fits(pattern: string, name: string): boolean {
-  if (pattern === '') return false;
-  let compiled = patterns.get(pattern);
-  if (compiled === undefined) {
-    try {
-      compiled = new RegExp(pattern);
-    } catch {
-      compiled = null;
-    }
-    patterns.set(pattern, compiled);
-  }
-  return compiled?.test(name) ?? true;
+interface Judged {
+  rights: Signal<Partial<Record<Right, boolean>>>;
+  answered: Promise<unknown>;
 }
 
-/** Whether the user has this permission for a queue or an exchange. */
-export function may(what: 'configure' | 'write' | 'read', vhost: string, name: string): boolean {
-  const granted = me.value?.permissions.find(one => one.vhost === vhost);
-  return granted !== undefined && fits(granted[what], name);
+const judged = new WeakMap<Permission, Map<string, Judged>>();
+const grantedIn = (vhost: string) => me.value?.permissions.find(one => one.vhost === vhost);
+const isPlain = (pattern: string) => pattern === '' || pattern === '.*';
+
+// The node evaluates the patterns, once for each name: the browser's regular expressions are others.
+function judge(granted: Permission, name: string): Judged {
+  const names = judged.get(granted) ?? new Map<string, Judged>();
+  judged.set(granted, names);
+  const known = names.get(name);
+  if (known) return known;
+  const rights: Judged['rights'] = signal({});
+  const answered = ask<Record<Right, boolean>>('GET', apiPath('may', granted.vhost, name || 'amq.default')).then(
+    answer => {
+      rights.value = answer;
+    },
+    () => names.delete(name),
+  );
+  names.set(name, { rights, answered });
+  return { rights, answered };
+}
+
+/** Whether the user has this permission for a queue or an exchange. False until the node has said so; a page then changes. */
+export function may(what: Right, vhost: string, name: string): boolean {
+  const granted = grantedIn(vhost);
+  if (!granted) return false;
+  return isPlain(granted[what]) ? granted[what] !== '' : judge(granted, name).rights.value[what] === true;
+}
+
+/** Waits until `may` knows this name, for callers that ask only once. */
+export async function untilJudged(vhost: string, name: string): Promise<void> {
+  const granted = grantedIn(vhost);
+  if (granted && ![granted.configure, granted.write, granted.read].every(isPlain)) await judge(granted, name).answered;
 }
 
 const vhostsWhere = (fits: (one: Permission) => boolean): string[] =>

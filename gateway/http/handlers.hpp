@@ -156,6 +156,7 @@ response open_live(const call& asked);
 
 // users.cpp
 response show_self(const call& asked);
+response show_own_permissions(const call& asked);
 response list_users(const call& asked);
 response show_user(const call& asked);
 response list_users_without_permissions(const call& asked);

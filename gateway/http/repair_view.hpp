@@ -7,6 +7,7 @@
 
 #include "gateway/http/message_filter.hpp"
 #include "gateway/http/message_view.hpp"
+#include "mailbox/dead_letter.hpp"
 #include "mailbox/field_table.hpp"
 
 #include <chrono>
@@ -21,9 +22,6 @@
 #include <vector>
 
 namespace posthorn::http {
-
-// The queue that takes parked messages, in each virtual host.
-inline constexpr std::string_view parking_queue = "parked";
 
 // Some messages of a queue or a durable actor.
 struct message_choice {

@@ -38,6 +38,15 @@ response show_self(const call& asked) {
       {"name", text_of(asked.who->name)}, {"tags", list_of(asked.who->tags)}, {"is_internal_user", true}});
 }
 
+// A page asks which buttons to show, because a browser's regular expressions are not the node's.
+response show_own_permissions(const call& asked) {
+  const auto granted = asked.access->users().permissions(asked.who->name, asked["vhost"]);
+  json::object out;
+  for (const auto which : {permission::configure, permission::write, permission::read})
+    out[to_string(which)] = granted != nullptr && granted->allows(which, asked["name"]);
+  return json_response(out);
+}
+
 response list_users(const call& asked) {
   std::vector<json::object> out;
   for (const auto& entry : asked.access->exported().users) out.push_back(shown(entry.value));

@@ -37,7 +37,7 @@ result<void> check_move(const queue_handle& source, const http::move_order& orde
     return refused(name + " is a stream: it keeps its messages");
   if (!source.definition && (removes || order.kind == move_kind::empty))
     return refused(name + " is a durable actor: park its messages instead");
-  if (order.kind == move_kind::park && source.name == http::parking_queue)
+  if (order.kind == move_kind::park && source.name == parking_queue)
     return refused("they are parked already");
   const auto where = source.vhost.port->snapshot();
   const auto* exchange = where->find_exchange(order.exchange);
@@ -104,7 +104,7 @@ private:
       auto parked = as_parked(original);
       if (!parked) return parked;
       original = std::move(*parked);
-      key = http::parking_queue;
+      key = parking_queue;
     }
     const auto type = text_property(original->properties(), property::type);
     const bool changes_body = order_.changes.body || !order_.changes.fields.empty();
@@ -152,9 +152,9 @@ public:
     if (order_.kind == move_kind::remove) return remove_queue();
     if (empties_whole(order_)) return take(take_all_messages{entry_for(bin_reason::emptied)});
     if (order_.kind == move_kind::park &&
-        source_.vhost.port->snapshot()->find_queue(http::parking_queue) == nullptr) {
+        source_.vhost.port->snapshot()->find_queue(parking_queue) == nullptr) {
       declare_queue parking;
-      parking.name = http::parking_queue;
+      parking.name = parking_queue;
       parking.durable = true;
       if (auto made = source_.vhost.change(std::move(parking)); !made) return made;
     }

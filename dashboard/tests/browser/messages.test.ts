@@ -200,6 +200,18 @@ test('a message is published and taken; the queue is deleted, and comes back fro
   assert.deepEqual(await bodiesOf('busy'), ['second']);
 });
 
+test('buttons follow permissions as the node reads their patterns', async () => {
+  await node.ask('PUT', 'users/anna', { password: 'secret', tags: 'management' });
+  await node.ask('PUT', 'permissions/%2F/anna', { configure: '(?i)^HERS', write: '', read: '^[[:alpha:]]+$' });
+  for (const queue of ['hers', 'theirs']) {
+    await node.declare(queue);
+    await node.publish(queue, ['a body']);
+    const { page } = await look(node, `/queues/%2F/${queue}`, { user: 'anna', password: 'secret' });
+    await page.getByRole('row').filter({ hasText: 'a body' }).waitFor();
+    assert.equal(await button(page, 'Empty…').count(), queue === 'hers' ? 1 : 0);
+  }
+});
+
 describe('messages on which actors fail', withShop, () => {
   let shop: Shop;
   before(async () => {
