@@ -174,7 +174,7 @@ public:
   // By name.
   [[nodiscard]] std::vector<vhost_entry_ptr> vhosts() const;
 
-  // Of those who have signed in to the dashboard. A new password ends a user's passes, and so does the user's end.
+  // These passes belong to those who have signed in to the dashboard. A new password ends a user's passes, and so does the user's end.
   [[nodiscard]] const pass_book& passes() const noexcept { return *passes_; }
 
   // That somebody gave the cluster; empty: nobody did.

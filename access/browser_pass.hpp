@@ -1,4 +1,4 @@
-// What a browser shows instead of a password after somebody has signed in to the dashboard: a pass, which it keeps as a cookie.
+// After somebody has signed in to the dashboard, the browser shows a pass instead of a password, and keeps it as a cookie.
 //
 // A pass is sealed with a key of the node. Nobody can read, change or make one without it. It names its user and says when it was
 // given; the node keeps nothing of it, so that it is still good after a restart. What ends passes before their time is an epoch:

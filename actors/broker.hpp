@@ -153,7 +153,7 @@ public:
     return settings_.memory_high_watermark;
   }
 
-  // What is wrong with the node and its actors: the worst first, and one entry for each reason.
+  // Lists the problems of the node and its actors: the worst first, and one entry for each reason.
   [[nodiscard]] std::vector<problem> problems() const;
   // Gives only the alarms and the problems of single actors, which takes no look at all queues.
   [[nodiscard]] std::vector<problem> actor_problems() const;

@@ -1,4 +1,4 @@
-// What happens in the broker, as messages for whoever binds a queue to the topic exchange `amq.rabbitmq.event` of the virtual host
+// The broker sends its events as messages to whoever binds a queue to the topic exchange `amq.rabbitmq.event` of the virtual host
 // "/", with RabbitMQ's routing keys:
 //
 //   queue.created, queue.deleted, exchange.…, binding.…, connection.created, connection.closed, channel.…, consumer.created,

@@ -1,4 +1,4 @@
-// What is wrong with a node, as its operators are told.
+// The broker gathers the problems of a node for its operators.
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queue_problems.hpp"

@@ -1,4 +1,4 @@
-// What befalls actors, as messages: who binds a queue to this exchange of the virtual host "/" hears of it. Nobody makes the exchange
+// Whoever binds a queue to this exchange of the virtual host "/" gets the events of actors as messages. Nobody makes the exchange
 // but who wants to listen, and without it nothing is published.
 //
 //   routing key   the actor's path, with dots: "actors.order.7"; dots in names stand as %2E

@@ -1,4 +1,4 @@
-// What the management API shows and changes of the broker's exchanges, queues and bindings. A change is asked for as a client's
+// The management API shows and changes the broker's exchanges, queues and bindings here. A change is asked for as a client's
 // connection would ask, and so has the same rules.
 //
 // Threads   `attach` from the thread that starts the broker; everything else from any.

@@ -30,7 +30,7 @@ public:
   [[nodiscard]] std::uint64_t count(std::size_t at) const noexcept {
     return counts_[at].load(std::memory_order_relaxed);
   }
-  // Of all together, in nanoseconds.
+  // Returns the sum of all durations, in nanoseconds.
   [[nodiscard]] std::int64_t sum() const noexcept { return sum_.load(std::memory_order_relaxed); }
 
 private:

@@ -99,6 +99,7 @@ bool topology::is_kept(const exchange_state& exchange, std::string_view routing_
   return !behind.empty();
 }
 
+// This is one function, although it is long: every message passes it, and all types of exchanges share the state of its walk.
 void topology::route(const exchange_state& start, std::string_view routing_key,
                      std::span<const std::byte> properties, std::vector<queue_ptr>& out,
                      const passage& with) const {

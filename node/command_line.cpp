@@ -40,7 +40,7 @@ namespace {
 constexpr std::array<std::string_view, 9> alone{"backup", "compact",       "restore", "verify", "bench",
                                                 "health", "import-config", "init",    "new"};
 
-// What people do most: --help shows it first.
+// People use these commands most, so --help shows them first.
 constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list",        "messages",
                                                      "actors", "users", "permissions", "definitions",
                                                      "backup", "bench", "init"};

@@ -100,7 +100,7 @@ std::string with_plain_gaps(std::string_view text) {
   return out;
 }
 
-// What to write instead, for the slips that people make; else what the library says of the line.
+// Says what to write instead of a slip that people often make, or else what the library says of the line.
 std::string syntax_fault(std::string_view text, const toml::parse_error& failure) {
   for (std::size_t line = 1; line < failure.source().begin.line; ++line)
     text.remove_prefix(std::min(text.size(), text.find('\n') + 1));

@@ -59,7 +59,7 @@ public:
   [[nodiscard]] result<mailbox_id> last_mailbox(MDB_txn* txn) const;
   // `used` comes from the table `actors` if that knows a later one.
   [[nodiscard]] result<std::optional<actor_state>> state_of(MDB_txn* txn, std::string_view path) const;
-  // Of actors that have a state, in order: those that begin with `prefix`, and are behind `after`.
+  // Lists in order the paths of actors with a state that begin with `prefix`, and are behind `after`.
   [[nodiscard]] result<std::vector<std::string>> paths(MDB_txn* txn, std::string_view prefix,
                                                        std::string_view after, std::size_t count_max) const;
   // The actor of a mailbox: nothing if it has none, `corrupted` if its state does not say the same.

@@ -30,7 +30,7 @@
 
 namespace posthorn {
 
-// What an activity may ask about its call.
+// An activity asks this object about its call.
 class activity_call {
 public:
   // By whoever runs the activity.

@@ -172,7 +172,7 @@ public:
                                                              std::string_view after = "") const {
     return broker_->context().actors->names(prefix, after, count_max);
   }
-  // What an actor knows, as of its last turn that is on disk. `unreachable`: it has no state.
+  // Reads the state of an actor, as of its last turn that is on disk. `unreachable`: it has no state.
   template <class State>
   [[nodiscard]] result<std::unique_ptr<answer_of<State>>> state_of(std::string_view name) const {
     const auto found = broker_->context().store.read_state(actor_registry::path_of(name));
@@ -198,7 +198,7 @@ public:
   // Called for each turn of a durable actor whose message belongs to a trace (header `traceparent`), when it is over: hand it to
   // your tracer. On the actor's thread, so that it must not wait. To be set before the first kind is added.
   void on_span(std::function<void(const trace_span&)> tell) { broker_->context().on_span = std::move(tell); }
-  // What is wrong with the node and its actors, the worst first: what `posthorn status` lists.
+  // Lists the problems of the node and its actors, the worst first, as `posthorn status` does.
   [[nodiscard]] std::vector<problem> problems() const { return broker_->problems(); }
 
   // Everything that runs, and what an operator may do with it.

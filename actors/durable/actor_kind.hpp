@@ -104,7 +104,7 @@ struct actor_kind {
       .restart = restart_kind::transient,
       .shutdown = shutdown_rule::within(std::chrono::seconds{3}),
       .handler_limit = std::chrono::seconds{1},
-      // Of a message that failed, not of the actor.
+      // This back-off delays the message that failed, and not the actor.
       .back_off = {.minimum = std::chrono::milliseconds{5}, .maximum = std::chrono::minutes{10}},
       // However often its messages fail: those limits are theirs.
       .budget = restart_intensity{std::numeric_limits<std::uint32_t>::max(), std::chrono::seconds{1}}};

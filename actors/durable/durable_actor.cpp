@@ -156,7 +156,7 @@ public:
     const bool is_answer = question && question->starts_with(question_prefix(state_.mailbox));
     const auto open = std::find(state_.questions.begin(), state_.questions.end(), question.value_or(""));
     if (is_answer && open == state_.questions.end()) {
-      // Of the answer and its deadline, the other one came first.
+      // An answer races with its deadline, and the other of the two has come first.
       answer nothing;
       nothing.changed = false;
       return nothing;

@@ -27,7 +27,7 @@ struct trace_span {
 
 class trace_context {
 public:
-  // Of a message with these properties; none, if it has no trace.
+  // Reads the trace from the properties of a message; returns nothing if it has none.
   [[nodiscard]] static std::optional<trace_context> of(std::span<const std::byte> properties);
 
   // The same trace, with the part `seed` of it as the parent of what follows. The same seed gives the same part.

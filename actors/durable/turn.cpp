@@ -151,7 +151,7 @@ void raw_turn::reply_raw(const typed_message& m) {
   deliver(make("", *to, m, {correlation_id().value_or("")}), false, *to);
 }
 
-// Of a type that its kind handles.
+// The message has to be of a type that the actor's kind handles.
 envelope_ptr raw_turn::to_itself(const typed_message& m, const std::string& what, const extras& with) const {
   if (p_.kind.find_handler(m.type) == nullptr) {
     throw turn_error{what + " would send a message of type '" + m.type + "', which the kind '" +

@@ -1,4 +1,4 @@
-// What a batch asks of the store: the work that it is in a commit (commit_share.hpp), and how much larger it makes the file.
+// These functions say how much work a batch is in a commit (commit_share.hpp), and how much larger it makes the file.
 //
 // Threads   pure functions.
 #pragma once

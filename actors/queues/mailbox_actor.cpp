@@ -36,7 +36,7 @@ bool mailbox_actor::begin_work(worker_actor::pointer self, bool after_failure) {
     return false;
   }
   if (after_failure) {
-    // What it knows may be half changed, and the store is whole: the process starts again from there.
+    // The actor's memory may be half changed, and the store is whole: the process starts again from there.
     node_.on_fatal("a bug ended the actor of " + port_.described);
   }
   writer_.begin(self_);

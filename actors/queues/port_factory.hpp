@@ -22,7 +22,7 @@ class supervisor;
 // Puts into force what policies say of the queue by now. Called by its vhost's actor.
 void apply_policies_to(const queue_definition& queue, const std::string& vhost, node_context& node);
 
-// What the actor behind a mailbox runs, on which threads.
+// Says whose code the actor behind a mailbox runs, and so on which threads.
 enum class runs : std::uint8_t {
   own_code,          // the node's, on the node's threads
   handlers,          // the program's, on those of the program

@@ -183,7 +183,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   response_time response;
   turn_figures turns;
   std::atomic<std::shared_ptr<const departed_consumer>> last_consumer;  // its connection writes this
-  // Of a durable actor: a turn went well since its supervisor has looked.
+  // A durable actor sets this when a turn has gone well since its supervisor has looked.
   std::atomic<bool> has_worked{false};
   // The same: since when messages wait and none was done with, in milliseconds since 1970; 0: none waits.
   std::atomic<std::int64_t> stands_since{0};

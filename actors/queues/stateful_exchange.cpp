@@ -78,7 +78,7 @@ public:
     self_ = self;
     if (is_gone_) return self_->quit();
     if (after_failure) {
-      // What it knows may be half changed, and the store is whole: the process starts again from there.
+      // The actor's memory may be half changed, and the store is whole: the process starts again from there.
       node_.on_fatal("a bug ended the actor of " + port_.described);
     }
     writer_.begin(self_);

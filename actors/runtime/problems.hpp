@@ -1,4 +1,4 @@
-// What is wrong with a node's actors until it passes or somebody mends it: one list for /healthz, /api/problems,
+// A problem of a node's actors stays in this list until it passes or somebody mends it. The list serves /healthz, /api/problems,
 // `posthorn status` and the metrics.
 //
 // Owns      an entry for each actor and kind of problem, as long as it lasts.

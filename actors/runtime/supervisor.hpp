@@ -88,7 +88,7 @@ struct actor_report {
   std::uint32_t slot = 0;                // its number among its siblings: kept for life, then given again
   std::int64_t next_try_at =
       0;  // in milliseconds since 1970, while it backs off; 0: it is not waiting for one
-  // Of a supervisor: the restarts that its intensity still allows. Of others: those of their budget or, without one, of their
+  // A supervisor has the restarts left that its intensity still allows. Others have those of their budget or, without one, of their
   // supervisor.
   std::uint32_t restarts_left = 0;
 };

@@ -17,7 +17,7 @@
 namespace posthorn::amqp091 {
 namespace {
 
-// What the consumer asked for, else what its queue's rules say, else what holds for all.
+// The consumer's own timeout counts first, then that of its queue's rules, then the node's.
 std::int64_t timeout_of(const channel_holder& h) {
   const auto& port = port_of(*h.queue);
   if (!port.is_quorum || h.no_ack) return 0;

@@ -210,7 +210,7 @@ public:
   [[nodiscard]] virtual std::optional<std::string> unhealthy_reason() const = 0;
   // Why acknowledgements cannot be kept just now; nothing: they can.
   [[nodiscard]] virtual std::optional<std::string> unkept_reason() const { return std::nullopt; }
-  // What is wrong, the worst first.
+  // Lists the node's problems, the worst first.
   [[nodiscard]] virtual std::vector<problem_summary> list_problems() const { return {}; }
   // Gives only the alarms and the problems of single actors, which takes no look at all queues.
   [[nodiscard]] virtual std::vector<problem_summary> list_actor_problems() const { return list_problems(); }

@@ -16,7 +16,7 @@
 
 namespace posthorn::http {
 
-// What there is to see, as it is now.
+// A picture holds one subject as it is now.
 struct live_picture {
   struct row {
     std::string key, text;  // JSON
@@ -51,7 +51,7 @@ public:
   void on_got(std::uint32_t seq) noexcept;
   // The frames that make the browser's picture this one, in their order; none: it is so already, or may not be told.
   [[nodiscard]] std::vector<live_frame> tell(const live_picture& now, std::int64_t at);
-  // What was sent last does not arrive: the next picture is a whole one.
+  // The last frames were dropped, so the next picture is a whole one.
   void begin_anew();
 
 private:

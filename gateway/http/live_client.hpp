@@ -24,17 +24,17 @@ using live_outcome = std::variant<std::shared_ptr<const live_picture>, live_faul
 class live_client {
 public:
   static constexpr std::size_t wants_max = 32;
-  // What a browser whose page nobody sees still gets is `health`, this often.
+  // A browser whose page nobody sees still gets `health`, this often.
   static constexpr std::chrono::milliseconds paused_interval{10'000};
 
-  // What the browser is told at once; nothing: it has said something sensible.
+  // Returns the fault that the browser is told at once, or nothing if its request makes sense.
   [[nodiscard]] std::optional<live_fault> on(const live_request& request);
   // Sends what is due now, in milliseconds of any clock that does not go back. `date`: since 1970. `send` says whether there is room
   // for more; if not, the other wants have to wait.
   void tell(std::int64_t now, std::int64_t date,
             const std::function<live_outcome(const live_want&)>& picture_of,
             const std::function<bool(std::vector<live_frame>)>& send);
-  // What was sent last does not arrive: everything is told anew.
+  // The last frames were dropped, so everything is told anew.
   void begin_anew();
 
   // Nothing is ever due.

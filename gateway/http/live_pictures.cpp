@@ -62,7 +62,7 @@ std::string_view severity_of(std::string_view code) {
   return std::find(bad.begin(), bad.end(), code) == bad.end() ? "trying" : "bad";
 }
 
-// What a column of the page is called in lists of queues; empty: there is none.
+// Returns the name that a column of the page has in lists of queues, or an empty text.
 std::string_view queue_field_of(std::string_view column) {
   constexpr std::array<std::pair<std::string_view, std::string_view>, 9> all{{
       {"name", "name"},

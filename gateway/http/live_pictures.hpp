@@ -1,4 +1,4 @@
-// What there is to see over `/live`: one picture for all who want the same and may see the same. It is made when somebody is due to
+// `/live` has one picture for all who want the same and may see the same. It is made when somebody is due to
 // get it, and never without somebody who looks.
 //
 // Owns      the pictures of now, and the trees that are followed.

@@ -75,7 +75,7 @@ public:
   [[nodiscard]] virtual result<live_group> look(
       std::string_view path, std::size_t named_max,
       const std::function<void(const live_child&)>& visit) const = 0;
-  // What fails at this path; nothing: it runs, or is gone.
+  // Returns the failure of the actor at this path, or nothing if it runs or is gone.
   [[nodiscard]] virtual std::optional<live_failure> find_failure(std::string_view path) const = 0;
   // The paths of actors that run and cannot get on: turns fail, a state cannot be read.
   [[nodiscard]] virtual std::vector<std::string> list_unable() const = 0;

@@ -1,4 +1,4 @@
-// What a browser says over `/live`, and what it wants to see.
+// A browser says with these requests what it wants to see over `/live`.
 //
 //   {"op":"want","id":1,"what":"tree","path":"/","cells":60000}    a picture, and its changes, until
 //   {"op":"drop","id":1}

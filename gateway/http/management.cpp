@@ -167,7 +167,7 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
          });
 }
 
-// What an answer depends on, once the handler is done with the request.
+// An answer still depends on these parts of a request when the handler is done with it.
 struct asked_head {
   request head;  // without its body
   bool is_for_tools = false;

@@ -18,7 +18,7 @@ namespace posthorn::http {
 // The node's parts outlive the handler, and what `later` still has to run. Pages of the sites in `origins` are served, too.
 [[nodiscard]] deferring_handler make_management(const node_parts& node, run_later later,
                                                 allowed_origins origins = {});
-// Of these answers, the metrics alone, for a port of their own.
+// Lets only the requests for metrics through, for a port of their own.
 [[nodiscard]] deferring_handler metrics_of(deferring_handler management);
 
 // Lets administrators send a file of definitions, which may be large. Whatever can be said before the body is there is said: a

@@ -1,4 +1,4 @@
-// What the calls have in common that change exchanges, queues and bindings.
+// The calls that change exchanges, queues and bindings share these functions.
 //
 // Threads   pure functions.
 #pragma once

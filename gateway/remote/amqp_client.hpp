@@ -125,7 +125,7 @@ private:
   std::span<const std::byte> answer_;  // what `expect` found
 };
 
-// What the methods take: the octets of a text, and a table without its length.
+// The methods take a text as octets, and a table without its length.
 [[nodiscard]] std::span<const std::byte> as_bytes(std::string_view text);
 [[nodiscard]] std::string table_body(const field_table& table);
 

@@ -11,10 +11,10 @@
 
 namespace posthorn {
 
-// Of the answer to /api/overview: node, port, protocol, interface, purpose.
+// Takes the listeners out of the answer to /api/overview: node, port, protocol, interface, purpose.
 [[nodiscard]] boost::json::array familiar_listeners(const boost::json::value& overview);
 
-// What the node's memory is used for, in bytes.
+// Asks the node what its memory is used for, in bytes.
 [[nodiscard]] result<boost::json::value> familiar_memory(const command_context& context);
 
 // `status --formatter json`, or `cluster_status --formatter json`.

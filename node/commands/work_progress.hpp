@@ -35,7 +35,7 @@ private:
   progress_line line_;
 };
 
-// What `show` says, after so much time.
+// Returns the text that `show` prints after so much time.
 [[nodiscard]] std::string progress_text(std::uint64_t done, std::uint64_t total, const std::string& unit,
                                         std::chrono::nanoseconds passed);
 

@@ -17,7 +17,7 @@ namespace posthorn {
 
 class load_connection {
 public:
-  // What has to happen before the next step makes sense; `is_over`: nothing will.
+  // A pause names what has to happen before the next step makes sense; with `is_over`, nothing will.
   struct pause {
     bool is_over = false;
     bool is_again = false;     // it has more to do at once
