@@ -48,6 +48,7 @@ list_packages() {
   packages+=(ccache libclang-rt-dev clang-format clang-tidy shellcheck pylint mypy doxygen)
   packages+=(amqp-tools btrfs-progs debootstrap iproute2 lintian prometheus python3 python3-pika)
   packages+=(python3-celery python3-kombu python3-gevent python3-tornado)
+  packages+=(fish lowdown python3-prometheus-client zsh)
   # Only one stage needs these, and Go alone takes half a gigabyte.
   if [[ " ${stages[*]} " == *' e2e '* ]]; then
     packages+=(librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
