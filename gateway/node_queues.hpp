@@ -24,7 +24,7 @@ namespace posthorn {
 
 // Adds up the queues, exchanges, consumers and messages of all virtual hosts. The mailboxes of durable actors do not count as
 // queues, but their messages do.
-// Of those that are seen; null: of all.
+// Adds up the queues of the virtual hosts that `is_seen` accepts, or of all if it is null.
 void add_queue_totals(broker& running, const std::function<bool(std::string_view vhost)>& is_seen,
                       http::node_summary& out);
 

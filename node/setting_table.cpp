@@ -12,6 +12,7 @@ constexpr std::uint64_t day_ms = 24ULL * 60 * 60 * 1000;
 
 }  // namespace
 
+// This function is long because it is a table, with a line for each setting.
 std::span<const setting> setting_table() {
   static const auto rows = std::to_array<setting>({
       {"node", "name", "--node-name", "NAME", "", "name of this node (default posthorn@HOST)",

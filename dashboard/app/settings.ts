@@ -1,4 +1,4 @@
-// What this browser remembers: the theme, whether single letters are keys, and the time zone.
+// This browser remembers the theme, whether single letters are keys, and the time zone.
 
 import { computed, effect, signal } from '@preact/signals';
 
@@ -24,7 +24,7 @@ lightQuery.addEventListener('change', () => {
   systemIsLight.value = lightQuery.matches;
 });
 
-/** What is shown. Canvases draw anew when it changes. */
+/** This theme is shown. Canvases draw anew when it changes. */
 export const theme = computed<'dark' | 'light'>(() =>
   themeChoice.value === 'system' ? (systemIsLight.value ? 'light' : 'dark') : themeChoice.value,
 );

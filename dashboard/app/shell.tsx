@@ -1,4 +1,4 @@
-// What stands around every page: health, menu, sheets, and the news that the node is gone or back.
+// The shell stands around every page: health, menu, sheets, and the news that the node is gone or back.
 
 import { signal, useSignalEffect } from '@preact/signals';
 import type { ComponentChildren } from 'preact';

@@ -1,4 +1,4 @@
-// What the REST interface tells, asked again and again while somebody looks at it. The last good answer stays when one fails.
+// A poll asks the REST interface again and again while somebody looks. The last good answer stays when one fails.
 
 import { type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';

@@ -1,14 +1,14 @@
-// What travels over `/live`. Counts are since the node's start; `_ms`, `_us` and `_bytes` are units; `at` and `since` are
+// These messages travel over `/live`. Counts are since the node's start; `_ms`, `_us` and `_bytes` are units; `at` and `since` are
 // milliseconds since 1970.
 
 export type What =
   'health' | 'tree' | 'failures' | 'actor' | 'queues' | 'connections' | 'streams' | 'exchanges' | 'kinds' | 'cluster';
 
-/** What the browser wants to see. The fields beside `what` are those of the list or the picture that is asked for. */
+/** The browser wants to see this. The fields beside `what` are those of the list or the picture that is asked for. */
 export interface Want {
   what: What;
   path?: string;
-  /** Of `actor`: who stands there among the children of `path`. */
+  /** With `actor`, the child of `path` is meant that has this slot. */
   slot?: number;
   cells?: number;
   figure?: 'waiting' | 'rate' | 'restarts';

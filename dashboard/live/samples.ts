@@ -1,4 +1,4 @@
-// What the node counted, from second to second.
+// The node's counters are kept from second to second.
 
 export interface Sample {
   at: number;

@@ -1,10 +1,10 @@
-// What holds for a queue: its declaration, its policy and its operator policy, merged as docs/policies.md lays down.
+// A queue's settings are its declaration, its policy and its operator policy, merged as docs/policies.md says.
 
 export interface Setting {
   name: string;
   value: unknown;
   from: string;
-  /** What another source says, and does not hold. */
+  /** Another source says this, and is overruled. */
   other: string;
 }
 
@@ -14,7 +14,7 @@ interface Laid {
   effective_policy_definition: Record<string, unknown>;
 }
 
-/** Of these, the smaller number holds. A negative delivery limit is none. */
+/** The smaller number holds for these settings. A negative delivery limit is none. */
 const limits = [
   'message-ttl',
   'expires',
@@ -25,7 +25,7 @@ const limits = [
   'delayed-retry-min',
   'delayed-retry-max',
 ];
-/** Of these, a quorum queue takes the policy's. */
+/** A quorum queue takes these settings from its policy. */
 const quorumFollowsPolicy = ['overflow', 'delayed-retry-type'];
 
 const shown = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));

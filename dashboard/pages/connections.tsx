@@ -57,7 +57,7 @@ const fields = [
   'client_properties.product',
 ];
 
-/** What a client calls itself. */
+/** A client calls itself so. */
 function clientName({ client_properties: own }: Connection): string {
   return String(own?.connection_name || own?.product || 'a client');
 }

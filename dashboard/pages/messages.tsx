@@ -1,4 +1,4 @@
-// What is in a queue. Looking changes nothing: no delivery, no mark, no order.
+// This list shows the messages of a queue. Looking changes nothing: no delivery, no mark, no order.
 
 import { useEffect, useState } from 'preact/hooks';
 import { apiPath } from '../app/api';

@@ -24,7 +24,7 @@ interface Line {
   waiting?: number | null;
   rate?: number;
   mean?: number | null;
-  /** Of a group. */
+  /** Only a group has this. */
   isOpen?: boolean;
   /** The others of a group, which have to be asked for. */
   more?: Supervisor;

@@ -258,7 +258,7 @@ interface Known {
   state: unknown;
 }
 
-/** What a durable actor knows. */
+/** Shows the state of a durable actor. */
 function State({ path }: { path: string }) {
   const durable = /^\/actors\/([^/]+)\/([^/]+)$/.exec(path);
   const isDurable = durable !== null && durable[1] !== 'clients';
@@ -387,7 +387,7 @@ function Orders({ actor, followed }: { actor: Actor; followed: Followed }) {
   );
 }
 
-/** What has to be said before; null: nothing, it can be done at once. */
+/** Gives the warning that comes before an order; null: it can be done at once. */
 function questionOf(order: Order, actor: Actor, left: number | null | undefined): string | null {
   const name = lastName(actor.path);
   if (/^\/amqp\/connections\/[^/]+$/.test(actor.path)) {

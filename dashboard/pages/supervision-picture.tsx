@@ -38,7 +38,7 @@ const labelMs = 10_000;
 const labelsMax = 4;
 const calmMotion = matchMedia('(prefers-reduced-motion: reduce)');
 
-/** What the picture keeps between two drawings. */
+/** The picture keeps this between two drawings. */
 interface Held {
   painter: Painter;
   allotted: Map<string, number>;
@@ -280,7 +280,7 @@ function octetsThat(filter: Filter, group: Supervisor): (octet: number) => boole
   return value => isMeant && matchesOctet(filter, value);
 }
 
-/** What the many in a group are. The node tells the kinds of those that it names. */
+/** Names the many in a group. The node tells the kinds of those that it names. */
 function kindIn(group: Supervisor): string {
   if (/^\/vhosts\/[^/]+\/queues$/.test(group.path)) return 'queue';
   if (/^\/vhosts\/[^/]+\/exchanges$/.test(group.path)) return 'exchange';
@@ -353,7 +353,7 @@ function Tip(props: { label: Label; area: Area | null; index: number; width: num
   );
 }
 
-/** What the pointer is at, in a line. */
+/** Says in a line what the pointer is at. */
 function Hint(props: {
   at: { spot: Spot | null; mark: Mark | null; x: number; y: number };
   width: number;

@@ -18,7 +18,7 @@ export interface ChartOptions {
   spanMs: number;
   format(value: number): string;
   isUtc: boolean;
-  /** What the pointer is at; null: it has left. */
+  /** The pointer is at this point; null: it has left. */
   onPoint(index: number | null): void;
 }
 

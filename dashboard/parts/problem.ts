@@ -1,4 +1,4 @@
-// What is wrong, in a sentence, and where one mends it. The node decides what is a problem.
+// Each problem gets a sentence, and a place where one mends it. The node decides what is a problem.
 
 import { link } from '../app/link';
 import type { Problem } from '../live/protocol';

@@ -1,4 +1,4 @@
-// What stands where there is nothing to see: it says why, and what to do.
+// Where there is nothing to see, these parts say why, and what to do.
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';

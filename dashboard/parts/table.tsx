@@ -11,7 +11,7 @@ import { count } from './words';
 
 export interface Column<Row> {
   title: string;
-  /** What the list is sorted by when the head is pressed. */
+  /** The list is sorted by this when the head is pressed. */
   sort?: string;
   /** One of the tracks of the grid: "minmax(160px, 2fr)". */
   width: string;
@@ -28,7 +28,7 @@ export interface PhoneRow {
 }
 
 interface Props<Row> {
-  /** What is in it, for those who do not see it. */
+  /** Screen readers call the table so. */
   label: string;
   columns: Column<Row>[];
   list: List<Row>;

@@ -11,7 +11,7 @@ interface Props {
   lines: Line[];
   /** The times first, then the values of each line. */
   values: Values;
-  /** What is so now, for each line. */
+  /** Each line has this value now. */
   now: (number | null)[];
   format(value: number): string;
   /** For the axis, where there is less room. */

@@ -77,7 +77,7 @@ export function shortened(name: string, max = 60): string {
   return `${shown.slice(0, head).join('')}…${shown.slice(shown.length - (max - 1 - head)).join('')}`;
 }
 
-/** What becomes of a queue at its present rates: "empty in 4 min", "grows 120/s". Nothing for one that stays as it is. */
+/** Says what becomes of a queue at its present rates: "empty in 4 min", "grows 120/s". Nothing for one that stays as it is. */
 export function trend(waiting: number, perSecond: number): string {
   // Those few are on their way, and no trend.
   if (waiting < 100) return '';

@@ -1,4 +1,4 @@
-// What one types to find something: words, and conditions as `state:failed kind:queue waiting>100 restarts>3 since<5m`.
+// A filter has words, and conditions such as `state:failed kind:queue waiting>100 restarts>3 since<5m`.
 
 import type { Actor, ChildState } from '../live/protocol';
 import { childStates } from '../live/protocol';
@@ -12,7 +12,7 @@ export interface Filter {
   restartsAbove: number | null;
   /** Milliseconds. */
   sinceBelow: number | null;
-  /** What was meant to be a condition and is none. */
+  /** This was meant to be a condition, and is none. */
   wrong: string[];
 }
 
@@ -93,7 +93,7 @@ export function matchesActor(
   );
 }
 
-/** What an octet alone can say about a filter. Words and kinds are asked of the group. */
+/** Judges by the octet alone. Words and kinds are asked of the group. */
 export function matchesOctet(filter: Filter, value: number): boolean {
   const state = octet.state(value);
   if (filter.state !== null && (filter.state === 'broken' ? !isBroken(state) : state !== filter.state)) return false;

@@ -287,7 +287,7 @@ export type Spot =
 const holds = (area: Area, x: number, y: number) =>
   x >= area.x && y >= area.y && x < area.x + area.width && y < area.y + area.height;
 
-/** What stands at a point. */
+/** This stands at a point of the picture. */
 export function spotAt(layout: Layout, x: number, y: number): Spot | null {
   for (const row of layout.rows) {
     if (holds(row, x, y)) return { kind: 'child', group: row.group, slot: row.slot, area: row };

@@ -364,7 +364,7 @@ function withoutGroups(group: Supervisor, inCell: number): Uint8Array {
   return cells;
 }
 
-/** Of folded supervisors, a cell shows the worst and the most that is in it. */
+/** The cell of a folded supervisor shows the worst and the most that is in it. */
 function foldedCells(group: Supervisor, worst: ReadonlyMap<Supervisor, 'bad' | 'trying'>): Uint8Array {
   const cells = group.cells.slice();
   for (const child of group.groups) {

@@ -1,4 +1,4 @@
-// What happened: failures above a line, and what started again below it. And who was down at a moment of the past.
+// Failures stand above a line, and restarts below it. The same events say who was down at a moment of the past.
 
 import { parentOf } from './tree';
 import { gist } from './troubles';

@@ -28,11 +28,11 @@ export interface Supervisor {
   cells: Uint8Array;
   /** Another number for each change of its cells. */
   cellsVersion: number;
-  /** What was found when the cells were last looked through. */
+  /** The last look through the cells has found this. */
   found: { version: number; busy: number; down: number[] };
 }
 
-/** What an octet says of its child. */
+/** An octet says this of its child. */
 export const octet = {
   state: (value: number): ChildState => childStates[value & 7] as ChildState,
   figure: (value: number): number => (value >> 3) & 7,
@@ -206,7 +206,7 @@ export function findIn(group: Supervisor): { busy: number; down: readonly number
   return found;
 }
 
-/** What is shown of a group and of its named children, as it is written. */
+/** Gives the text that is shown of a group and of its named children. */
 function seenOf({ id, facts, singles, cellsVersion }: Supervisor): string {
   const rows = [...singles.values()].map(({ actor, rate: speed }) =>
     [actor.path, actor.state, actor.mailbox_depth, rate(speed), micros(actor.processing_mean_us ?? 0)].join(' '),
@@ -225,7 +225,7 @@ export function eachGroup(top: Supervisor, visit: (group: Supervisor, depth: num
   for (const group of top.groups) eachGroup(group, visit, depth + 1);
 }
 
-/** What is broken, and how much. Null: nothing is. */
+/** Says how broken it is. Null: it is not. */
 export type Severity = 'bad' | 'trying' | null;
 
 export const severityOf = (state: ChildState): Severity =>

@@ -1,4 +1,4 @@
-// What fails, where, and why: from the list of failures, and from what the cells themselves say.
+// The list of failures and the cells themselves say what fails, where, and why.
 
 import type { ChildState, Failure } from '../live/protocol';
 import {
