@@ -23,12 +23,13 @@ class Node:
                 raise RuntimeError(f"{path}: {answer.status} {answer.read()[:200]!r}")
             return answer.read()
 
-    def processor_time(self) -> float:
-        """Returns seconds, to the nanosecond: the ticks of /proc are as coarse as what is to be measured."""
-        clock = ctypes.c_int()
-        if ctypes.CDLL(None).clock_getcpuclockid(self.pid, ctypes.byref(clock)) != 0:
-            raise RuntimeError("the node has ended")
-        return time.clock_gettime(clock.value)
+
+def processor_time(pid: int) -> float:
+    """Returns seconds, to the nanosecond: the ticks of /proc are as coarse as what is to be measured."""
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
+        raise RuntimeError("a process that is measured has ended")
+    return time.clock_gettime(clock.value)
 
 
 def add_options(parser, queues: int, connections: int) -> None:

@@ -8,6 +8,8 @@ One node runs all the time, under the same load. In turns, nobody looks at it, o
 monitoring asks for (`polls`; of long lists the first page), or the dashboard's first page is open (`dashboard`: a client takes its live
 pictures, and draws nothing), or a live list of queues (`queues`). The figure is the median of the ratios of all pairs.
 Ends with 1 from 2 % on, for the dashboard from 3 %.
+The speed of a virtual machine drifts by more than that. A second, steadied figure divides each turn by what the load generator took for a
+message in the same seconds.
 
 Watching costs the same each second however many messages pass, so its share depends on `--rate`. That cost is told, too, as it is
 measured before the load begins.
@@ -25,7 +27,7 @@ import sys
 import threading
 import time
 
-from crowded_node import add_options, crowded
+from crowded_node import add_options, crowded, processor_time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 import live  # noqa: E402: the WebSocket of the end-to-end tests
@@ -82,12 +84,15 @@ def published(node) -> int:
     return json.loads(node.get("/api/overview"))["message_stats"]["publish"]
 
 
-def turn(node, watch, seconds: int) -> tuple[float, float]:
-    """Returns the node's processor time and its messages, both per second."""
+def turn(node, watch, seconds: int, load=None) -> list[float]:
+    """Returns the node's processor time, its messages, and the processor time of the load, each per second."""
+    def counts():
+        return processor_time(node.pid), published(node), processor_time(load.pid) if load else 0
+
     with watching(node, watch) if watch else contextlib.nullcontext():
-        count, used = published(node), node.processor_time()
+        before = counts()
         time.sleep(seconds)
-        return (node.processor_time() - used) / seconds, (published(node) - count) / seconds
+        return [(now - then) / seconds for now, then in zip(counts(), before)]
 
 
 def main() -> int:
@@ -111,15 +116,17 @@ def main() -> int:
                               stdout=subprocess.DEVNULL) as load:
             try:
                 turn(node, None, chosen.seconds)  # the load warms up
-                more = []
+                more, steadied = [], []
                 for pair in range(chosen.pairs):
-                    turns = {each: turn(node, each, seconds[each]) for each in ((None, watch) if pair % 2 == 0 else (watch, None))}
+                    turns = {each: turn(node, each, seconds[each], load) for each in ((None, watch) if pair % 2 == 0 else (watch, None))}
                     alone, watched = (turns[each][0] / turns[each][1] * 1e6 for each in (None, watch))
                     more.append((watched / alone - 1) * 100)
+                    steadied.append((watched / alone * turns[None][2] / turns[None][1] / (turns[watch][2] / turns[watch][1]) - 1) * 100)
                     print(f"{turns[None][1]:,.0f} messages/s: {alone:.2f} µs, watched {watched:.2f} µs", flush=True)
             finally:
                 load.kill()
-    print(f"watched by {chosen.by}: {statistics.median(more):+.1f} % (pairs from {min(more):+.1f} to {max(more):+.1f})")
+    for name, ratios in ((f"watched by {chosen.by}", more), ("steadied", steadied)):
+        print(f"{name}: {statistics.median(ratios):+.1f} % (pairs from {min(ratios):+.1f} to {max(ratios):+.1f})")
     return 1 if statistics.median(more) >= percent_max else 0
 
 

@@ -111,7 +111,7 @@ void add_policies(http::queue_summary& out, const queue_definition& queue, const
 constexpr std::string_view actors_vhost_name = "/";
 
 // As it stands in a list. `path` is that of its actor.
-std::string state_of(const problem_list& problems, const std::string& path) {
+std::string_view state_of(const problem_list& problems, const std::string& path) {
   if (problems.has(problem_kind::given_up, path)) return "given_up";
   if (problems.has(problem_kind::unable, path)) return "unable";
   if (problems.has(problem_kind::failing, path)) return "failing";
@@ -169,6 +169,34 @@ http::queue_summary summary_of(const queue_page::entry& one, broker& running, co
   return out;
 }
 
+// Visits all queues, and has the processor fetch those that come next. Entry, definition, name and port lie far apart, and
+// waiting for them one after the other took 50 ms for 50,000 queues.
+template <class Visit>
+void sweep_queues(const topology& within, const Visit& visit) {
+  constexpr std::size_t ahead = 8;
+  std::vector<const queue_ptr*> all;
+  all.reserve(within.queue_count());
+  within.for_each_queue([&](const queue_ptr& queue) { all.push_back(&queue); });
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (i + 3 * ahead < all.size()) {
+      __builtin_prefetch(all[i + 3 * ahead]);
+      const auto &later = **all[i + 2 * ahead], &soon = **all[i + ahead];
+      __builtin_prefetch(&later.name);
+      __builtin_prefetch(&later.port);
+      __builtin_prefetch(&later.of_actor);
+      __builtin_prefetch(soon.name.data());
+      if (soon.port) {
+        const auto& port = port_of(soon);
+        __builtin_prefetch(&port.stream);
+        __builtin_prefetch(&port.ready);
+        __builtin_prefetch(&port.dead_waiting);
+        __builtin_prefetch(&port.in_turn);  // its figures stand right behind
+      }
+    }
+    visit(*all[i]);
+  }
+}
+
 }  // namespace
 
 std::optional<http::broker_view::listed_queues> list_queues(broker& running, const std::string& node_name,
@@ -176,7 +204,14 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
                                                             const http::broker_view::range& which) {
   http::broker_view::listed_queues out;
   const auto rules = running.access();
-  queue_page page{which, *rules, running.context().now()};
+  const auto& problems = running.context().problems;
+  const bool some_are_given_up = !problems.of(problem_kind::given_up).empty();
+  const auto state = [&](const queue_page::entry& one, const queue_port* awake) -> std::string_view {
+    if (awake != nullptr) return state_of(problems, awake->path);
+    if (one.queue->of_actor) return "asleep";
+    return some_are_given_up ? state_of(problems, path_of(one.vhost, one.name)) : "running";
+  };
+  queue_page page{which, *rules, running.context().now(), state};
   const auto offer = [&](std::string_view where, std::string_view name, const queue_definition* queue,
                          const queue_port* awake) {
     ++out.unfiltered;
@@ -190,7 +225,7 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
     const auto& snapshot = looked_at.emplace_back(port->snapshot());
     const std::string_view where = snapshot->vhost();
     std::unordered_map<std::string_view, const queue_definition*> bound;
-    snapshot->for_each_queue([&](const queue_ptr& queue) {
+    sweep_queues(*snapshot, [&](const queue_ptr& queue) {
       if (queue->of_actor) {
         bound.emplace(queue->name, queue.get());
       } else {
@@ -209,7 +244,6 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
   out.is_ordered = page.knows_order();
   const auto shown = page.finish();
   out.queues.reserve(shown.size());
-  const bool some_are_given_up = !running.context().problems.of(problem_kind::given_up).empty();
   for (const auto& one : shown)
     out.queues.push_back(summary_of(one, running, *rules, some_are_given_up, node_name));
   return out;
@@ -255,7 +289,7 @@ void add_queue_totals(broker& running, const std::function<bool(std::string_view
       if (!numbers.stream) out.messages_unacknowledged += value_of(numbers.held);
       out.consumers += value_of(numbers.consumers);
     };
-    snapshot->for_each_queue([&](const queue_ptr& queue) {
+    sweep_queues(*snapshot, [&](const queue_ptr& queue) {
       if (!queue->of_actor && queue->port) add(port_of(*queue));
     });
     if (port->name() == actors_vhost_name)
@@ -280,7 +314,7 @@ http::vhost_totals_summary totals_of_vhost(broker& running, std::string_view vho
   const auto port = running.find_vhost(std::string{vhost});
   if (!port) return out;
   const auto now = running.context().now();
-  port->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+  sweep_queues(*port->snapshot(), [&](const queue_ptr& queue) {
     const auto* const figures = queue->of_actor || !queue->port ? nullptr : port_of(*queue).known_figures();
     if (figures == nullptr) return;
     const auto numbers = figures->numbers();

@@ -54,7 +54,8 @@ key_reader figure_reader(std::string_view field, std::int64_t now) {
 }
 
 std::string_view text_field_named(std::string_view field) {
-  return field == "vhost" || field == "type" || field == "policy" ? field : std::string_view{};
+  return field == "vhost" || field == "type" || field == "policy" || field == "state" ? field
+                                                                                      : std::string_view{};
 }
 
 std::string_view text_key_of(const queue_page::entry& one, std::string_view field,
@@ -96,10 +97,12 @@ key_reader reader_of(std::string_view field, std::int64_t now) {
 
 }  // namespace
 
-queue_page::queue_page(const http::broker_view::range& which, const access_registry& rules, std::int64_t now)
+queue_page::queue_page(const http::broker_view::range& which, const access_registry& rules, std::int64_t now,
+                       state_reader state_of)
     : rules_{rules},
       text_field_{text_field_named(which.sort)},
       key_of_{reader_of(which.sort, now)},
+      state_of_{std::move(state_of)},
       is_by_name_{which.sort == "name"},
       is_reverse_{which.is_reverse} {
   if (!which.sort.empty() && !knows_order()) return;
@@ -120,7 +123,8 @@ void queue_page::offer(std::string_view vhost, std::string_view name, const queu
   entry one{0, vhost, name, queue};
   if (key_of_)
     one.key = key_of_(queue, queue != nullptr && !queue->of_actor && queue->port ? &port_of(*queue) : awake);
-  if (!text_field_.empty()) one.text = text_key_of(one, text_field_, rules_);
+  if (!text_field_.empty())
+    one.text = text_field_ == "state" ? state_of_(one, awake) : text_key_of(one, text_field_, rules_);
   if (is_cut_ && !comes_before(one, kept_[end_ - 1])) return;
   if (awake != nullptr) {
     // The actor may fall asleep before the page is finished; its port keeps the name.

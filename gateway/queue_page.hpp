@@ -27,13 +27,15 @@ public:
     std::string_view vhost, name;
     const queue_definition* queue = nullptr;
     std::shared_ptr<const queue_port> awake{};
-    std::string_view text{};  // stands in for `key` where the order is by virtual host, type or policy
+    std::string_view text{};  // stands in for `key` where the order is by virtual host, type, policy or state
   };
   // Either argument may be null.
   using key_reader = std::function<double(const queue_definition*, const queue_port*)>;
+  using state_reader = std::function<std::string_view(const entry&, const queue_port* awake)>;
 
   // `which` and `rules` outlive the page.
-  queue_page(const http::broker_view::range& which, const access_registry& rules, std::int64_t now);
+  queue_page(const http::broker_view::range& which, const access_registry& rules, std::int64_t now,
+             state_reader state_of);
 
   // When a field is asked for that is not known here, the page has all queues, by name, and the caller orders them.
   [[nodiscard]] bool knows_order() const noexcept { return key_of_ || is_by_name_ || !text_field_.empty(); }
@@ -50,6 +52,7 @@ private:
   const access_registry& rules_;
   const std::string_view text_field_;
   const key_reader key_of_;
+  const state_reader state_of_;
   const bool is_by_name_, is_reverse_;
   std::size_t first_ = 0, end_ = SIZE_MAX;
   std::vector<entry> kept_;
