@@ -24,6 +24,7 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
   if (!origin_.journal.hands_out_unwritten()) box_.hand_out_written_only();
   // Nobody knows when the messages of the store came: they count as if it were now.
   if (box_.ready_count() != 0) note_arrivals(last_used_);
+  publish_lengths();
   publish_counts(last_used_);
 }
 
@@ -146,6 +147,7 @@ void mailbox_actor::remove() {
   box_ = mailbox{false, {}};
   noted_.clear();
   limits_.take_room();  // nobody is left to have some
+  publish_lengths();
   publish_counts(node_.now());
   peers_.clear();
   purges_.clear();
@@ -237,6 +239,7 @@ void mailbox_actor::run(std::int64_t now) {
   dispatch(now);
   hold_back_noted();
   take_effects(now);
+  publish_lengths();
   send_out();
   arm_expiry(now, unused_at());
   write();
@@ -281,8 +284,7 @@ void mailbox_actor::on_expiry_tick() noexcept {
   if (!expiries_armed_.empty()) expiries_armed_.pop_back();
 }
 
-void mailbox_actor::publish_counts(std::int64_t now) {
-  box_.limit_memory(node_.share_memory(box_.resident_size(), counted_));
+void mailbox_actor::publish_lengths() {
   port_.ready.store(box_.ready_count(), std::memory_order_relaxed);
   port_.held.store(box_.held_count(), std::memory_order_relaxed);
   port_.delayed.store(box_.delayed_count(), std::memory_order_relaxed);
@@ -295,6 +297,10 @@ void mailbox_actor::publish_counts(std::int64_t now) {
   if (rules_->single_active) [[unlikely]]
     port_.active_consumer.store(box_.active_consumer().value_or(consumer_id{}).value,
                                 std::memory_order_relaxed);
+}
+
+void mailbox_actor::publish_counts(std::int64_t now) {
+  box_.limit_memory(node_.share_memory(box_.resident_size(), counted_));
   port_.resident.store(box_.resident_size(), std::memory_order_relaxed);
   if (port_.known_figures() != nullptr || box_.ready_count() != 0 || box_.consumer_count() != 0)
     port_.figures().publish(now, box_.ready_count(), box_.held_count(), box_.consumer_count());

@@ -103,6 +103,8 @@ protected:
   void arm_expiry(std::int64_t now, std::optional<std::int64_t> other = std::nullopt);
   void on_expiry_tick() noexcept;
   void write();
+  // Lengths are published before anybody is answered, who may ask the management API next.
+  void publish_lengths();
   void publish_counts(std::int64_t now);
 
   void load();

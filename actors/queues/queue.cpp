@@ -157,6 +157,7 @@ private:
     }
     answer.remaining = box_.ready_count();
     if (!box_.known(request.holder)) peers_.forget(request.holder);
+    publish_lengths();
     self_->send(request.from, reply{request.token, std::move(answer)});
     run();
   }
