@@ -158,7 +158,7 @@ constexpr route table[] = {
   {"DELETE", "/api/users/{user}/sessions",         oneself,              sign_out_everywhere},
   {"GET",    "/live",                              any_tag,              open_live},
 
-  {"GET",    "/api/may/{vhost}/{name}",            any_tag,              show_own_permissions},
+  {"GET",    "/api/may/{vhost}/{name}",            in_vhost,             show_own_permissions},
   {"GET",    "/api/whoami",                        any_tag,              show_self},
   {"GET",    "/api/whoami/**",                     any_tag,              show_self},
 
