@@ -188,11 +188,14 @@ bool message_filter::fits(const message_summary& message) const {
     const auto* const found = field(one.pointer);
     if (found == nullptr || found->is_null()) return one.how == relation::none;
     if (one.how == relation::none) return false;
+    // Cap'n Proto prints numbers of 64 bits as texts.
+    if (found->is_string() && one.how != relation::is) {
+      const auto number = number_in_words(found->get_string());
+      return number && compares(*number);
+    }
     if (found->is_number() && one.is_number) {
       const auto number = found->to_number<double>();
-      return one.how == relation::below   ? number < one.number
-             : one.how == relation::above ? number > one.number
-                                          : number == one.number;
+      return one.how == relation::is ? number == one.number : compares(number);
     }
     if (one.how != relation::is) return false;
     if (found->is_string()) return std::string_view{found->get_string()} == one.text;

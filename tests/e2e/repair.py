@@ -76,6 +76,8 @@ def test_looking_shows_what_is_held_and_what_is_only_in_memory(t):
     equal((whole["payload"], whole["properties"]["headers"]), ("x" * 5000, {"tenant": "Acme"}))
     equal(run(t, b.node, "messages", "show", "q", "2"), "x" * 5000)
     b.api.ask("GET", "messages/%2F/q/3", status=404)
+    b.fill("wide", ['{"amount": "-9"}', '{"amount": "9"}', '{"amount": "none"}'])
+    equal(b.order("wide", "empty?plan", filter="/amount<0")["count"], 1)
     for words, count in [("acme", 2), ("secret", 0), ("state:held", 1), ("age>1h", 0), ("age<1h size>1kB", 1)]:
         equal(len(b.api.ask("GET", "queues/%2F/q/messages?filter=" + urllib.parse.quote(words))["messages"]), count, words)
 
