@@ -102,7 +102,7 @@ exit_code list_reasons(const command_context& context, const messages_options& o
     context.err << "the first " << with_thousands(number_at(*answer, "read")) << " messages were counted\n";
   const auto* groups = part(*answer, "groups").if_array();
   return show_list(context, groups != nullptr ? *groups : json::array{},
-                   {{"messages", "count"}, {"filter", "filter"}, {"why", "text"}});
+                   {{"MESSAGES", "count"}, {"FILTER", "filter"}, {"WHY", "text"}});
 }
 
 }  // namespace

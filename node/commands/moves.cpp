@@ -220,13 +220,13 @@ public:
                        ->fallthrough();
     add(group, "list", "Those that run, and the last ones", [](const auto& c, const auto&) {
       return list_with_ids(c, "/api/moves",
-                           {{"id", "id"},
-                            {"action", "action"},
-                            {"queue", "queue"},
-                            {"state", "state"},
-                            {"sent", "sent"},
-                            {"stayed", "kept"},
-                            {"user", "user"}});
+                           {{"ID", "id"},
+                            {"ACTION", "action"},
+                            {"QUEUE", "queue"},
+                            {"STATE", "state"},
+                            {"SENT", "sent"},
+                            {"STAYED", "kept"},
+                            {"USER", "user"}});
     });
     for (const auto& verb : {std::pair{"pause", "It waits"}, {"resume", "It goes on"}, {"stop", "It ends"}}) {
       const std::string name = verb.first;
@@ -243,13 +243,13 @@ public:
                        ->fallthrough();
     add(group, "list", "What can be undone, the newest first", [](const auto& c, const auto&) {
       return list_with_ids(c, "/api/bin",
-                           {{"id", "id"},
-                            {"vhost", "vhost"},
-                            {"queue", "queue"},
-                            {"action", "action"},
-                            {"messages", "messages"},
-                            {"user", "user"},
-                            {"until", "until"}});
+                           {{"ID", "id"},
+                            {"VHOST", "vhost"},
+                            {"QUEUE", "queue"},
+                            {"ACTION", "action"},
+                            {"MESSAGES", "messages"},
+                            {"USER", "user"},
+                            {"UNTIL", "until"}});
     });
     add_for_queue(group, "put", "Delete a queue, and keep it in the bin", "delete");
     add_id(add(group, "undo", "Bring the messages of an entry back", [](const auto& c, const auto& o) {
