@@ -263,7 +263,7 @@ function List({ queue, answer, isStream }: ListProps) {
         sort=""
         onSort={() => {}}
         phone={one => ({
-          title: shortened(one.routing_key || origin(one), 34),
+          title: shortened(one.death?.queue || one.routing_key || origin(one), 34),
           figure: <span class="muted">{bytes(one.payload_bytes)}</span>,
           detail: <span class="mono">{bodyOf(one).line}</span>,
         })}
