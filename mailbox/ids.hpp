@@ -14,7 +14,7 @@ struct strong_id {
   friend constexpr auto operator<=>(const strong_id&, const strong_id&) = default;
 };
 
-// A mailbox of this node, for ever: an id is never given to a second mailbox while records of the first exist.
+// A mailbox, for ever: an id is never given to a second mailbox while records of the first exist.
 using mailbox_id = strong_id<struct mailbox_tag>;
 
 // The sequence of a message in its mailbox. Counts from 1, in order of arrival, and is never used again.
@@ -28,6 +28,35 @@ using publisher_id = strong_id<struct publisher_tag>;
 
 using connection_id = strong_id<struct connection_tag>;
 using binding_id = strong_id<struct binding_tag>;
+
+// A member of a cluster. Its founder has 0, as a node alone does, and no number is given twice.
+using node_number = strong_id<struct node_tag>;
+inline constexpr std::uint64_t node_number_max = 4095;
+
+// Ids are unique in a cluster because each holds the number of a node: a mailbox that of its home, a connection or consumer
+// that of the node where the client is. A mailbox's id also says who counted it.
+enum class id_source : std::uint8_t {
+  node = 0,    // the node itself: all that it made while it was alone, and durable actors
+  outbox = 1,  // nobody: messages wait under it for a kind of actors of another node
+  schema = 2,  // the cluster's schema
+  name = 3,    // nobody: it is the hash of an actor's name, and nothing is stored under it
+};
+inline constexpr std::uint64_t mailbox_count_max = (std::uint64_t{1} << 46U) - 1;
+
+[[nodiscard]] constexpr mailbox_id mailbox_at(node_number home, id_source by, std::uint64_t count) noexcept {
+  return {home.value << 48U | std::uint64_t{static_cast<std::uint8_t>(by)} << 46U |
+          (count & mailbox_count_max)};
+}
+[[nodiscard]] constexpr node_number home_of(mailbox_id id) noexcept { return {id.value >> 48U}; }
+[[nodiscard]] constexpr id_source source_of(mailbox_id id) noexcept {
+  return static_cast<id_source>(id.value >> 46U & 3U);
+}
+// A node's ids of connections and consumers follow these. A connection's has 48 bits, because a publisher's holds it.
+[[nodiscard]] constexpr connection_id connections_of(node_number node) noexcept {
+  return {node.value << 36U};
+}
+[[nodiscard]] constexpr consumer_id consumers_of(node_number node) noexcept { return {node.value << 48U}; }
+[[nodiscard]] constexpr node_number node_of(connection_id id) noexcept { return {id.value >> 36U}; }
 
 // Both ends belong to the range.
 struct sequence_range {

@@ -1,0 +1,53 @@
+// One node's part in a cluster: puts links, consensus, the schema and the ways to other nodes' queues together, around a broker.
+//
+//   auto part = cluster_node::prepare(cluster, settings);   // changes `settings`
+//   auto running = broker::start(settings);                 // waits until the node is a member
+//   ...                                                     // others post their `listen` to the links
+//   part->serve(**running);
+//   ...
+//   (*running)->stop();                                     // stops the links, too
+//
+// Ownership   shared with the broker. Whoever listens to the links outlives the broker's `stop`.
+// Threads     any, unless a function says otherwise.
+#pragma once
+
+#include "cluster/consensus/schema_group.hpp"
+#include "cluster/links/links.hpp"
+#include "cluster/settings.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+namespace posthorn {
+
+class broker;
+struct broker_settings;
+
+namespace cluster {
+
+class cluster_node {
+public:
+  // `on_removed` is called on the cluster's thread when the node has left or was forgotten.
+  static std::shared_ptr<cluster_node> prepare(cluster_settings cluster, broker_settings& settings,
+                                               std::function<void()> on_removed = {});
+  cluster_node() = default;
+  virtual ~cluster_node() = default;
+  cluster_node(const cluster_node&) = delete;
+  cluster_node& operator=(const cluster_node&) = delete;
+
+  // Other nodes may use the broker from now on. Returns when it has the cluster's schema. A node that was a member before goes
+  // on with what its store has if no majority answers in a few seconds.
+  virtual void serve(broker& running) = 0;
+
+  // The following may be used once the broker has started.
+  [[nodiscard]] virtual links& network() noexcept = 0;
+  [[nodiscard]] virtual schema_group& group() noexcept = 0;
+  // The broker has followed the schema's log up to here.
+  [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
+  // So many messages wait in this node's outboxes for other nodes.
+  [[nodiscard]] virtual std::uint64_t outbox_count() const noexcept = 0;
+};
+
+}  // namespace cluster
+}  // namespace posthorn

@@ -1,0 +1,52 @@
+// One message between two nodes: a flat Cap'n Proto message, and the envelopes that it speaks of. Envelopes are flat Cap'n
+// Proto messages themselves, and travel as they are.
+#pragma once
+
+#include "mailbox/envelope.hpp"
+#include "mailbox/result.hpp"
+
+#include <capnp/message.h>
+#include <capnp/serialize.h>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace posthorn::cluster {
+
+struct frame {
+  kj::Array<capnp::word> head;
+  std::vector<envelope_ptr> envelopes{};
+};
+
+// `fill` gets the builder of the root.
+template <class Root, class Fill>
+[[nodiscard]] frame make_frame(Fill&& fill) {
+  capnp::MallocMessageBuilder message{128};
+  fill(message.initRoot<Root>());
+  return {capnp::messageToFlatArray(message)};
+}
+
+// `read` gets the reader of the root. `corrupted`: the frame is no such message.
+template <class Root, class Read>
+[[nodiscard]] result<void> read_frame(const frame& from, Read&& read) {
+  try {
+    capnp::ReaderOptions options;
+    options.traversalLimitInWords = from.head.size() * 16 + 1024;
+    capnp::FlatArrayMessageReader message{from.head, options};
+    read(message.getRoot<Root>());
+    return {};
+  } catch (const kj::Exception& failure) {
+    return corrupted(std::string{"a frame cannot be read: "} + failure.getDescription().cStr());
+  }
+}
+
+// Names may hold any octets, so they travel as Data.
+[[nodiscard]] inline capnp::Data::Reader as_data(std::string_view text) noexcept {
+  return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
+}
+[[nodiscard]] inline std::string text_of(capnp::Data::Reader data) { return {data.begin(), data.end()}; }
+
+}  // namespace posthorn::cluster

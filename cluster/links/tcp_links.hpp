@@ -1,0 +1,25 @@
+// The links of a real node: TLS over TCP, two connections for each pair of nodes, on a thread of their own.
+#pragma once
+
+#include "cluster/links/links.hpp"
+#include "cluster/settings.hpp"
+
+#include <memory>
+
+namespace posthorn::cluster {
+
+class tcp_links : public links {
+public:
+  // Reads the secret or the certificates, and listens. The address of `self` is filled in from the settings. Until `start`,
+  // the caller's thread counts as the cluster's. `refused`: a setting is wrong. `unreachable`: the port cannot be had.
+  static result<std::unique_ptr<tcp_links>> open(const cluster_settings& settings, node_identity self,
+                                                 logger log);
+
+  [[nodiscard]] virtual const node_identity& self() const noexcept = 0;
+  virtual void start() = 0;
+  // Sends what still waits, for half a second at most, takes leave of the other nodes, and ends the thread. Listeners have
+  // heard `on_down` of every node by then, and all work that was posted is destroyed. Called from another thread.
+  virtual void stop() = 0;
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,8 @@
+# Each part of the cluster is a library of its own, and stands on those before it.
+cluster_parts = []
+foreach part : ['links', 'consensus', 'schema', 'queues', 'actors']
+  if fs.exists(part / 'meson.build')
+    subdir(part)
+  endif
+endforeach
+cluster_dep = declare_dependency(dependencies: cluster_parts + [actors_dep])

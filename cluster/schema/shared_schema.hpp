@@ -1,0 +1,42 @@
+// The schema of a cluster on one node: changes that its clients ask for go into the group's log, and the broker follows what
+// comes out of it.
+//
+// Threads   the cluster's, unless a function says otherwise.
+#pragma once
+
+#include "cluster/consensus/schema_group.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+namespace posthorn {
+
+class broker;
+class schema_log;
+
+namespace cluster {
+
+class shared_schema : public state_machine {
+public:
+  // Both are called before the cluster's thread starts.
+  static std::unique_ptr<shared_schema> make(links& network, logger log);
+  virtual void use(schema_group& group) = 0;
+
+  // The broker's actors ask for changes here, from any thread and from their start on.
+  [[nodiscard]] virtual schema_log& for_actors() noexcept = 0;
+  // The broker runs. `on_current` is called once, when it has the cluster's schema.
+  virtual void attach(broker& running, std::function<void()> on_current) = 0;
+  // The cluster's thread has stopped, and the broker is about to: every handle of an actor is let go. On the caller's thread.
+  virtual void detach() = 0;
+
+  // No client of this node has seen a change behind this index.
+  [[nodiscard]] virtual std::uint64_t known_index() const noexcept = 0;
+  // The broker's snapshots show every change up to this index. Any thread.
+  [[nodiscard]] virtual std::uint64_t followed_index() const noexcept = 0;
+  // `told` is called whenever that has grown.
+  virtual void on_followed(std::function<void()> told) = 0;
+};
+
+}  // namespace cluster
+}  // namespace posthorn

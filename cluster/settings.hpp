@@ -1,0 +1,35 @@
+// How a node takes part in a cluster: docs/cluster.md.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+// How a node finds the other nodes of its cluster, and proves to them that it belongs there.
+struct cluster_settings {
+  std::string listen{};     // "host:port" for other nodes
+  std::string advertise{};  // where they reach it; empty: at `listen`, with the machine's name for "*"
+  // The addresses of the nodes that form the cluster at their first start. Empty: the node founds one by itself.
+  std::vector<std::string> nodes{};
+  std::filesystem::path secret_file{};         // all nodes have the same; or they have the three files below
+  std::filesystem::path certificate{};         // this node's own, in PEM
+  std::filesystem::path key{};                 // belongs to the certificate
+  std::filesystem::path ca{};                  // has signed the certificates of all nodes, and of nobody else
+  std::chrono::milliseconds down_after{5000};  // a node that is silent for so long counts as down
+  bool keeps_queues = true;                    // false: queues that its clients declare live on other nodes
+};
+
+namespace cluster {
+
+// How much a line of the log matters.
+enum class severity : std::uint8_t { debug, info, warning, error };
+// Logs one line; any thread.
+using logger = std::function<void(severity, const std::string&)>;
+
+}  // namespace cluster
+}  // namespace posthorn
