@@ -14,23 +14,23 @@ namespace {
 // The order is that of `health_history::names`; counters stand where their rates will.
 std::array<double, health_history::names.size()> health_totals(const broker& node) {
   const auto numbers = node.numbers().now();
-  const auto at = [&](node_number which) {
+  const auto at = [&](node_total which) {
     return static_cast<double>(numbers[static_cast<std::size_t>(which)]);
   };
   const auto& commits = *node.context().counters.commit_seconds;
   double syncs = 0;
   for (const auto& bucket : commits.buckets()) syncs += static_cast<double>(bucket.count.value());
-  return {at(node_number::publish),
-          at(node_number::confirm),
-          at(node_number::deliver) + at(node_number::deliver_no_ack) + at(node_number::get) +
-              at(node_number::get_no_ack),
-          at(node_number::ack),
+  return {at(node_total::publish),
+          at(node_total::confirm),
+          at(node_total::deliver) + at(node_total::deliver_no_ack) + at(node_total::get) +
+              at(node_total::get_no_ack),
+          at(node_total::ack),
           syncs,
           commits.sum() * 1e6,
-          at(node_number::ready),
-          at(node_number::held),
-          at(node_number::connection_created) - at(node_number::connection_closed),
-          at(node_number::channel_created) - at(node_number::channel_closed),
+          at(node_total::ready),
+          at(node_total::held),
+          at(node_total::connection_created) - at(node_total::connection_closed),
+          at(node_total::channel_created) - at(node_total::channel_closed),
           static_cast<double>(own_memory()),
           static_cast<double>(node.space().disk_free)};
 }

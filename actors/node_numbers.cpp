@@ -18,7 +18,7 @@ node_numbers::change::numbers node_numbers::now() const {
     if (type != static_cast<std::size_t>(queue_type::stream))
       held += its.queues[type].held.load(std::memory_order_relaxed);
   }
-  // In the order of `node_number`.
+  // In the order of `node_total`.
   return {its.count(node_event::received),
           counters.confirmed->value(),
           its.count(node_event::returned),

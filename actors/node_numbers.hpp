@@ -12,7 +12,7 @@ namespace posthorn {
 
 struct node_context;
 
-enum class node_number : std::uint8_t {
+enum class node_total : std::uint8_t {
   publish,
   confirm,
   return_unroutable,
@@ -35,13 +35,13 @@ enum class node_number : std::uint8_t {
   queue_created,
   queue_deleted,
 };
-inline constexpr std::size_t node_number_count = 21;
+inline constexpr std::size_t node_total_count = 21;
 // The first ones are those of messages with a client, and are counted for each channel, too.
 inline constexpr std::size_t channel_number_count = 11;
 
 class node_numbers {
 public:
-  using change = recent_change<node_number_count>;
+  using change = recent_change<node_total_count>;
 
   explicit node_numbers(const node_context& of) : node_{of} {}
   // Once a second or so.

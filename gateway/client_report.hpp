@@ -30,7 +30,7 @@ struct channel_report {
   bool confirms = false, is_transactional = false, is_closing = false;
   std::uint64_t unacknowledged = 0, unconfirmed = 0;
   std::uint64_t uncommitted = 0, uncommitted_answers = 0;  // in its transaction
-  // Messages since it was opened, and per second since the last look, in the order of `node_number`.
+  // Messages since it was opened, and per second since the last look, in the order of `node_total`.
   std::array<std::uint64_t, channel_number_count> passed{};
   std::array<double, channel_number_count> rates{};
   std::vector<consumer_report> consumers;

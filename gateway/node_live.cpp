@@ -36,15 +36,15 @@ http::live_health node_live::health() const {
   broker* const running = broker_;
   if (running == nullptr) return out;
   const auto numbers = running->numbers().now();
-  const auto at = [&](node_number which) {
+  const auto at = [&](node_total which) {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(0, numbers[static_cast<std::size_t>(which)]));
   };
-  out.published = at(node_number::publish);
-  out.confirmed = at(node_number::confirm);
-  out.delivered = at(node_number::deliver) + at(node_number::deliver_no_ack) + at(node_number::get) +
-                  at(node_number::get_no_ack);
-  out.acknowledged = at(node_number::ack);
-  out.ready = at(node_number::ready);
+  out.published = at(node_total::publish);
+  out.confirmed = at(node_total::confirm);
+  out.delivered = at(node_total::deliver) + at(node_total::deliver_no_ack) + at(node_total::get) +
+                  at(node_total::get_no_ack);
+  out.acknowledged = at(node_total::ack);
+  out.ready = at(node_total::ready);
   const auto& commits = *running->context().counters.commit_seconds;
   for (const auto& bucket : commits.buckets()) out.syncs += static_cast<std::uint64_t>(bucket.count.value());
   out.sync_time_us = commits.sum() * 1e6;

@@ -53,14 +53,14 @@ file_count open_files() {
 void add_figures(const node_numbers& from, http::node_summary& out) {
   const auto numbers = from.now();
   const auto rates = from.rates();
-  const auto at = [&](node_number first, std::size_t behind) {
+  const auto at = [&](node_total first, std::size_t behind) {
     const auto index = static_cast<std::size_t>(first) + behind;
     return http::figure{numbers[index], rates[index]};
   };
-  for (std::size_t i = 0; i < out.passed.size(); ++i) out.passed[i] = at(node_number::publish, i);
-  for (std::size_t i = 0; i < out.churn.size(); ++i) out.churn[i] = at(node_number::connection_created, i);
-  out.ready_rate = at(node_number::ready, 0).rate;
-  out.unacknowledged_rate = at(node_number::held, 0).rate;
+  for (std::size_t i = 0; i < out.passed.size(); ++i) out.passed[i] = at(node_total::publish, i);
+  for (std::size_t i = 0; i < out.churn.size(); ++i) out.churn[i] = at(node_total::connection_created, i);
+  out.ready_rate = at(node_total::ready, 0).rate;
+  out.unacknowledged_rate = at(node_total::held, 0).rate;
 }
 
 // The memory that is this process's own: pages of the store's map do not count.

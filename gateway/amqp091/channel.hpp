@@ -74,7 +74,7 @@ struct channel : channel_traffic {
   reply_consumer_ptr replies;                                // null: it does not wait for any
   std::string last_queue;  // declared last; an empty name means this one [amqp 8]
 
-  void count(node_number what, std::uint64_t more = 1) noexcept {
+  void count(node_total what, std::uint64_t more = 1) noexcept {
     passed[static_cast<std::size_t>(what)] += more;
   }
 

@@ -223,7 +223,7 @@ bool session::answer_now(channel& c, std::uint64_t tag, bool multiple, outcome h
   worker_.turn.spend(*count / 4);
   if (!comes_back(how)) {
     server_.node.context().counters.acknowledged->inc(static_cast<std::int64_t>(*count));
-    c.count(node_number::ack, *count);
+    c.count(node_total::ack, *count);
   }
   return true;
 }
@@ -263,14 +263,14 @@ bool session::on(channel& c, const method::basic_recover_async& m) {
 void session::on_fetched(channel& c, const request& r, const fetched& answer) {
   if (!answer.message) {
     traffic_.remove_if_idle(c, r.holder);
-    c.count(node_number::get_empty);
+    c.count(node_total::get_empty);
     return send(c.number, method::basic_get_empty{});
   }
   const auto& d = *answer.message;
   auto& holder = c.holders[r.holder];
   holder.no_ack = r.no_wait;
-  c.count(holder.no_ack ? node_number::get_no_ack : node_number::get);
-  if (d.redelivered) c.count(node_number::redeliver);
+  c.count(holder.no_ack ? node_total::get_no_ack : node_total::get);
+  if (d.redelivered) c.count(node_total::redeliver);
   if (is_traced()) trace_delivery(c, d, holder.queue->name);
   tracer_.on_delivered(d, holder.queue->name, peer_, !holder.no_ack);
   const auto tag = queue_traffic::enter_delivery(c, r.holder, d);
@@ -318,9 +318,9 @@ void session::on(deliver& message) {
     auto& c = static_cast<channel&>(*to->channel);
     auto& holder = c.holders[to->index];
     const auto tag = queue_traffic::enter_delivery(c, to->index, d);
-    c.count(holder.no_ack ? node_number::deliver_no_ack : node_number::deliver);
+    c.count(holder.no_ack ? node_total::deliver_no_ack : node_total::deliver);
     if (d.redelivered) [[unlikely]]
-      c.count(node_number::redeliver);
+      c.count(node_total::redeliver);
     if (traced) [[unlikely]]
       trace_delivery(c, d, holder.queue->name);
     tracer_.on_delivered(d, holder.queue->name, peer_, !holder.no_ack);

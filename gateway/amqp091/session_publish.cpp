@@ -244,7 +244,7 @@ void session::forward(channel& c, const envelope_ptr& message, const std::vector
   }
   ++uncounted_.exchange_in;
   uncounted_.exchange_out += queues.size();
-  c.count(node_number::publish);
+  c.count(node_total::publish);
   ++uncounted_.received;
   uncounted_.with_confirm += c.confirming ? 1 : 0;
   uncounted_.copies += queues.size();
@@ -264,7 +264,7 @@ void session::forward(channel& c, const envelope_ptr& message, const std::vector
       ++uncounted_.exchange_unwanted;
       server_.node.context().counters.unroutable->inc();
       server_.node.context().figures.add(mandatory ? node_event::returned : node_event::dropped);
-      c.count(mandatory ? node_number::return_unroutable : node_number::drop_unroutable);
+      c.count(mandatory ? node_total::return_unroutable : node_total::drop_unroutable);
       if (mandatory) return_message(c, *message);  // before the confirm [amqp 24]
     }
     confirm(c);
@@ -386,7 +386,7 @@ void session::confirm(channel& c) {
   const auto confirm_up_to = [&](std::uint64_t tag) {
     if (tag <= c.confirmed) return;
     server_.node.context().counters.confirmed->inc(static_cast<std::int64_t>(tag - c.confirmed));
-    c.count(node_number::confirm, tag - c.confirmed);
+    c.count(node_total::confirm, tag - c.confirmed);
     send(c.number, method::basic_ack{tag, tag - c.confirmed > 1});
     c.confirmed = tag;
   };

@@ -141,7 +141,7 @@ void session::go_on_with_commit() {
     worker_.turn.spend(1 + static_cast<std::size_t>(count) / 4);
     if (!comes_back(given->how)) {
       server_.node.context().counters.acknowledged->inc(count);
-      c.count(node_number::ack, static_cast<std::uint64_t>(count));
+      c.count(node_total::ack, static_cast<std::uint64_t>(count));
     }
   }
   send_gathered();

@@ -34,9 +34,9 @@ std::string hindrance_of(const client_report& client) {
 client_totals totals_of(const client_report& client) {
   client_totals out;
   for (const auto& channel : client.channels) {
-    out.publish_rate += channel.rates[static_cast<std::size_t>(node_number::publish)];
+    out.publish_rate += channel.rates[static_cast<std::size_t>(node_total::publish)];
     for (const auto way :
-         {node_number::deliver, node_number::deliver_no_ack, node_number::get, node_number::get_no_ack})
+         {node_total::deliver, node_total::deliver_no_ack, node_total::get, node_total::get_no_ack})
       out.deliver_rate += channel.rates[static_cast<std::size_t>(way)];
     out.unacknowledged += channel.unacknowledged;
   }

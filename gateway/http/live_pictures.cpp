@@ -475,9 +475,9 @@ live_pictures::made live_pictures::connections(const live_want& want, const live
   for (const auto& [name, client] : wanted_rows(std::move(all), want)) {
     std::uint64_t published = 0, delivered = 0, unacknowledged = 0, consumers = 0;
     for (const auto& channel : client->channels) {
-      published += channel.passed[static_cast<std::size_t>(node_number::publish)];
+      published += channel.passed[static_cast<std::size_t>(node_total::publish)];
       for (const auto way :
-           {node_number::deliver, node_number::deliver_no_ack, node_number::get, node_number::get_no_ack})
+           {node_total::deliver, node_total::deliver_no_ack, node_total::get, node_total::get_no_ack})
         delivered += channel.passed[static_cast<std::size_t>(way)];
       unacknowledged += channel.unacknowledged;
       consumers += channel.consumers.size();
