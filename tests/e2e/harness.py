@@ -5,25 +5,19 @@ import os
 import random
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 import traceback
 
 import amqp_raw
+from ports import free_port
 
 READY_WITHIN = 20.0
 
 
 class skip(Exception):
     """The machine lacks what the test needs: counted, never silent."""
-
-
-def free_port(host="127.0.0.1"):
-    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
-        probe.bind((host, 0))
-        return probe.getsockname()[1]
 
 
 def poll(what, condition, timeout=10.0, interval=0.02):

@@ -25,6 +25,7 @@ TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clie
           "deliveries", "crash", "fire", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "stored", "backup",
           "memory", "every_route", "operating", "differential"]
 HERE = os.path.dirname(os.path.abspath(__file__))
+TOPICS += sorted(name[:-3] for name in os.listdir(HERE) if name.startswith("cluster_") and name.endswith(".py"))
 
 
 class suite:
