@@ -52,6 +52,7 @@ struct client_report {
   std::vector<channel_report> channels;
   std::string alarm;          // why publishers have to wait; empty: they do not
   bool reads_slowly = false;  // output waits because its socket takes no more
+  std::string node{};         // names its node if that is another one
 };
 
 }  // namespace posthorn

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 namespace posthorn {
@@ -44,6 +45,16 @@ public:
     if (const auto more = consumers_now - std::exchange(consumers_, consumers_now); more != 0)
       all_.consumers.fetch_add(more, std::memory_order_relaxed);
   }
+  // A proxy shows what its queue's home has told, which counts in no sum of this node. One thread calls this, and nobody
+  // calls `publish`.
+  void mirror(const change::numbers& numbers, const change::rates& rates) {
+    if (!told_rates_) told_rates_ = std::make_unique<std::atomic<double>[]>(rates.size());
+    for (std::size_t i = 0; i < numbers.size(); ++i) {
+      set(i, numbers[i]);
+      told_rates_[i].store(rates[i], std::memory_order_relaxed);
+    }
+    is_mirror_.store(true, std::memory_order_release);
+  }
 
   [[nodiscard]] change::numbers numbers() const noexcept {
     change::numbers out{};
@@ -51,7 +62,10 @@ public:
     return out;
   }
   [[nodiscard]] change::rates rates(std::int64_t now) const noexcept {
-    return change_.per_second(now, numbers());
+    if (!is_mirror_.load(std::memory_order_acquire)) return change_.per_second(now, numbers());
+    change::rates out{};
+    for (std::size_t i = 0; i < out.size(); ++i) out[i] = told_rates_[i].load(std::memory_order_relaxed);
+    return out;
   }
   // Says when a message was last taken or acknowledged, or the last consumer left; 0: never.
   [[nodiscard]] std::int64_t taken_at() const noexcept { return taken_at_.load(std::memory_order_relaxed); }
@@ -69,6 +83,8 @@ private:
   std::int64_t consumers_ = 0;
   std::array<std::atomic<std::int64_t>, queue_event_count + 2> totals_{};
   std::atomic<std::int64_t> taken_at_{0};
+  std::atomic<bool> is_mirror_{false};
+  std::unique_ptr<std::atomic<double>[]> told_rates_;
   change change_;
 };
 

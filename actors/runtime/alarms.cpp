@@ -33,6 +33,11 @@ bool resource_alarms::raised_by_hand(resource what, bool is_raised) {
       [&] { return std::exchange(states_[static_cast<std::size_t>(what)].by_hand, is_raised) != is_raised; });
 }
 
+bool resource_alarms::raised_elsewhere(resource what, bool is_raised) {
+  return change(
+      [&] { return std::exchange(elsewhere_[static_cast<std::size_t>(what)], is_raised) != is_raised; });
+}
+
 resource_alarms::state resource_alarms::of(resource what) const {
   const std::lock_guard guard{mutex_};
   return states_[static_cast<std::size_t>(what)];
@@ -44,8 +49,11 @@ std::string resource_alarms::reason() const {
 }
 
 std::string resource_alarms::reason_now() const {
-  const bool memory = states_[static_cast<std::size_t>(resource::memory)].is_raised();
-  const bool disk = states_[static_cast<std::size_t>(resource::disk)].is_raised();
+  const auto is_raised = [this](resource what) {
+    const auto index = static_cast<std::size_t>(what);
+    return states_[index].is_raised() || elsewhere_[index];
+  };
+  const bool memory = is_raised(resource::memory), disk = is_raised(resource::disk);
   if (memory && disk) return "low on disk & memory";
   if (memory) return "low on memory";
   return disk ? "low on disk" : "";

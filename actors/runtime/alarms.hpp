@@ -38,6 +38,8 @@ public:
   // True: that is news.
   bool measured(resource what, bool is_low);
   bool raised_by_hand(resource what, bool is_raised);
+  // Another node of the cluster has this alarm. Publishers wait here, too; `of` does not show it.
+  bool raised_elsewhere(resource what, bool is_raised);
 
   [[nodiscard]] state of(resource what) const;
   // "", "low on memory", "low on disk" or "low on disk & memory".
@@ -53,6 +55,7 @@ private:
 
   mutable std::mutex mutex_;
   std::array<state, all_resources.size()> states_;
+  std::array<bool, all_resources.size()> elsewhere_{};
   listener listener_;
 };
 

@@ -14,16 +14,36 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn::amqp091 {
 
 class connection_counts {
 public:
+  using counts = std::map<std::string, std::uint64_t, std::less<>>;
+  struct all_counts {
+    counts vhosts, connections, channels;
+
+    friend bool operator==(const all_counts&, const all_counts&) = default;
+  };
+
+  [[nodiscard]] all_counts own() {
+    const std::lock_guard guard{mutex_};
+    return {vhosts_, connections_, channels_};
+  }
+  // The other nodes of the cluster have so many together, which count towards the same limits.
+  void set_elsewhere(all_counts now) {
+    const std::lock_guard guard{mutex_};
+    elsewhere_ = std::move(now);
+  }
+
   // Counts a connection that opens a virtual host, or says why it may not [amqp 70].
   std::optional<refusal> enter(std::string_view vhost, const vhost_limits& of_vhost, const user& who) {
     const std::lock_guard guard{mutex_};
-    if (auto full = check_connection(of_vhost, number(vhosts_, vhost), vhost, who.name)) return full;
-    if (auto full = check_connection(who.limits, number(connections_, who.name), who.name)) return full;
+    const auto in_vhost = number(vhosts_, vhost) + number(elsewhere_.vhosts, vhost);
+    const auto of_user = number(connections_, who.name) + number(elsewhere_.connections, who.name);
+    if (auto full = check_connection(of_vhost, in_vhost, vhost, who.name)) return full;
+    if (auto full = check_connection(who.limits, of_user, who.name)) return full;
     ++entry_of(vhosts_, vhost);
     ++entry_of(connections_, who.name);
     return std::nullopt;
@@ -37,7 +57,8 @@ public:
   // Counts a channel that is opened, or says why it may not be [amqp 70].
   std::optional<refusal> open_channel(const user& who) {
     const std::lock_guard guard{mutex_};
-    if (auto full = check_channel(who.limits, number(channels_, who.name), who.name)) return full;
+    const auto of_user = number(channels_, who.name) + number(elsewhere_.channels, who.name);
+    if (auto full = check_channel(who.limits, of_user, who.name)) return full;
     ++entry_of(channels_, who.name);
     return std::nullopt;
   }
@@ -47,8 +68,6 @@ public:
   }
 
 private:
-  using counts = std::map<std::string, std::uint64_t, std::less<>>;
-
   static std::uint64_t number(const counts& of, std::string_view name) {
     const auto found = of.find(name);
     return found == of.end() ? 0 : found->second;
@@ -69,6 +88,7 @@ private:
 
   std::mutex mutex_;  // guards all
   counts vhosts_, connections_, channels_;
+  all_counts elsewhere_;
 };
 
 }  // namespace posthorn::amqp091

@@ -394,6 +394,8 @@ void server::close_client(std::uint64_t id, const std::string& reason) const {
   });
 }
 
+connection_counts& server::limited_counts() const noexcept { return impl_->context.counts; }
+
 server_counts server::counts() const noexcept {
   return {impl_->context.connections.load(std::memory_order_relaxed),
           impl_->context.channels.load(std::memory_order_relaxed),

@@ -77,6 +77,8 @@ struct server_counts {
   std::uint64_t turns_cut = 0;    // since the start: how often one had to let others go first
 };
 
+class connection_counts;
+
 class server {
 public:
   // `refused` when the address cannot be used; the text says why.
@@ -102,6 +104,8 @@ public:
   void close_client(std::uint64_t id, const std::string& reason) const;
   // Counts what is open now. Any thread.
   [[nodiscard]] server_counts counts() const noexcept;
+  // The nodes of a cluster tell each other these numbers, which have limits. Programs have no use for them.
+  [[nodiscard]] connection_counts& limited_counts() const noexcept;
 
   // No new connections; tells the clients (320), waits until they have gone, but not longer than `timeout`.
   void stop(std::chrono::milliseconds timeout);
