@@ -166,6 +166,10 @@ public:
   [[nodiscard]] std::optional<std::string> record(std::string_view name) const;
   // Puts back what the store held. Refuses what is no record; then this value is not to be used.
   result<void> restore(std::string_view name, std::string_view text);
+  // The same in place of what the record held until now. Without a text, the user or the virtual host goes.
+  result<void> replace(std::string_view name, const std::optional<std::string>& text);
+  // Names every record that there is.
+  [[nodiscard]] touched record_names() const;
 
   [[nodiscard]] const user_accounts& users() const noexcept { return users_; }
   // Null when there is none. One that is being deleted is there.

@@ -155,6 +155,20 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   return json_text(out);
 }
 
+access_registry::touched access_registry::record_names() const {
+  touched out{record_name(record_kind::node, "")};
+  users_.for_each_user([&](const user& who) { out.insert(record_name(record_kind::user, who.name)); });
+  for (const auto& entry : vhosts()) out.insert(record_name(record_kind::vhost, entry->what.name));
+  return out;
+}
+
+result<void> access_registry::replace(std::string_view name, const std::optional<std::string>& text) {
+  if (name.starts_with(record_kind::user)) users_.erase(name.substr(1));
+  if (name.starts_with(record_kind::vhost)) vhosts_.erase(name.substr(1));
+  if (name.starts_with(record_kind::node)) passes_ = std::make_shared<const pass_book>();
+  return text ? restore(name, *text) : result<void>{};
+}
+
 result<void> access_registry::restore(std::string_view name, std::string_view text) {
   const auto damaged = [&](std::string_view why) {
     return corrupted("the record " + in_quotes(name) +

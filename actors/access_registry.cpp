@@ -54,6 +54,8 @@ private:
   using answer_function = std::function<void(const result<access_answer>&)>;
 
   void handle(access_request& message) { add(std::move(message)); }
+  void handle(follow_access&) {}
+  void handle(proposal_answered&) {}
   void handle(access_written& message) { on_written(message.failed); }
 
   [[nodiscard]] access_step copy() const override { return {{}, *port_->snapshot(), {}}; }

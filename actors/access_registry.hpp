@@ -8,6 +8,7 @@
 //           access_written  from the committer
 //           vhost_emptied      from the actor of a virtual host that is being deleted
 //           policies_applied   from actors of virtual hosts, when they are done with apply_policies
+//           follow_access, proposal_answered from the cluster, which decides on all requests if there is one
 // Sends     write_access       to the committer, one at a time: what arrives meanwhile is the next one
 //           empty_vhost, apply_policies to actors of virtual hosts
 // Stops     when its supervisor does.
@@ -46,7 +47,14 @@ struct vhost_emptied {
 struct policies_applied {
   std::uint64_t step = 0;
 };
-using access_message = std::variant<access_request, access_written, vhost_emptied, policies_applied>;
+// The cluster has decided on these records: actors/schema_log.hpp.
+struct follow_access {
+  std::vector<access_record> records;
+  std::uint64_t version = 0;            // the schema counts the changes of its records
+  std::function<void()> when_followed;  // called in the actor, when they are durable, published and applied
+};
+using access_message = std::variant<access_request, access_written, vhost_emptied, policies_applied,
+                                    follow_access, proposal_answered>;
 
 // How the access registry is reached. The snapshot may be read at any time, from any thread, without waiting; it shows all
 // that was ever answered.

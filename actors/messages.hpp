@@ -297,6 +297,7 @@ struct remember {
     envelope_ptr message;
   };
   std::vector<passage_of> passed;
+  bool is_from_afar = false;  // they passed on another node
 };
 
 // The virtual host is being deleted: everything in it goes. The function is called in the vhost's actor, when all is gone
@@ -310,8 +311,23 @@ struct apply_policies {
   std::shared_ptr<void> until_applied{};
 };
 
-using vhost_message = std::variant<topology_request, queue_removal, release_owner, topology_written, remember,
-                                   empty_vhost, apply_policies, import_topology>;
+// The cluster has decided these changes: actors/schema_log.hpp.
+struct follow_topology {
+  struct decided {
+    topology_change change;
+    bool is_told_here = false;  // one node of the cluster announces and counts it
+  };
+  std::vector<decided> changes;
+  std::function<void()> when_followed;  // called in the vhost's actor, when they are durable and published
+};
+// The cluster answers the oldest open proposal of a vhost's actor, or that of the access registry's.
+struct proposal_answered {
+  result<std::vector<command_outcome>> outcomes;
+};
+
+using vhost_message =
+    std::variant<topology_request, queue_removal, release_owner, topology_written, remember, empty_vhost,
+                 apply_policies, import_topology, follow_topology, proposal_answered>;
 
 // --- to a journal -----------------------------------------------------------------------------------------------
 

@@ -117,17 +117,20 @@ void topology::remove_exchanges(std::vector<std::string> names, changes& out) {
   while (!names.empty()) {
     const auto name = std::move(names.back());
     names.pop_back();
-    const auto* found = exchanges_.find(name);
-    if (found == nullptr) continue;
-    const exchange_state exchange = *found;
-    exchanges_.erase(name);
-    out.emplace_back(exchange_removed{exchange.definition});
-    // Nobody finds it any more: only the bindings that lead to it have to be forgotten, and not how it finds its own.
-    forget_source(exchange);
-    for (auto& binding : by_age(exchange.bindings)) out.emplace_back(binding_removed{std::move(binding)});
-    for (auto& unused : remove_bindings_to(destination_kind::exchange, name, out))
-      names.push_back(std::move(unused));
+    for (auto& unused : remove_exchange(name, out)) names.push_back(std::move(unused));
   }
+}
+
+std::vector<std::string> topology::remove_exchange(const std::string& name, changes& out) {
+  const auto* found = exchanges_.find(name);
+  if (found == nullptr) return {};
+  const exchange_state exchange = *found;
+  exchanges_.erase(name);
+  out.emplace_back(exchange_removed{exchange.definition});
+  // Nobody finds it any more: only the bindings that lead to it have to be forgotten, and not how it finds its own.
+  forget_source(exchange);
+  for (auto& binding : by_age(exchange.bindings)) out.emplace_back(binding_removed{std::move(binding)});
+  return remove_bindings_to(destination_kind::exchange, name, out);
 }
 
 // --- queues -----------------------------------------------------------------------------------------------------
@@ -349,6 +352,51 @@ std::vector<std::string> topology::remove_bindings_to(destination_kind to, const
     }
   });
   return unused;
+}
+
+// --- what was decided elsewhere ---------------------------------------------------------------------------------
+
+queue_definition actor_placeholder(std::string name) {
+  queue_definition actor;
+  actor.name = std::move(name);
+  actor.durable = actor.of_actor = true;
+  return actor;
+}
+
+const binding_ptr* topology::find_binding(const binding_definition& like) const {
+  const auto* source = find_exchange(like.source);
+  if (source == nullptr) return nullptr;
+  return source->bindings.find(key_of(like.kind, like.destination, like.routing_key, like.arguments));
+}
+
+void topology::follow(const topology_change& change, changes& out) {
+  if (const auto* added = std::get_if<queue_added>(&change)) {
+    if (find_queue(added->queue->name) != nullptr) return;
+    queues_.set(added->queue->name, added->queue);
+    out.push_back(change);
+  } else if (const auto* removed = std::get_if<queue_removed>(&change)) {
+    const auto* found = find_queue(removed->queue->name);
+    if (found == nullptr || (*found)->id != removed->queue->id) return;
+    out.emplace_back(queue_removed{*found, removed->into_bin});
+    erase_queue(removed->queue->name);
+    remove_bindings_to(destination_kind::queue, removed->queue->name, out);
+  } else if (const auto* made = std::get_if<exchange_added>(&change)) {
+    if (find_exchange(made->exchange.name) != nullptr) return;
+    add_exchange(made->exchange);
+    out.push_back(change);
+  } else if (const auto* gone = std::get_if<exchange_removed>(&change)) {
+    remove_exchange(gone->exchange.name, out);
+  } else if (const auto* bound = std::get_if<binding_added>(&change)) {
+    const auto& b = *bound->binding;
+    if (find_exchange(b.source) == nullptr || find_binding(b) != nullptr) return;
+    if (b.kind == destination_kind::queue && find_queue(b.destination) == nullptr)
+      restore(actor_placeholder(b.destination));
+    restore(b);
+    out.push_back(change);
+  } else if (const auto* found = find_binding(*std::get<binding_removed>(change).binding)) {
+    const binding_ptr b = *found;
+    remove_binding(b, key_of(b->kind, b->destination, b->routing_key, b->arguments), out);
+  }
 }
 
 // --- what the store held ----------------------------------------------------------------------------------------

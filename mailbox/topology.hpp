@@ -129,7 +129,8 @@ struct declare_queue {
   bool server_named = false;
   std::string arguments;
   connection_id by{};
-  mailbox_id actor{};  // of the durable actor of this name, if there is one: it is as good as declared
+  mailbox_id actor{};       // of the durable actor of this name, if there is one: it is as good as declared
+  bool stays_here = false;  // in a cluster, the node that asks is its home, whatever a locator says
 };
 // The queue's own actor asks for it, when it knows that nothing speaks against it.
 struct remove_queue {
@@ -174,6 +175,12 @@ struct binding_removed {
 using topology_change = std::variant<queue_added, queue_removed, exchange_added, exchange_removed,
                                      binding_added, binding_removed>;
 
+// A command was refused, has changed something, or has found all as it asks.
+struct command_outcome {
+  std::optional<refusal> refused{};
+  bool has_changed = false;
+};
+
 // ----------------------------------------------------------------------------------------------------------------
 
 class topology {
@@ -191,6 +198,10 @@ public:
   std::optional<refusal> on(const unbind& command, changes& out);
   void on(const remove_queue& command, changes& out);
 
+  // Makes a change that was decided elsewhere, unless it is made already, and appends what changed here. Bindings go with
+  // their ends, but no auto-delete exchange goes with its bindings. A binding to no queue leads to a durable actor.
+  void follow(const topology_change& change, changes& out);
+
   // Puts back what the store held, without a check: exchanges first, then queues, then bindings.
   void restore(exchange_definition exchange);
   void restore(queue_definition queue);
@@ -204,6 +215,9 @@ public:
   // A policy says where the exchange's unroutable messages go from now on.
   void set_alternate(std::string_view exchange, std::string alternate);
 
+  // Exchanges of the type x-local-random choose among the queues of this node from now on, if any of them is bound.
+  void prefer_home(node_number home) noexcept { preferred_home_ = home; }
+
   // Tells published snapshots apart; never 0. Its owner counts it up before it publishes.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_; }
   void count_version() noexcept { ++version_; }
@@ -214,6 +228,8 @@ public:
     return queues_.find(name);
   }
   [[nodiscard]] const exchange_state* find_exchange(std::string_view name) const noexcept;
+  // Finds the binding with the same ends, key and arguments, whatever its id.
+  [[nodiscard]] const binding_ptr* find_binding(const binding_definition& like) const;
   [[nodiscard]] std::size_t queue_count() const noexcept { return queues_.size(); }
   // Without the mailboxes of durable actors, which are here because they are bound.
   [[nodiscard]] std::size_t declared_queue_count() const noexcept { return queues_.size() - actor_count_; }
@@ -264,6 +280,10 @@ private:
   // Gives the names of the exchanges that must go too.
   std::vector<std::string> remove_bindings_to(destination_kind kind, const std::string& name, changes& out);
   void remove_exchanges(std::vector<std::string> names, changes& out);
+  // Gives the names of the exchanges that must go too.
+  std::vector<std::string> remove_exchange(const std::string& name, changes& out);
+  // Chooses one of the exchange's bindings that lead to the preferred home. Null: there is none.
+  [[nodiscard]] const binding_ptr* near_binding(const exchange_state& exchange, std::uint64_t chance) const;
 
   // Why a command is refused, or nothing. topology_checks.cpp has these.
   [[nodiscard]] std::optional<refusal> check_declaration(const declare_exchange& command) const;
@@ -291,6 +311,10 @@ private:
   persistent_map<persistent_map<binding_set>> by_destination_;
   std::size_t binding_count_ = 0;
   std::uint64_t version_ = 1;
+  std::optional<node_number> preferred_home_;
 };
+
+// Stands for the durable actor of this name where nothing is sent to it: it has no port.
+[[nodiscard]] queue_definition actor_placeholder(std::string name);
 
 }  // namespace posthorn

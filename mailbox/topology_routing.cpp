@@ -100,6 +100,17 @@ bool topology::is_kept(const exchange_state& exchange, std::string_view routing_
 }
 
 // This is one function, although it is long: every message passes it, and all types of exchanges share the state of its walk.
+const binding_ptr* topology::near_binding(const exchange_state& exchange, std::uint64_t chance) const {
+  if (!preferred_home_ || exchange.routes_as != exchange_type::local_random) return nullptr;
+  std::vector<const binding_ptr*> near;
+  for (std::size_t i = 0; i < exchange.choice.size(); ++i) {
+    const auto& binding = exchange.choice.at(i);
+    const auto* queue = find_queue(binding->destination);
+    if (queue != nullptr && home_of((*queue)->id) == *preferred_home_) near.push_back(&binding);
+  }
+  return near.empty() ? nullptr : near[hash_of({}, chance) % near.size()];
+}
+
 void topology::route(const exchange_state& start, std::string_view routing_key,
                      std::span<const std::byte> properties, std::vector<queue_ptr>& out,
                      const passage& with) const {
@@ -163,8 +174,11 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
       case exchange_type::modulus_hash:
       case exchange_type::random:
       case exchange_type::local_random:
-        if (!exchange->choice.empty())
+        if (const auto* near = near_binding(*exchange, with.chance)) {
+          follow(*near);
+        } else if (!exchange->choice.empty()) {
           follow(chosen_binding(*exchange, routing_key, properties, with.chance, for_each_key));
+        }
         break;
       case exchange_type::recent_history:
         exchange->bindings.for_each(follow_each);

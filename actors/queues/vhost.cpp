@@ -1,6 +1,6 @@
 #include "actors/queues/vhost.hpp"
 
-#include "access/topology_definitions.hpp"
+#include "access/topology_rules.hpp"
 #include "actors/access_registry.hpp"
 #include "actors/broker_events.hpp"
 #include "actors/durable/actor_registry.hpp"
@@ -18,7 +18,6 @@
 #include <memory>
 #include <optional>
 #include <set>
-#include <span>
 #include <string>
 #include <utility>
 #include <variant>
@@ -123,26 +122,10 @@ private:
     } else if (auto* declare = std::get_if<declare_queue>(&command)) {
       declare->id = node_context::next_id<mailbox_id>(node_.last_mailbox);
       if (const auto actor = actor_named(declare->name)) declare->actor = actor->id;
-      choose_type(*declare);
     } else if (auto* binding = std::get_if<bind>(&command)) {
       binding->id = node_context::next_id<binding_id>(node_.last_binding);
       if (binding->kind == destination_kind::queue) binding->actor = actor_named(binding->destination);
     }
-  }
-
-  // A declaration that names no type asks for the virtual host's, as if it had named it; unless that type cannot be what
-  // was asked for.
-  void choose_type(declare_queue& command) const {
-    const auto vhost_rules = node_.access->snapshot()->find_vhost(port_->name());
-    if (!vhost_rules || !vhost_rules->what.default_queue_type) return;
-    const auto& type = *vhost_rules->what.default_queue_type;
-    if (type != "classic" && (!command.durable || command.exclusive || command.auto_delete)) return;
-    auto arguments = decode_table(std::as_bytes(std::span{command.arguments}));
-    if (!arguments || arguments->contains("x-queue-type")) return;
-    arguments->add("x-queue-type", field_value::of_string(type));
-    std::string encoded;
-    encode_table(*arguments, encoded);
-    command.arguments = encoded.substr(4);  // behind its length
   }
 
   // Queues come before actors of the same name.
@@ -241,30 +224,8 @@ private:
 
   std::optional<refusal> apply_to(topology& next, const decltype(topology_request::command)& command,
                                   topology::changes& changes) const {
-    if (is_closing_) {
-      return refusal{refusal::kind::not_allowed, "vhost '" + port_->name() + "' is being deleted"};
-    }
-    if (const auto* declare = std::get_if<declare_queue>(&command)) return apply_to(next, *declare, changes);
-    return std::visit([&](const auto& c) { return next.on(c, changes); }, command);
-  }
-
-  // The limit is the last thing that is looked at, and only if there would be one more queue [amqp 19].
-  std::optional<refusal> apply_to(topology& next, const declare_queue& command,
-                                  topology::changes& changes) const {
-    const auto vhost_rules = node_.access->snapshot()->find_vhost(port_->name());
-    if (!vhost_rules || !vhost_rules->what.limits.queues_max || next.find_queue(command.name) != nullptr) {
-      return next.on(command, changes);
-    }
-    const auto before = next;
-    const auto changes_before = changes.size();
-    auto refused = next.on(command, changes);
-    if (refused || changes.size() == changes_before) return refused;
-    auto full = check_queue(vhost_rules->what.limits, before.queue_count(), command.name, port_->name());
-    if (full) {
-      next = before;
-      changes.erase(changes.begin() + static_cast<std::ptrdiff_t>(changes_before), changes.end());
-    }
-    return full;
+    if (is_closing_) return being_deleted(port_->name());
+    return decide(next, node_.access->snapshot()->find_vhost(port_->name()).get(), command, changes);
   }
 
   void change(const queue_removal& message) {
@@ -371,16 +332,6 @@ private:
     }
   }
 
-  // Whether what an imported command makes is there already.
-  static bool is_there(const topology& next, const decltype(topology_request::command)& command) {
-    if (const auto* exchange = std::get_if<declare_exchange>(&command)) {
-      return next.find_exchange(exchange->name) != nullptr;
-    }
-    if (const auto* queue = std::get_if<declare_queue>(&command))
-      return next.find_queue(queue->name) != nullptr;
-    return !std::holds_alternative<bind>(command);
-  }
-
   // Remembers the queues that this step removes and that have an actor already: they are told.
   void note_removed(std::size_t changes_before) {
     for (std::size_t i = changes_before; i < step_->changes.size(); ++i) {
@@ -397,6 +348,8 @@ private:
     for (const auto& p : message.passed) histories_.remember(*where, p.exchange, p.message);
   }
 
+  void handle(follow_topology&) {}
+  void handle(proposal_answered&) {}
   void handle(topology_written& message) { on_written(message.failed); }
 
   // Topic permissions go with their exchange, as in RabbitMQ.

@@ -9,6 +9,7 @@
 //           release_owner    from a connection -> reply, if it waits for one: its exclusive queues are gone
 //           topology_written from the committer; import_topology, apply_policies, empty_vhost from who administrates
 //           remember         from whoever routed a message through an exchange with a recent history
+//           follow_topology, proposal_answered from the cluster, which decides on all requests if there is one
 // Sends     write_topology   to the committer, one at a time: what arrives meanwhile is the next one
 //           arrived          to queues that are bound to an exchange with a recent history
 // Stops     when its supervisor does.

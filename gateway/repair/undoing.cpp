@@ -158,6 +158,7 @@ result<queue_handle> queue_for_undo(const vhost_handle& vhost, const bin_entry& 
     declare_queue again;
     again.name = entry.queue;
     again.server_named = entry.queue.starts_with("amq.");
+    again.stays_here = true;  // its messages are in this store
     again.durable = entry.definition.durable;
     again.auto_delete = entry.definition.auto_delete;
     again.arguments = entry.definition.arguments;

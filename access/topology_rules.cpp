@@ -1,0 +1,64 @@
+#include "access/topology_rules.hpp"
+
+#include "access/limits.hpp"
+
+#include <span>
+#include <variant>
+
+namespace posthorn {
+
+namespace {
+
+// The limit is the last thing that is looked at, and only if there would be one more queue [amqp 19].
+std::optional<refusal> declare_within_limit(topology& next, const vhost_entry* rules,
+                                            const declare_queue& command, topology::changes& changes) {
+  if (rules == nullptr || !rules->what.limits.queues_max || next.find_queue(command.name) != nullptr) {
+    return next.on(command, changes);
+  }
+  const auto before = next;
+  const auto changes_before = changes.size();
+  auto refused = next.on(command, changes);
+  if (refused || changes.size() == changes_before) return refused;
+  auto full = check_queue(rules->what.limits, before.queue_count(), command.name, before.vhost());
+  if (full) {
+    next = before;
+    changes.erase(changes.begin() + static_cast<std::ptrdiff_t>(changes_before), changes.end());
+  }
+  return full;
+}
+
+}  // namespace
+
+std::optional<refusal> decide(topology& next, const vhost_entry* rules, const topology_command& command,
+                              topology::changes& changes) {
+  if (const auto* declare = std::get_if<declare_queue>(&command))
+    return declare_within_limit(next, rules, with_default_type(*declare, rules), changes);
+  return std::visit([&](const auto& c) { return next.on(c, changes); }, command);
+}
+
+declare_queue with_default_type(declare_queue command, const vhost_entry* rules) {
+  if (rules == nullptr || !rules->what.default_queue_type) return command;
+  const auto& type = *rules->what.default_queue_type;
+  if (type != "classic" && (!command.durable || command.exclusive || command.auto_delete)) return command;
+  auto arguments = decode_table(std::as_bytes(std::span{command.arguments}));
+  if (!arguments || arguments->contains("x-queue-type")) return command;
+  arguments->add("x-queue-type", field_value::of_string(type));
+  std::string encoded;
+  encode_table(*arguments, encoded);
+  command.arguments = encoded.substr(4);  // behind its length
+  return command;
+}
+
+bool is_there(const topology& where, const topology_command& command) {
+  if (const auto* exchange = std::get_if<declare_exchange>(&command))
+    return where.find_exchange(exchange->name) != nullptr;
+  if (const auto* queue = std::get_if<declare_queue>(&command))
+    return where.find_queue(queue->name) != nullptr;
+  return !std::holds_alternative<bind>(command);
+}
+
+refusal being_deleted(const std::string& vhost) {
+  return {refusal::kind::not_allowed, "vhost " + quoted_name(vhost) + " is being deleted"};
+}
+
+}  // namespace posthorn

@@ -1,0 +1,38 @@
+// In a cluster, the actors of virtual hosts and of the access registry decide nothing: they ask for changes here, and get
+// `follow_topology` and `follow_access` for what the cluster has decided, whoever asked (docs/adr/0015-one-schema-that-nodes-follow.md).
+//
+// Proposals are decided and answered in the order of the calls. The answer comes when this node's snapshots show the decision,
+// and those of the other running nodes do, unless they lag. After an error the change may still be made; the error takes long
+// enough to come that the asker may ask again at once.
+//
+// Threads   any. Answers come on the cluster's thread, and none comes when that has stopped.
+#pragma once
+
+#include "access/topology_rules.hpp"
+#include "actors/messages.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+class schema_log {
+public:
+  schema_log() = default;
+  virtual ~schema_log() = default;
+  schema_log(const schema_log&) = delete;
+  schema_log& operator=(const schema_log&) = delete;
+
+  using answer = std::function<void(result<std::vector<command_outcome>>)>;
+
+  // The answer has an outcome for each command.
+  virtual void propose(topology_proposal what, answer told) = 0;
+  // The answer has one outcome. It has changed nothing if the records are no longer of the version `built_on`.
+  virtual void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) = 0;
+  // The other nodes remember these messages too, as far as the links have room.
+  virtual void share(std::string vhost, remember passed) = 0;
+};
+
+}  // namespace posthorn
