@@ -21,6 +21,7 @@
 #include "access/policy.hpp"
 #include "access/unread_definitions.hpp"
 #include "access/user_accounts.hpp"
+#include "mailbox/ids.hpp"
 #include "mailbox/persistent_map.hpp"
 
 #include <boost/json/array.hpp>
@@ -131,12 +132,21 @@ struct begin_passes {
 struct end_passes {
   std::string user;
 };
+// The durable actors of this kind live on this node of the cluster, unless the kind has a home already.
+struct claim_kind {
+  std::string kind;
+  node_number home{};
+};
+// The node has left the cluster, and its kinds have no home.
+struct forget_kinds {
+  node_number home{};
+};
 
 using access_command =
     std::variant<put_user, remove_user, put_permissions, remove_permissions, put_topic_permissions,
                  remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
-                 keep_unread, begin_passes, end_passes>;
+                 keep_unread, begin_passes, end_passes, claim_kind, forget_kinds>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -181,6 +191,9 @@ public:
   // These passes belong to those who have signed in to the dashboard. A new password ends a user's passes, and so does the user's end.
   [[nodiscard]] const pass_book& passes() const noexcept { return *passes_; }
 
+  // Nothing: no node has claimed this kind of durable actors.
+  [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
+
   // That somebody gave the cluster; empty: nobody did.
   [[nodiscard]] std::string cluster_name() const;
   // Objects with `name` and `value`.
@@ -213,6 +226,8 @@ private:
   result<access_answer> apply(const keep_unread& c, touched& out);
   result<access_answer> apply(const begin_passes& c, touched& out);
   result<access_answer> apply(const end_passes& c, touched& out);
+  result<access_answer> apply(const claim_kind& c, touched& out);
+  result<access_answer> apply(const forget_kinds& c, touched& out);
   void end_passes_of(const std::string& user, touched& out);
   // Each says how many entries were taken, and adds what was not to the report.
   std::size_t import_vhosts(const definitions& all, import_report& report, touched& out);
@@ -229,6 +244,7 @@ private:
 
   user_accounts users_;
   persistent_map<vhost_entry_ptr> vhosts_;
+  persistent_map<node_number> kind_homes_;
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const pass_book> passes_ = std::make_shared<const pass_book>();

@@ -20,7 +20,8 @@ namespace json = boost::json;
 
 // A record has these beside what every file of definitions has.
 constexpr std::string_view closing_key = "posthorn-closing", unread_key = "posthorn-unread",
-                           later_key = "posthorn-later", passes_key = "posthorn-passes";
+                           later_key = "posthorn-later", passes_key = "posthorn-passes",
+                           kinds_key = "posthorn-kinds";
 
 // Takes out what the versions before this would call damage: policies with keys, and users with hashes, that mean nothing
 // here. The record has them as a text under a name that those versions pass over, and they open the store as ever.
@@ -151,6 +152,11 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   if (is_closing) out.emplace(closing_key, true);
   if (name.front() == record_kind::node && !unread_->empty()) out.emplace(unread_key, json_text(*unread_));
   if (name.front() == record_kind::node && !passes_->key().empty()) out.emplace(passes_key, passes_->text());
+  if (name.front() == record_kind::node && !kind_homes_.empty()) {
+    json::object homes;
+    kind_homes_.for_each([&](const std::string& kind, node_number home) { homes.emplace(kind, home.value); });
+    out.emplace(kinds_key, json_text(homes));
+  }
   if (!later.policies.empty() || !later.users.empty()) out.emplace(later_key, json_text(to_json(later, "")));
   return json_text(out);
 }
@@ -182,6 +188,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   auto unread = taken_text(fields, unread_key);
   const auto later = taken_text(fields, later_key);
   const auto passes = taken_text(fields, passes_key);
+  const auto homes = taken_text(fields, kinds_key);
   auto content = definitions_in(fields);
   put_back_later(content, definitions_in(later));
   if (!content.report.left_out.empty()) return damaged(content.report.left_out.front());
@@ -199,6 +206,11 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   }
   if (kind == record_kind::node) {
     global_parameters_ = content.global_parameters;
+    kind_homes_ = {};
+    for (const auto& [its_kind, home] : homes) {
+      if (!home.is_int64()) return damaged("the home of a kind is no number");
+      kind_homes_.set(std::string{its_kind}, node_number{static_cast<std::uint64_t>(home.get_int64())});
+    }
     unread_ = std::make_shared<const json::object>(std::move(unread));
     if (auto book = pass_book::of_text(json_text(passes)))
       passes_ = std::make_shared<const pass_book>(std::move(*book));

@@ -1,6 +1,7 @@
 #include "actors/broker.hpp"
 
 #include "actors/broker_events.hpp"
+#include "actors/durable/actor_homes.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/event_exchange.hpp"
 #include "actors/health_history.hpp"
@@ -155,6 +156,12 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
 
 result<void> broker::open_store() {
   const auto& s = settings_;
+  if (std::error_code unknown;
+      !s.others && std::filesystem::exists(s.data_directory / member_file, unknown)) {
+    return refused("the store in " + s.data_directory.string() +
+                   " belongs to a cluster: start the node with its cluster settings (--cluster), and "
+                   "let it go with `posthorn cluster leave` if it is to be alone");
+  }
   std::function<void(std::string_view)> at_point;
   if (!s.faults.crash_at.empty() || s.simulated != nullptr) {
     at_point = [this](std::string_view point) {
@@ -209,6 +216,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.last_binding = recovered.last_binding.value;
   for (const auto& entry : recovered.bin) node.bin.add(entry);
   listen_to_actors();
+  if (auto joined = join_cluster(recovered); !joined) return joined;
   node.committer = std::make_shared<committer_port>(node);
   node.journal = std::make_unique<local_journal>(node);
   auto access = first_access(recovered);
@@ -225,6 +233,18 @@ result<void> broker::prepare(const recovered_store& recovered) {
                          [this](std::string_view name) { return find_vhost(name); }};
   logins_ =
       std::make_unique<password_checker>(node.access, s.passwords, s.password_scheme, s.simulated == nullptr);
+  return {};
+}
+
+result<void> broker::join_cluster(const recovered_store& recovered) {
+  if (!settings_.others) return {};
+  auto& node = runtime_->context;
+  node.others = settings_.others.get();
+  if (auto joined = node.others->join(node, recovered); !joined) return joined;
+  node.last_mailbox = mailbox_at(node.number, id_source::node, recovered.mailbox_count).value;
+  node.last_connection = connections_of(node.number).value;
+  // Another node's queue may still know consumers of the last incarnation.
+  node.last_consumer = consumers_of(node.number).value + (node.incarnation % 256 << 40U);
   return {};
 }
 
@@ -297,6 +317,7 @@ result<void> broker::start_tree(recovered_store recovered) {
 
 void broker::stop(std::string_view how) {
   if (!runtime_) return;
+  if (settings_.others) settings_.others->stop();
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
   logins_->stop();
   keep_event(runtime_->context, "node_stopped", "node", how);
@@ -486,6 +507,9 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
   }
   for (const auto& [name, content] : recovered.vhosts) {
     if (!out.find_vhost(name)) (void)out.on(put_vhost{name, {}, {}, {}, true}, touched);
+  }
+  if (settings_.others) {
+    if (auto claimed = claim_stored_kinds(runtime_->context, out, touched); !claimed) return claimed.error();
   }
   if (touched.empty()) return out;
   std::vector<access_record> records;

@@ -64,6 +64,8 @@ struct broker_settings {
   std::function<void(const recovery_progress&)> on_progress{};
   // Set for a test's node (posthorn/testing.hpp), which runs on the test's thread, in virtual time. Outlives the broker.
   simulation* simulated = nullptr;
+  // Set by cluster_node::prepare. Null: the node is alone.
+  std::shared_ptr<other_nodes> others{};
 };
 
 // Counts what the broker has done since it was started.
@@ -178,6 +180,7 @@ private:
   // The steps of the start, in this order.
   result<void> open_store();
   result<void> prepare(const recovered_store& recovered);
+  result<void> join_cluster(const recovered_store& recovered);
   result<void> start_tree(recovered_store recovered);
 
   void listen_to_actors();

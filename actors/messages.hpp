@@ -250,6 +250,8 @@ struct reply {
 struct consumer_cancelled {
   consumer_id consumer{};
   bool took_too_long = false;
+  bool is_lost =
+      false;  // the queue's node is down: all that the consumer holds went back, and its answers count for nothing
 };
 struct close_connection {
   std::string reason;

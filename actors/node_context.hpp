@@ -8,6 +8,7 @@
 #include "actors/message_tracer.hpp"
 #include "actors/messages.hpp"
 #include "actors/node_figures.hpp"
+#include "actors/other_nodes.hpp"
 #include "actors/queues/bin.hpp"
 #include "actors/queues/publish_budget.hpp"
 #include "actors/runtime/line_budget.hpp"
@@ -98,6 +99,7 @@ class direct_answers;
 class simulation;
 class actor_registry;
 class committer_logic;
+class schema_log;
 
 // The committer's address, with the messages that wait for it (actors/runtime/worker.hpp).
 struct committer_port {
@@ -156,6 +158,16 @@ struct node_context {
   std::atomic<bool> is_store_shared{false};
   // Any thread: to the committer.
   void to_committer(committer_message message) { committer->post(std::move(message)); }
+
+  // The node's place in its cluster, fixed before the first actor. The pointers of a node alone are null.
+  node_number number{};
+  std::uint64_t incarnation = 0;
+  schema_log* schema = nullptr;
+  other_nodes* others = nullptr;
+  // Whether the queue or exchange of this id lives here.
+  [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
+    return others == nullptr || home_of(id) == number;
+  }
 
   // Users, permissions and policies: actors/access_registry.hpp. Fixed before the first actor.
   std::shared_ptr<access_port> access;

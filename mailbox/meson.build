@@ -8,7 +8,7 @@ mailbox_schema_dep = declare_dependency(link_with: mailbox_schema, sources: enve
 
 # Its models run a hundred thousand histories, also in a build with sanitizers, which is not optimized otherwise.
 mailbox = static_library('mailbox',
-  'balance.cpp', 'binding_arguments.cpp', 'binding_choice.cpp', 'carbon_copies.cpp', 'closest_word.cpp',
+  'addressed_message.cpp', 'balance.cpp', 'binding_arguments.cpp', 'binding_choice.cpp', 'carbon_copies.cpp', 'closest_word.cpp',
   'consumer_arguments.cpp', 'consumer_order.cpp', 'cron_schedule.cpp', 'dead_letter.cpp', 'deduplication.cpp', 'delayed.cpp',
   'delivered_properties.cpp', 'envelope.cpp', 'erlang_term.cpp', 'exchange_arguments.cpp', 'exchange_type.cpp',
   'expiration.cpp', 'field_table.cpp', 'headers_index.cpp', 'journal_feed.cpp', 'mailbox.cpp', 'mailbox_aside.cpp',
@@ -23,7 +23,7 @@ mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_i
   dependencies: [boost_dep, mailbox_schema_dep])
 
 mailbox_headers = files(
-  'arrival_times.hpp', 'balance.hpp', 'bin_entry.hpp', 'binding_arguments.hpp', 'binding_choice.hpp', 'carbon_copies.hpp', 'consumer_arguments.hpp',
+  'addressed_message.hpp', 'arrival_times.hpp', 'balance.hpp', 'bin_entry.hpp', 'binding_arguments.hpp', 'binding_choice.hpp', 'carbon_copies.hpp', 'consumer_arguments.hpp',
   'consumer_order.hpp', 'dead_letter.hpp', 'deduplication.hpp', 'delayed.hpp', 'delivered_properties.hpp', 'duration_counts.hpp',
   'envelope.hpp', 'erlang_term.hpp', 'exchange_arguments.hpp', 'exchange_figures.hpp', 'exchange_type.hpp', 'expiration.hpp',
   'field_table.hpp', 'headers_index.hpp', 'ids.hpp', 'journal_feed.hpp', 'mailbox.hpp', 'mailbox_commands.hpp',

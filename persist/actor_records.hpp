@@ -95,6 +95,17 @@ struct seen_write {
   seen_messages::change what;
 };
 
+// The messages that this node has last taken from one outbox of another node. It is written together with them, so that none is
+// taken twice: ADR 16.
+struct receipt {
+  mailbox_id outbox{};
+  node_number from{};
+  std::uint64_t number = 0;           // counts the receipts of this outbox
+  std::vector<sequence_range> taken;  // sequences in the outbox
+
+  friend bool operator==(const receipt&, const receipt&) = default;
+};
+
 // These are written in one transaction with a mailbox's batch, whole or not at all. Writing it again changes nothing, as
 // long as nothing newer of the same actor was written in between. Forgotten actors are forgotten first, so that one turn
 // may replace an actor; then comes the rest, in the order of the fields.
@@ -109,6 +120,7 @@ struct atomic_writes {
   std::vector<seen_write> seen;
   std::vector<bin_entry> binned{};  // parts of entries that come into the bin
   std::vector<bin_id> unbinned{};   // entries of the batch's mailbox that leave it
+  std::vector<receipt> receipts{};
 };
 
 [[nodiscard]] result<void> check_actor_path(std::string_view path);

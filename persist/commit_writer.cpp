@@ -57,6 +57,7 @@ result<void> commit_writer::write_change(const std::string& vhost, const exchang
     if (auto r = txn_.erase(tables_.exchanges, as_key(name_key(vhost, exchange.name))); !r) return r;
   }
   if (exchange.id.value == 0) return {};  // it keeps nothing in the store
+  if (auto r = tables_.receipts.erase(txn_, exchange.id); !r) return r;
   erasures_.add_exchange(exchange.id);
   return erasures_.add_mailbox(txn_, exchange.id);
 }
@@ -73,6 +74,7 @@ result<void> commit_writer::write_change(const std::string&, const queue_removed
     if (auto r = txn_.erase(tables_.queues, id_key{queue.id.value}); !r) return r;
   }
   if (auto r = tables_.deliveries.forget(txn_, queue.id, erased_at_once_max); !r) return r;
+  if (auto r = tables_.receipts.erase(txn_, queue.id); !r) return r;
   if (change.into_bin) return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
   if (auto r = tables_.bin.erase(txn_, queue.id); !r) return r;
   return erasures_.add_mailbox(txn_, queue.id);
@@ -135,6 +137,7 @@ result<void> commit_writer::write_actors(mailbox_writes mailboxes) {
     if (m.with == nullptr) continue;
     if (auto r = tables_.actors.write(txn_, *m.with); !r) return r;
     if (auto r = tables_.seen.write(txn_, m.with->seen); !r) return r;
+    if (auto r = tables_.receipts.write(txn_, m.with->receipts); !r) return r;
     for (const auto& part : m.with->binned) {
       if (auto r = tables_.bin.write(txn_, part); !r) return r;
     }

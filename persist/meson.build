@@ -9,7 +9,7 @@ persist_schema_dep = declare_dependency(link_with: persist_schema, sources: defi
 persist = static_library('persist',
   'access_table.cpp', 'actor_records.cpp', 'actor_tables.cpp', 'archive.cpp', 'backup.cpp', 'bin_table.cpp', 'commit_log.cpp', 'commit_writer.cpp', 'damage_guard.cpp',
   'definitions.cpp', 'directory_lock.cpp', 'environment.cpp', 'file_system.cpp', 'kept_clock.cpp', 'lock_file.cpp',
-  'message_record.cpp', 'past_deliveries_table.cpp', 'pending_erasures.cpp', 'read_ahead.cpp', 'recent_changes.cpp', 'record.cpp',
+  'message_record.cpp', 'past_deliveries_table.cpp', 'pending_erasures.cpp', 'read_ahead.cpp', 'receipt_table.cpp', 'recent_changes.cpp', 'record.cpp',
   'recovery.cpp', 'recovery_definitions.cpp', 'recovery_messages.cpp', 'seen_table.cpp', 'store.cpp', 'store_copy.cpp', 'store_file.cpp',
   'store_full_disk.cpp', 'store_log.cpp', 'store_reading.cpp', 'store_room.cpp', 'store_tables.cpp', 'transaction.cpp',
   'tree_events.cpp', 'trial_read.cpp', 'verify.cpp', 'compaction.cpp',
@@ -21,6 +21,6 @@ persist_dep = declare_dependency(link_with: persist, include_directories: root_i
 persist_headers = files('access_table.hpp', 'actor_records.hpp', 'actor_tables.hpp', 'archive.hpp', 'backup.hpp', 'bin_table.hpp', 'commit_log.hpp', 'commit_request.hpp',
   'commit_writer.hpp', 'damage_guard.hpp', 'definitions.hpp', 'directory_lock.hpp', 'environment.hpp',
   'file_system.hpp', 'flat_message.hpp', 'kept_clock.hpp', 'keys.hpp', 'lock_file.hpp', 'message_record.hpp',
-  'past_deliveries_table.hpp', 'pending_erasures.hpp', 'read_ahead.hpp', 'recent_changes.hpp', 'record.hpp', 'recovered_store.hpp',
+  'past_deliveries_table.hpp', 'pending_erasures.hpp', 'read_ahead.hpp', 'receipt_table.hpp', 'recent_changes.hpp', 'record.hpp', 'recovered_store.hpp',
   'recovery.hpp', 'seen_table.hpp', 'store.hpp', 'store_copy.hpp', 'store_file.hpp', 'store_room.hpp', 'store_tables.hpp',
   'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp', 'compaction.hpp')

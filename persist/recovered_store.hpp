@@ -8,6 +8,7 @@
 #include "mailbox/topology.hpp"
 #include "persist/access_table.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -43,9 +44,18 @@ struct recovered_store {
   std::vector<bin_entry> bin;         // in the order of their mailboxes
   std::vector<access_record> access;  // users and virtual hosts, by name
   mailbox_id last_mailbox{};          // no new mailbox may have this id or a lower one
+  std::uint64_t mailbox_count = 0;    // the highest count in an id that a node has counted itself
   binding_id last_binding{};
   std::uint64_t last_event = 0;  // the number of the last event of the tree of actors; 0: there is none
   std::uint64_t message_count = 0;
+
+  // The store has something under this id.
+  void count_in(mailbox_id id) noexcept {
+    if (source_of(id) == id_source::outbox) return;
+    last_mailbox = std::max(last_mailbox, id);
+    if (source_of(id) == id_source::node)
+      mailbox_count = std::max(mailbox_count, id.value & mailbox_count_max);
+  }
 };
 
 }  // namespace posthorn

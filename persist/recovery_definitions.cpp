@@ -65,7 +65,7 @@ result<void> add_exchange(std::span<const std::byte> bytes, recovered_store& out
   if (!made) return made.error();
   auto& [vhost, exchange] = *made;
   if (exchange.id.value != 0) {
-    out.last_mailbox = std::max(out.last_mailbox, exchange.id);
+    out.count_in(exchange.id);
     out.mailboxes[exchange.id];
     out.stateful_exchanges[exchange.id];
   }
@@ -78,7 +78,7 @@ result<void> add_queue(std::uint64_t id, std::span<const std::byte> bytes, recov
   if (!made) return made.error();
   auto& [vhost, queue] = *made;
   queue.id = {id};
-  out.last_mailbox = std::max(out.last_mailbox, queue.id);
+  out.count_in(queue.id);
   auto& mailbox = out.mailboxes[queue.id];
   if (needs_keys(queue)) mailbox.keys = std::make_shared<recovered_keys>();
   if (auto segments = segments_of(queue))
@@ -120,7 +120,7 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
                                   const erasure_map& erasures, recovered_store& out) {
   for (const auto& [range, last] : erasures) {
     const auto mailbox = range.first;
-    out.last_mailbox = std::max(out.last_mailbox, mailbox);
+    out.count_in(mailbox);
     // New messages must not get sequences that are still to be erased.
     if (const auto found = out.mailboxes.find(mailbox); found != out.mailboxes.end()) {
       found->second.used = std::max(found->second.used, last);
@@ -128,7 +128,7 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
   }
   const auto last_actor = tables.actors.last_mailbox(txn.handle());
   if (!last_actor) return last_actor.error();
-  out.last_mailbox = std::max(out.last_mailbox, *last_actor);
+  out.count_in(*last_actor);
   const auto last_event = tables.events.last_number(txn.handle());
   if (!last_event) return last_event.error();
   out.last_event = *last_event;
@@ -140,7 +140,7 @@ result<void> recover_bin(const read_transaction& txn, const store_tables& tables
   if (!entries) return entries.error();
   out.bin = std::move(*entries);
   for (const auto& entry : out.bin) {
-    out.last_mailbox = std::max(out.last_mailbox, entry.mailbox);
+    out.count_in(entry.mailbox);
     const auto found = out.mailboxes.find(entry.mailbox);
     if (found == out.mailboxes.end()) continue;
     found->second.binned.add(entry.sequences);

@@ -39,7 +39,7 @@ public:
     while (item && *item) {
       if ((*item)->key.size() < sizeof(std::uint64_t)) return odd_key();
       const auto mailbox = message_key::mailbox_of((*item)->key);
-      out_.last_mailbox = std::max(out_.last_mailbox, mailbox);
+      out_.count_in(mailbox);
       const auto found = find_mailbox(mailbox);
       if (!found) return found.error();
       if (*found != nullptr || !bin_of(mailbox).empty()) {
@@ -71,6 +71,7 @@ private:
 
   // The mailbox of a queue, an exchange or an actor; null: the messages belong to nobody.
   result<recovered_mailbox*> find_mailbox(mailbox_id mailbox) {
+    if (source_of(mailbox) == id_source::outbox) return &out_.mailboxes[mailbox];
     auto actor = tables_.actors.actor_of(txn_.handle(), mailbox);
     if (!actor) return actor.error();
     auto found = out_.mailboxes.find(mailbox);

@@ -152,6 +152,9 @@ public:
   // Up to `count_max` events of the tree of actors, the newest first, from the number `from` downwards.
   [[nodiscard]] result<std::vector<tree_event>> read_events(std::uint64_t from, std::size_t count_max) const;
 
+  // Its number is 0 if nothing was taken from that outbox yet.
+  [[nodiscard]] result<receipt> read_receipt(mailbox_id outbox, node_number from) const;
+
   // Nothing: no node has kept any, and the times in the store are those of the wall clock.
   [[nodiscard]] result<std::optional<kept_clock>> read_clock() const;
   result<void> write_clock(const kept_clock& clock);

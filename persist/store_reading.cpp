@@ -93,6 +93,12 @@ result<std::vector<loaded_message>> store::load(mailbox_id mailbox, const load_r
   return out;
 }
 
+result<receipt> store::read_receipt(mailbox_id outbox, node_number from) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.receipts.read(txn->handle(), outbox, from);
+}
+
 result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox empty) const {
   recent_part recent{recent_mutex_, recent_, mailbox, {{0}, {UINT64_MAX}}, SIZE_MAX};
   auto txn = read_transaction::begin(environment_.get());

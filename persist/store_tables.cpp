@@ -41,6 +41,7 @@ result<void> store_tables::open(write_transaction& txn) {
   if (auto r = seen.open(txn); !r) return r;
   if (auto r = deliveries.open(txn); !r) return r;
   if (auto r = bin.open(txn); !r) return r;
+  if (auto r = receipts.open(txn); !r) return r;
   return raise_version(txn, meta);
 }
 

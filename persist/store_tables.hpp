@@ -8,6 +8,7 @@
 #include "persist/actor_tables.hpp"
 #include "persist/bin_table.hpp"
 #include "persist/past_deliveries_table.hpp"
+#include "persist/receipt_table.hpp"
 #include "persist/seen_table.hpp"
 #include "persist/transaction.hpp"
 #include "persist/tree_events.hpp"
@@ -18,7 +19,7 @@ namespace posthorn {
 
 // The version that this code writes. A store of a newer one is refused and left untouched. One of an older version is
 // raised to this one when it is opened.
-inline constexpr std::uint32_t store_version = 7;
+inline constexpr std::uint32_t store_version = 8;
 
 struct store_tables {
   table_id meta = 0, exchanges = 0, queues = 0, bindings = 0, messages = 0;
@@ -28,6 +29,7 @@ struct store_tables {
   seen_table seen;
   past_deliveries_table deliveries;
   bin_table bin;
+  receipt_table receipts;
 
   // Makes the tables that are missing, and raises the version of the store. The handles live on if the transaction commits.
   result<void> open(write_transaction& txn);

@@ -13,6 +13,7 @@
 #include "persist/message_record.hpp"
 #include "persist/past_deliveries_table.hpp"
 #include "persist/pending_erasures.hpp"
+#include "persist/receipt_table.hpp"
 #include "persist/recent_changes.hpp"
 #include "persist/record.hpp"
 #include "persist/seen_table.hpp"
@@ -73,6 +74,7 @@ public:
     read_seen();
     read_deliveries();
     read_bin();
+    read_receipts();
     read_messages();
     return std::move(report_);
   }
@@ -313,6 +315,12 @@ private:
     });
   }
 
+  void read_receipts() {
+    each("receipts", [&](const cursor::item& item) {
+      if (const auto r = read_receipt_record(item); !r) problem("table receipts: " + r.error().text);
+    });
+  }
+
   void read_messages() {
     const auto actors = table("actors");
     std::optional<mailbox_id> current;
@@ -336,7 +344,8 @@ private:
       if (!r) return problem(where + r.error().text);
       if (current != mailbox) {
         current = mailbox;
-        known = mailboxes_.contains(mailbox) || look_up(actors, id_key{mailbox.value}).has_value();
+        known = mailboxes_.contains(mailbox) || source_of(mailbox) == id_source::outbox ||
+                look_up(actors, id_key{mailbox.value}).has_value();
       }
       if (covers(erasures_, mailbox, at) || is_erased_in_log(mailbox, at) || !known) {
         ++report_.to_be_erased;

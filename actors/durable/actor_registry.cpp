@@ -1,5 +1,7 @@
 #include "actors/durable/actor_registry.hpp"
 
+#include "actors/access_registry.hpp"
+#include "actors/durable/actor_homes.hpp"
 #include "actors/durable/durable_actor.hpp"
 #include "actors/durable/history.hpp"
 #include "actors/durable/reminders.hpp"
@@ -32,6 +34,11 @@ queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name) 
   return made;
 }
 
+queue_ptr actor_definition(node_context& node, std::string name) {
+  const auto id = id_of_actor(name);
+  return actor_definition(node, id, std::move(name));
+}
+
 actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
                                std::map<mailbox_id, recovered_mailbox> mailboxes)
     : node_{node},
@@ -41,6 +48,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       mailboxes_{std::move(mailboxes)} {
   node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
   clients_ = supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
+  if (node.others != nullptr) homes_ = std::make_unique<actor_homes>(node, *clients_, mailboxes_);
   child_definition clients;
   clients.spec.name = "clients";
   clients.as_supervisor = clients_;
@@ -74,6 +82,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
   std::vector<std::shared_ptr<supervisor>> members;
   for (const auto& kind : kinds) {
     if (auto checked = check_kind(*kind); !checked) return checked;
+    if (auto claimed = homes_ ? homes_->claim(kind->name) : result<void>{}; !claimed) return claimed;
     auto made = supervisor::make(node_.system, {.how = strategy::dynamic}, {}, node_.on_supervision_event);
     if (!made) return made.error();
     members.push_back(std::move(*made));
@@ -174,6 +183,10 @@ const actor_registry::kind_entry* actor_registry::kind_of(std::string_view name)
 std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
   if (name.find('/') == std::string_view::npos) return nullptr;
   if (router_table::is_name(name)) return routers_.forwarding_port(name);
+  if (homes_) {
+    const auto home = homes_->home_of(name);
+    if (home != node_.number) return home ? homes_->proxy_for(name, *home) : nullptr;
+  }
   const std::lock_guard guard{mutex_};
   std::string key{name};
   if (const auto found = awake_.find(key); found != awake_.end()) return found->second;
@@ -188,12 +201,14 @@ std::shared_ptr<queue_port> actor_registry::find_awake(std::string_view name) co
 }
 
 bool actor_registry::knows(std::string_view name) const {
+  if (homes_) return !is_name_of_client(name) && homes_->home_of(name).has_value();
   const std::lock_guard guard{mutex_};
   return kind_of(name) != nullptr;
 }
 
 queue_ptr actor_registry::definition_of(std::string_view name) {
   if (!knows(name)) return nullptr;
+  if (homes_) return actor_definition(node_, std::string{name});
   const auto awake = find(name);
   return awake ? actor_definition(node_, awake->id, std::string{name}) : nullptr;
 }
@@ -328,6 +343,14 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() co
       out.push_back(port_of(**queue).shared_from_this());
   }
   return out;
+}
+
+std::optional<node_number> actor_registry::home_of_kind(std::string_view kind) const {
+  return homes_ ? node_.access->snapshot()->home_of_kind(kind) : std::nullopt;
+}
+
+std::optional<node_number> actor_registry::home_of_actor(std::string_view name) const {
+  return homes_ ? homes_->home_of(name) : std::nullopt;
 }
 
 std::shared_ptr<const actor_kind> actor_registry::find_kind(std::string_view kind) const {

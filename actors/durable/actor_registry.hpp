@@ -22,10 +22,13 @@
 namespace posthorn {
 
 class supervisor;
+class actor_homes;
 struct reminder_port;
 
 // An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
 [[nodiscard]] queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name);
+// The same in a cluster, where the actor may live on any node.
+[[nodiscard]] queue_ptr actor_definition(node_context& node, std::string name);
 
 class actor_registry {
 public:
@@ -80,6 +83,11 @@ public:
   // The queues where the kinds' dead letters are kept, as far as they are there.
   [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const;
 
+  // The node of the cluster where the actors of a kind live, or the actor of a name. Nothing: no node has the kind, or this one
+  // is alone.
+  [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
+  [[nodiscard]] std::optional<node_number> home_of_actor(std::string_view name) const;
+
   // Null: this program has no kind of this name.
   [[nodiscard]] std::shared_ptr<const actor_kind> find_kind(std::string_view kind) const;
   void each_kind(const std::function<void(const actor_kind&, const kind_figures&)>& visit) const;
@@ -107,6 +115,7 @@ private:
   std::shared_ptr<supervisor> tree_, clients_;
   std::shared_ptr<reminder_port> reminders_;
   router_table routers_;
+  std::unique_ptr<actor_homes> homes_;  // null: the node is alone
 
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, kind_entry, std::less<>> kinds_;

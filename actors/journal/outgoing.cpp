@@ -1,6 +1,7 @@
 #include "actors/journal/outgoing.hpp"
 
 #include "actors/queues/vhost.hpp"
+#include "mailbox/addressed_message.hpp"
 #include "mailbox/delayed.hpp"
 #include "mailbox/topology.hpp"
 
@@ -10,9 +11,16 @@
 namespace posthorn {
 
 bool outgoing::add(queue_port& to, const envelope_ptr& message, std::int64_t now) {
+  if (to.shared_outbox) [[unlikely]]
+    return add_here(*to.shared_outbox, with_address(to.origin->name, *message), now);
+  return add_here(to, message, now);
+}
+
+bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_t now) {
   // A stream stores every message, with the time at which it came; an exchange stores each that waits in it, with the time at
-  // which it is due.
-  const bool to_be_stored = to.durable && (message->persistent() || to.stream || to.delays);
+  // which it is due. An outbox stores all, so that they have one order and take no memory while they wait.
+  const bool to_be_stored =
+      to.is_proxy() || (to.durable && (message->persistent() || to.stream || to.delays));
   std::optional<sequence> at;
   if (to_be_stored) {
     at = to.reserve();
@@ -47,6 +55,7 @@ void outgoing::append(outgoing&& later) {
   move_all(writes.seen, later.writes.seen);
   move_all(writes.binned, later.writes.binned);
   move_all(writes.unbinned, later.writes.unbinned);
+  move_all(writes.receipts, later.writes.receipts);
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);
@@ -64,7 +73,7 @@ void outgoing::note_passage(const std::shared_ptr<vhost_port>& vhost,
 void outgoing::hand_over() {
   for (auto& p : parcels) p.to->post(std::move(p.messages));
   parcels.clear();
-  for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer);
+  for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer->routing_key(), answer);
   if (passed.empty()) return;
   if (const auto vhost = histories.lock()) vhost->post(remember{std::exchange(passed, {})});
 }

@@ -27,8 +27,8 @@ public:
 
   // Any thread.
   [[nodiscard]] virtual bool is_address(std::string_view name) const noexcept = 0;
-  // The message's routing key is the address; who is gone gets nothing.
-  virtual void answer(const envelope_ptr& message) const = 0;
+  // A client that is gone gets nothing.
+  virtual void answer(std::string_view address, const envelope_ptr& message) const = 0;
 };
 
 struct outgoing {
@@ -49,7 +49,8 @@ struct outgoing {
   [[nodiscard]] bool empty() const noexcept {
     return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
-           writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty();
+           writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
+           writes.receipts.empty();
   }
   // False: the mailbox is closed. `now` in milliseconds since 1970.
   [[nodiscard]] bool add(queue_port& to, const envelope_ptr& message, std::int64_t now);
@@ -60,6 +61,9 @@ struct outgoing {
   void append(outgoing&& later);
   // Everything is durable: tells the mailboxes and exchanges that it is for.
   void hand_over();
+
+private:
+  [[nodiscard]] bool add_here(queue_port& to, const envelope_ptr& message, std::int64_t now);
 };
 
 // The queues to which a message goes from the exchange that it names, with its own routing key. None if there is no such

@@ -28,6 +28,7 @@ const child_spec queue_supervision{.name = "",
                                    .budget = restart_intensity{1000, std::chrono::seconds{10}}};
 
 std::unique_ptr<mailbox_logic> make_logic(queue_port& port, const recovered_mailbox& recovered) {
+  if (port.is_proxy()) return port.origin->node.others->make_outbox(port, recovered);
   return port.stream ? make_stream_logic(port, recovered) : make_queue_logic(port, recovered);
 }
 
@@ -107,6 +108,27 @@ mailbox_rules rules_now(const queue_definition& queue, const std::string& vhost,
 
 }  // namespace
 
+// An outbox that was empty at the start does not know its last sequence, and a receipt may still name that.
+void make_proxy(queue_port& port) {
+  port.remote_home = home_of(port.id);
+  port.last_sequence = std::max(port.last_sequence.load(), port.origin->node.incarnation << 42U);
+}
+
+std::shared_ptr<queue_port> add_outbox(node_context& node, supervisor& under, mailbox_id id,
+                                       const recovered_mailbox& recovered) {
+  auto port = std::make_shared<queue_port>();
+  const auto name = "outbox-" + std::to_string(id.value);
+  port->origin =
+      std::make_unique<const queue_origin>(queue_origin{node, *node.journal, node.actors_vhost, name});
+  port->described = "an outbox for actors";
+  port->id = id;
+  port->durable = true;
+  make_proxy(*port);
+  port->state = make_logic(*port, recovered);
+  under.add(child_of(node, port, queue_supervision, name, "outbox"));
+  return port;
+}
+
 std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<vhost_port>& vhost,
                                       const queue_definition& queue, const recovered_mailbox& recovered) {
   auto port = std::make_shared<queue_port>();
@@ -119,8 +141,9 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
   port->set_rules(rules_now(queue, vhost->name(), node));
   port->is_quorum = port->rules()->quorum;
   if (port->rules()->stream) port->stream = std::make_unique<stream_figures>();
-  auto child = child_of(node, port, queue_supervision, queue.name, "queue");
-  if (recovered.count == 0 && recovered.binned.empty() && !port->rules()->expires) {
+  if (!node.is_home(queue.id)) make_proxy(*port);
+  auto child = child_of(node, port, queue_supervision, queue.name, port->is_proxy() ? "outbox" : "queue");
+  if (recovered.count == 0 && recovered.binned.empty() && (!port->rules()->expires || port->is_proxy())) {
     port->is_wanted = false;
     child.is_wanted = [weak = std::weak_ptr<queue_port>{port}] {
       const auto alive = weak.lock();

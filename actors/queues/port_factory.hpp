@@ -19,6 +19,12 @@ class supervisor;
                                                     const queue_definition& queue,
                                                     const recovered_mailbox& recovered);
 
+// Turns a new port into the proxy of a mailbox that lives on the node that its id names.
+void make_proxy(queue_port& port);
+// An outbox that durable actors of another node share.
+[[nodiscard]] std::shared_ptr<queue_port> add_outbox(node_context& node, supervisor& under, mailbox_id id,
+                                                     const recovered_mailbox& recovered);
+
 // Puts into force what policies say of the queue by now. Called by its vhost's actor.
 void apply_policies_to(const queue_definition& queue, const std::string& vhost, node_context& node);
 

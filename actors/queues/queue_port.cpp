@@ -24,6 +24,14 @@ bool is_small(const queue_message& message) noexcept {
   return std::holds_alternative<journal_written>(message);
 }
 
+// A proxy port keeps these for its outbox.
+bool is_for_outbox(const queue_message& message) noexcept {
+  if (const auto* messages = std::get_if<arrived>(&message)) return messages->unstored.empty();
+  return std::holds_alternative<journal_written>(message) ||
+         std::holds_alternative<journal_unwritten>(message) ||
+         std::holds_alternative<finish_queue>(message) || std::holds_alternative<queue_removed_now>(message);
+}
+
 }  // namespace
 
 queue_port::queue_port() = default;
@@ -42,6 +50,11 @@ void queue_port::make_figures() {
 }
 
 void queue_port::post(queue_message message) {
+  if (is_proxy() && !is_for_outbox(message)) [[unlikely]] {
+    std::vector<proxied_message> one;
+    one.push_back({shared_from_this(), std::move(message)});
+    return origin->node.others->forward(std::move(one));
+  }
   const run_here::brief_ones mark{is_brief.load(std::memory_order_relaxed) && is_small(message)};
   if (in.post(std::move(message))) {
     if (!is_wanted.load(std::memory_order_relaxed)) [[unlikely]]
@@ -98,6 +111,7 @@ void queue_port::abandon() {
 }
 
 bool queue_port::is_full() const noexcept {
+  if (is_proxy()) return false;  // its outbox waits for room
   const auto now = rules();
   return now->on_overflow != mailbox_rules::overflow::drop_head &&
          ((now->length_max && ready.load(std::memory_order_relaxed) >= *now->length_max) ||

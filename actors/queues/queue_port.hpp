@@ -138,6 +138,11 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::unique_ptr<stream_figures> stream;  // null: it is none
   std::string described;                   // "queue 'q' in vhost '/'"
 
+  // The mailbox lives on this other node, and the actor behind the port is its outbox (actors/other_nodes.hpp).
+  std::optional<node_number> remote_home;
+  [[nodiscard]] bool is_proxy() const noexcept { return remote_home.has_value(); }
+  std::shared_ptr<queue_port> shared_outbox;  // the proxy of a durable actor has no outbox of its own
+
   std::string path;  // of the durable actor whose mailbox this is; empty: it is a queue or an exchange
   // A message that comes when the durable actor has fallen asleep goes this way, to whoever has its name then. False, and the
   // message is left as it was: this program has no such kind of actors. Null for a queue.

@@ -540,11 +540,16 @@ std::shared_ptr<queue_port> add_exchange_actor(node_context& node, const std::sh
   port->durable = exchange.durable;
   port->delays = exchange.type == exchange_type::delayed;
   port->last_sequence = std::max(recovered.last, recovered.used).value;
-  port->state = std::make_unique<exchange_logic>(*port, exchange, recovered, kept);
+  if (node.is_home(exchange.id)) {
+    port->state = std::make_unique<exchange_logic>(*port, exchange, recovered, kept);
+  } else {
+    make_proxy(*port);
+    port->state = node.others->make_outbox(*port, recovered);
+  }
   child_definition child;
   child.spec = exchange_actor_rules;
   child.spec.name = path_part(exchange.name);
-  child.kind = "exchange";
+  child.kind = port->is_proxy() ? "outbox" : "exchange";
   const std::weak_ptr<queue_port> weak = port;
   child.start = [&node, weak]() -> caf::actor {
     const auto alive = weak.lock();

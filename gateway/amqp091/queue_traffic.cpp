@@ -124,16 +124,25 @@ queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
 
 void queue_traffic::send() {
   if (parcel_count_ == 0) return;
+  std::vector<proxied_message> for_others;
+  const auto post = [&](queue_port& queue, auto& message) {
+    if (!queue.is_proxy()) return queue.post(std::exchange(message, {}));
+    for_others.push_back({queue.shared_from_this(), std::exchange(message, {})});
+  };
   for (std::size_t i = 0; i < parcel_count_; ++i) {
     auto& p = parcels_[i];
     auto& queue = port_of(*p.queue);
     if (!p.publishes.messages.empty()) {
       p.publishes.from = self_;
       p.publishes.by = client_;
-      queue.post(std::exchange(p.publishes, {}));
+      post(queue, p.publishes);
     }
-    if (!p.answers.answers.empty() || !p.answers.grants.empty()) queue.post(std::exchange(p.answers, {}));
+    if (!p.answers.answers.empty() || !p.answers.grants.empty()) post(queue, p.answers);
     p.queue.reset();
+  }
+  if (!for_others.empty()) {
+    auto& others = *for_others.front().to->origin->node.others;
+    others.forward(std::move(for_others));
   }
   parcel_count_ = turns_gathered_ = 0;
   parcel_index_.clear();

@@ -42,7 +42,8 @@ struct channel_holder {
   bool consuming = false;
   bool cancels = false;  // the client has asked for its end, and hears of it by `basic.cancel-ok` alone
   bool in_use = false;
-  bool counts = false;  // its queue is a quorum queue, which says how often a message came back [amqp 48]
+  bool is_lost = false;  // its queue's node was down: what it holds went back, whatever the client answers
+  bool counts = false;   // its queue is a quorum queue, which says how often a message came back [amqp 48]
   bool tells_offsets = false;  // its queue is a stream [amqp 55]
   bool shares_limit = false;   // what it holds counts in the limit of its channel [amqp 44]
   bool exclusive = false;

@@ -40,6 +40,12 @@ std::string new_address() {
   return out += padding;
 }
 
+constexpr std::size_t node_letters_at = reply_queue.size() + 1;
+
+node_number node_in(std::string_view address) {
+  return {letters.find(address[node_letters_at]) * 64 + letters.find(address[node_letters_at + 1])};
+}
+
 }  // namespace
 
 bool is_reply_address(std::string_view name) noexcept {
@@ -54,6 +60,10 @@ bool is_reply_address(std::string_view name) noexcept {
 }
 
 bool reply_consumer::deliver_reply(envelope_ptr message) {
+  if (by_way_of != nullptr) {
+    by_way_of->answer(node_in(address), address, std::move(message));
+    return true;
+  }
   const auto size = message->footprint();
   if (under_way.fetch_add(size, std::memory_order_relaxed) > under_way_max) {
     under_way.fetch_sub(size, std::memory_order_relaxed);
@@ -71,6 +81,10 @@ bool reply_consumer::deliver_reply(envelope_ptr message) {
 reply_consumer_ptr reply_addresses::add(connection_actor at, consumer_id id) {
   auto made = std::make_shared<reply_consumer>();
   made->address = new_address();
+  if (others_ != nullptr) {
+    made->address[node_letters_at] = letters[self_.value / 64];
+    made->address[node_letters_at + 1] = letters[self_.value % 64];
+  }
   made->at = std::move(at);
   made->id = id;
   const std::lock_guard guard{mutex_};
@@ -88,6 +102,13 @@ void reply_addresses::remove(const reply_consumer& gone) {
 }
 
 reply_consumer_ptr reply_addresses::find(std::string_view address) const {
+  if (others_ != nullptr && is_reply_address(address) && node_in(address) != self_) {
+    if (!others_->is_up(node_in(address))) return nullptr;
+    auto far = std::make_shared<reply_consumer>();
+    far->address = address;
+    far->by_way_of = others_;
+    return far;
+  }
   const std::lock_guard guard{mutex_};
   const auto found = consumers_.find(address);
   return found == consumers_.end() ? nullptr : found->second;
@@ -99,7 +120,8 @@ void reply_addresses::route(std::string_view routing_key, std::span<const std::b
     if (!is_reply_address(key)) return;
     out.known = true;
     auto found = find(key);
-    if (found && std::find(out.consumers.begin(), out.consumers.end(), found) == out.consumers.end()) {
+    const auto is_same = [&](const reply_consumer_ptr& known) { return known->address == key; };
+    if (found && std::none_of(out.consumers.begin(), out.consumers.end(), is_same)) {
       out.consumers.push_back(std::move(found));
     }
   };

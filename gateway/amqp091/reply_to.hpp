@@ -3,6 +3,7 @@
 // way of the default exchange, on any connection of the node, goes straight to the asker, through no queue.
 //
 //   address   amq.rabbitmq.reply-to.<21 letters>.<22 letters>==, 256 random bits: who does not know it cannot guess it
+//             In a cluster, the first two letters are the number of the node.
 //
 // An address lives as long as its consumer: until the consumer is cancelled or its channel ends. What is published to it
 // afterwards counts as routed, and is gone. A reply is in memory only. One for which its receiver has no room, because it
@@ -42,6 +43,7 @@ struct reply_consumer {
   std::string address;
   connection_actor at;
   consumer_id id{};
+  other_nodes* by_way_of = nullptr;  // it waits on the node that its address names; null: on this one
   std::atomic<std::size_t> under_way{0};
 
   // Any thread. False: there is no room for it, and it is gone.
@@ -60,23 +62,28 @@ struct reply_route {
 // All consumers of a node that wait for replies. Durable actors answer them, too.
 class reply_addresses final : public direct_answers {
 public:
+  explicit reply_addresses(other_nodes* others = nullptr, node_number self = {})
+      : others_{others}, self_{self} {}
+
   [[nodiscard]] bool is_address(std::string_view name) const noexcept override {
     return is_reply_address(name);
   }
-  void answer(const envelope_ptr& message) const override {
-    if (const auto to = find(message->routing_key())) (void)to->deliver_reply(message);
+  void answer(std::string_view address, const envelope_ptr& message) const override {
+    if (const auto to = find(address)) (void)to->deliver_reply(message);
   }
 
   // Adds a consumer with a new address.
   [[nodiscard]] reply_consumer_ptr add(connection_actor at, consumer_id id);
   void remove(const reply_consumer& gone);
-  // Null: it is gone, or never was.
+  // Null: it is gone, or never was. One of another node counts as there while that node is up.
   [[nodiscard]] reply_consumer_ptr find(std::string_view address) const;
 
   // Finds the consumers that the routing keys of a message name. It was published to the default exchange.
   void route(std::string_view routing_key, std::span<const std::byte> properties, reply_route& out) const;
 
 private:
+  other_nodes* others_;  // null: the node is alone
+  node_number self_;
   mutable std::mutex mutex_;
   std::unordered_map<std::string_view, reply_consumer_ptr> consumers_;  // by their own address
 };

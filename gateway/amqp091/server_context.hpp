@@ -43,7 +43,8 @@ struct server_context {
   std::atomic<std::uint64_t> connections{0}, channels{0};
   std::atomic<std::uint64_t> turns_cut{0};
   connection_counts counts{};
-  std::shared_ptr<reply_addresses> replies = std::make_shared<reply_addresses>();
+  std::shared_ptr<reply_addresses> replies =
+      std::make_shared<reply_addresses>(node.context().others, node.context().number);
   std::shared_ptr<supervisor> connections_supervisor{};  // fixed before the first connection
   net::current_tls tls{};
   headers_told oversized{};

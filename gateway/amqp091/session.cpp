@@ -407,6 +407,8 @@ void session::on(reply& message) {
   if (committing_ != nullptr) [[unlikely]] {
     // Each queue that had answers of the transaction says that they are written.
     if (message.token != requests_.last_token()) return;
+    const auto* no = std::get_if<refusal>(&message.what);
+    if (no != nullptr && no->why == refusal::kind::resource_error) committing_->tx->refuse();
     committing_->tx->on_written();
     return go_on_with_commit();
   }

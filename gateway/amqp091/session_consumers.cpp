@@ -71,6 +71,12 @@ bool session::limit_channel(channel& c, std::uint16_t most) {
     }
   } else if (c.limit != nullptr) {
     c.limit->change(most);
+    // Other nodes have a copy of the limit.
+    send_gathered();
+    for (const auto& h : c.holders) {
+      if (h.in_use && h.shares_limit && port_of(*h.queue).is_proxy())
+        port_of(*h.queue).post(share_limit{{}, 0, c.limit, {}});
+    }
   }
   send(c.number, method::basic_qos_ok{});
   return true;
@@ -189,7 +195,7 @@ bool session::on(channel& c, const method::basic_get& m) {
   std::uint32_t index = 0;
   for (; index < c.holders.size(); ++index) {
     const auto& h = c.holders[index];
-    if (h.in_use && h.tag.empty() && h.queue->id == (*queue)->id) break;
+    if (h.in_use && !h.is_lost && h.tag.empty() && h.queue->id == (*queue)->id) break;
   }
   if (index == c.holders.size()) {
     channel_holder made;
@@ -345,6 +351,7 @@ void session::on(const consumer_cancelled& message) {
   const auto* found = traffic_.find(message.consumer);
   if (found == nullptr) return;
   auto& c = static_cast<channel&>(*found->channel);
+  if (message.is_lost) c.holders[found->index].is_lost = true;
   const bool is_known_to_cancel = terms_.wants_cancel_notify || c.holders[found->index].cancels;
   if (!message.took_too_long || is_known_to_cancel) return end_consumer(c, found->index);
   // The deliveries that it did not answer in time went back, and it gets no more [amqp 54]. RabbitMQ shows this time,

@@ -1,6 +1,7 @@
 // A client's requests about exchanges, queues and bindings.
 #include "gateway/amqp091/session.hpp"
 
+#include "actors/durable/actor_homes.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/names.hpp"
@@ -57,7 +58,7 @@ queue_ptr session::actor_named(std::string_view name) const {
   auto port = node.actors->find(name);
   if (!port) return nullptr;
   auto mailbox = std::make_shared<queue_definition>();
-  mailbox->id = port->id;
+  mailbox->id = node.others != nullptr ? id_of_actor(name) : port->id;  // as its bindings have it
   mailbox->name = name;
   mailbox->durable = mailbox->of_actor = true;
   mailbox->port = std::move(port);

@@ -135,6 +135,7 @@ void session::go_on_with_commit() {
     c.delivered.answer_aside(given->which, [&](const delivery_ledger::entry& e) {
       ++count;
       const auto& queue = c.holders[e.holder].queue;
+      if (c.holders[e.holder].is_lost) tx.refuse();
       if (!comes_back(given->how) && queue->durable) tx.wait_for(queue);
       traffic_.answer(c, e, given->how);
     });

@@ -95,6 +95,8 @@ public:
   void on_written() {
     if (unwritten_ != 0) --unwritten_;
   }
+  // A part of it has not taken effect for certain, because a queue's node is down.
+  void refuse() noexcept { refused_ = true; }
   // How the commit ended; nothing: it has not. From then on the transaction gathers again.
   enum class verdict : std::uint8_t { complete, partial };
   [[nodiscard]] std::optional<verdict> take_verdict();
