@@ -7,6 +7,14 @@
 
 namespace posthorn {
 
+namespace {
+
+std::atomic<std::uint64_t> last_limit{0};
+
+}  // namespace
+
+channel_limit::channel_limit(std::uint32_t most) noexcept : number_{++last_limit}, most_{most} {}
+
 std::uint64_t channel_limit::room() const noexcept {
   if (most_ == 0) return std::numeric_limits<std::uint64_t>::max();
   return held_ < most_ ? most_ - held_ : 0;

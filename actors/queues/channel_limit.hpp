@@ -19,7 +19,10 @@ struct queue_port;
 
 class channel_limit {
 public:
-  explicit channel_limit(std::uint32_t most) noexcept : most_{most} {}
+  explicit channel_limit(std::uint32_t most) noexcept;
+
+  // No other limit of this process has the same; other nodes know their copies by it.
+  [[nodiscard]] std::uint64_t number() const noexcept { return number_; }
 
   // Consumers may hold so many from now on; 0: no limit. What is held already counts, and nothing is taken back.
   void change(std::uint32_t most);
@@ -47,6 +50,7 @@ private:
   std::uint64_t leave_row(const queue_port& who);
   void wake(std::unique_lock<std::mutex> guard);
 
+  const std::uint64_t number_;
   std::mutex mutex_;  // guards all
   std::uint64_t most_;
   std::uint64_t held_ = 0;

@@ -1,0 +1,189 @@
+#include "cluster/cluster_node.hpp"
+
+#include "access/access_record.hpp"
+#include "actors/broker.hpp"
+#include "actors/durable/actor_registry.hpp"
+#include "cluster/links/tcp_links.hpp"
+#include "cluster/queues/outbox.hpp"
+#include "cluster/queues/remote_queues.hpp"
+#include "cluster/schema/shared_schema.hpp"
+#include "persist/file_system.hpp"
+
+#include <algorithm>
+#include <fstream>
+#include <future>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// A member that starts again waits so long for a majority, and then serves what its store has.
+constexpr std::chrono::seconds majority_wait_max{3};
+
+// Whether the store has anything that a new one has not, and that would be lost if it took another node's schema.
+bool has_content(const node_context& node, const recovered_store& recovered) {
+  const auto is_own = [](const access_record& record) {
+    if (record.name == record_name(record_kind::vhost, "/"))
+      return record.text->find("policies") != std::string::npos;
+    return record.name != record_name(record_kind::user, "guest") && record.name.front() != record_kind::node;
+  };
+  const auto actors = node.store.actor_paths(actor_registry::path_of(""), "", 1);
+  return !recovered.vhosts.empty() || !recovered.bin.empty() || !actors || !actors->empty() ||
+         std::any_of(recovered.access.begin(), recovered.access.end(), is_own);
+}
+
+result<void> mark_as_member(const std::filesystem::path& file) {
+  if (!std::ofstream{file}) return overloaded("cannot make " + file.string() + ": is the disk full?");
+  return sync_directory(file.parent_path());
+}
+
+class running_member final : public cluster_node, public other_nodes {
+public:
+  running_member(cluster_settings cluster, const broker_settings& settings, std::function<void()> on_removed)
+      : settings_{std::move(cluster)},
+        name_{settings.node_name},
+        directory_{settings.data_directory},
+        on_removed_{std::move(on_removed)} {}
+
+  result<void> join(node_context& node, const recovered_store& recovered) override {
+    log_ = [log = node.log](severity how, const std::string& text) {
+      log(static_cast<node_context::severity>(how), text);
+    };
+    std::error_code unknown;
+    was_member_ = std::filesystem::exists(directory_ / member_file, unknown);
+    if (!was_member_ && recovered.last_mailbox.value > mailbox_count_max) {
+      return refused("the store in " + directory_.string() +
+                     " is a copy from a cluster, and can only run alone: leave out the cluster settings, or "
+                     "begin with an empty directory and import its definitions");
+    }
+    if (auto made = make_parts(node, recovered); !made) return made;
+    links_->start();
+    is_running_ = true;
+    if (auto joined = is_member_.get_future().get(); !joined) return joined;
+    node.number = group_->members()->self;
+    node.incarnation = links_->self().incarnation;
+    node.schema = &schema_->for_actors();
+    return was_member_ ? result<void>{} : mark_as_member(directory_ / member_file);
+  }
+
+  void serve(broker& running) override {
+    auto current = is_current_.get_future();
+    links_->post([this, &running] {
+      queues_->attach(running);
+      schema_->attach(running, [this] { end_waiting(); });
+      links_->serve();
+    });
+    while (current.wait_for(majority_wait_max) != std::future_status::ready) {
+      if (!was_member_) continue;
+      return log_(severity::warning,
+                  "no majority of the cluster answers: the node serves the queues that it can reach, and "
+                  "refuses changes of "
+                  "the schema until more nodes run");
+    }
+    // Its first clients shall find the queues of every node that runs.
+    auto met = has_met_.get_future();
+    links_->post([this] { await_sessions(links_->now() + std::chrono::seconds{1}); });
+    met.wait();
+  }
+
+  void stop() override {
+    if (!std::exchange(is_running_, false)) return;
+    links_->stop();
+    queues_->detach();
+    schema_->detach();
+  }
+
+  [[nodiscard]] links& network() noexcept override { return *links_; }
+  [[nodiscard]] schema_group& group() noexcept override { return *group_; }
+  [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
+  [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
+
+  [[nodiscard]] std::string name_of(node_number node) const override {
+    const auto all = group_->members();
+    const auto* found = all->find(node);
+    return found != nullptr ? found->name : std::string{};
+  }
+  [[nodiscard]] bool is_up(node_number node) const override { return queues_->is_up(node); }
+  void forward(std::vector<proxied_message> messages) override { queues_->forward(std::move(messages)); }
+  void answer(node_number at, std::string address, envelope_ptr message) override {
+    queues_->answer(at, {std::move(address), std::move(message)});
+  }
+  [[nodiscard]] std::unique_ptr<mailbox_logic> make_outbox(queue_port& port,
+                                                           const recovered_mailbox& recovered) override {
+    return cluster::make_outbox(port, recovered, queues_->outboxes());
+  }
+
+private:
+  result<void> make_parts(node_context& node, const recovered_store& recovered) {
+    auto directory = open_cluster_directory(directory_, name_);
+    if (!directory) return directory.error();
+    auto opened = tcp_links::open(settings_, identity_of(**directory), log_);
+    if (!opened) return opened.error();
+    links_ = std::move(*opened);
+    schema_ = shared_schema::make(*links_, log_);
+    queues_ = std::make_unique<remote_queues>(node, *links_, *schema_);
+    auto group =
+        schema_group::start({.network = *links_,
+                             .machine = *schema_,
+                             .directory = std::move(*directory),
+                             .self = links_->self(),
+                             .settings = settings_,
+                             .has_content = has_content(node, recovered),
+                             .log = log_,
+                             .on_member = [this](const result<void>& how) { is_member_.set_value(how); },
+                             .on_removed = [this] { on_removed(); },
+                             .on_fatal = node.on_fatal});
+    if (!group) return group.error();
+    group_ = std::move(*group);
+    schema_->use(*group_);
+    return {};
+  }
+
+  // The following run on the cluster's thread.
+
+  void on_removed() {
+    if (on_removed_) on_removed_();
+    end_waiting();
+  }
+  void end_waiting() {
+    if (!std::exchange(has_waited_, true)) is_current_.set_value();
+  }
+
+  // A member with which there is a session is up in a moment, unless it still reads its store.
+  void await_sessions(std::chrono::milliseconds deadline) {
+    const auto all = group_->members();
+    const auto sessions = links_->figures();
+    const bool some_come = std::any_of(all->members.begin(), all->members.end(), [&](const member& one) {
+      return !is_up(one.number) && std::any_of(sessions.begin(), sessions.end(),
+                                               [&](const auto& s) { return s.peer.store == one.store; });
+    });
+    if (!some_come || links_->now() >= deadline) return has_met_.set_value();
+    links_->after(std::chrono::milliseconds{2}, [this, deadline] { await_sessions(deadline); });
+  }
+
+  const cluster_settings settings_;
+  const std::string name_;
+  const std::filesystem::path directory_;
+  const std::function<void()> on_removed_;
+  logger log_;
+  bool was_member_ = false, is_running_ = false;  // belong to the thread that starts and stops the broker
+  bool has_waited_ = false;                       // belongs to the cluster's thread
+  std::promise<result<void>> is_member_;
+  std::promise<void> is_current_, has_met_;
+
+  std::unique_ptr<tcp_links> links_;
+  std::unique_ptr<shared_schema> schema_;
+  std::unique_ptr<remote_queues> queues_;
+  std::unique_ptr<schema_group> group_;
+};
+
+}  // namespace
+
+std::shared_ptr<cluster_node> cluster_node::prepare(cluster_settings cluster, broker_settings& settings,
+                                                    std::function<void()> on_removed) {
+  auto made = std::make_shared<running_member>(std::move(cluster), settings, std::move(on_removed));
+  settings.others = made;
+  return made;
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,177 @@
+#include "cluster/queues/outbox.hpp"
+
+#include "actors/durable/actor_homes.hpp"
+#include "actors/durable/actor_registry.hpp"
+#include "actors/journal/batch_writer.hpp"
+#include "cluster/queues/courier.hpp"
+#include "mailbox/addressed_message.hpp"
+#include "mailbox/sequence_set.hpp"
+
+#include <algorithm>
+#include <optional>
+
+namespace posthorn::cluster {
+
+namespace {
+
+class outbox_actor final : public mailbox_logic {
+public:
+  outbox_actor(queue_port& port, const recovered_mailbox& recovered, courier& by)
+      : port_{port}, node_{port.origin->node}, courier_{by}, writer_{port} {
+    if (recovered.count != 0) waiting_.add({recovered.first, recovered.last});
+    set_count(recovered.count);
+  }
+
+  void begin(worker_actor::pointer self, bool after_failure) override {
+    self_ = self;
+    if (after_failure) node_.on_fatal("a bug ended the outbox of " + port_.described);
+    if (is_removed_) return self_->quit();
+    writer_.begin(self);
+    is_resting_ = false;
+    on_idle();
+  }
+
+  void on(queue_message& message) override {
+    std::visit([this](auto& m) { this->handle(m); }, message);
+  }
+  void discard(queue_message&) override {}
+  void on_down(const caf::down_msg&) override {}
+  void on_tick(const tick& t) override {
+    if (t.number == batch_writer::retry_tick) writer_.on_tick();
+    if (t.number == rest_tick) is_resting_ = false;
+    on_idle();
+  }
+
+  void on_idle() override {
+    if (is_removed_ || writer_.is_finishing()) return;
+    if (sent_ && sent_->is_answered) on_receipt(std::exchange(sent_, nullptr)->answer);
+    if (sent_ || !writer_.is_free()) return;
+    while (taken_.empty() && !sent_ && !is_resting_ && !waiting_.empty()) send_next();
+    if (waiting_.empty()) set_count(0);
+    if (taken_.empty()) return;
+    journal_batch batch;
+    batch.erasures = std::exchange(taken_, {});
+    writer_.write(std::move(batch));
+  }
+
+private:
+  static constexpr std::uint64_t rest_tick = 2;
+  static constexpr std::chrono::milliseconds rest_min{5}, rest_max{250};
+  // No receipt has this number, so the receiver answers with its last one and takes nothing.
+  static constexpr std::uint64_t unknown = UINT64_MAX;
+
+  template <class Other>
+  void handle(Other&) {}
+  void handle(arrived& message) {
+    port_.take_reserved(message.stored);
+    for (const auto& one : message.stored) waiting_.add({one.at, one.at});
+    set_count(count_ + message.stored.size());
+  }
+  void handle(journal_written&) { (void)writer_.on_written(); }
+  void handle(journal_unwritten& message) {
+    if (!writer_.on_unwritten()) return;
+    taken_ = std::move(message.batch.erasures);
+    writer_.try_later();
+  }
+  // Nothing has to be written first: the next start asks for the receipt again.
+  void handle(finish_queue& message) {
+    if (writer_.finish(message)) self_->quit();
+  }
+  void handle(queue_removed_now& message) {
+    const auto until_done = std::move(message.self);
+    is_removed_ = true;
+    set_count(0);
+    port_.close_to_others();
+    port_.close();
+    self_->quit();
+  }
+
+  // The store may have messages that have not arrived here yet. They stay behind, for an earlier one of their sender may be
+  // among them.
+  std::vector<loaded_message> oldest() {
+    const auto known = waiting_.take_ranges(letters_max_);
+    const auto ranges = known.ranges();
+    waiting_.add(known);
+    auto out = writer_.load(
+        {{ranges.front().first, ranges.back().last}, letters_max_, load_request::size_most, true});
+    waiting_.remove({ranges.front().first, out.empty() ? ranges.back().last : out.back().at});
+    std::erase_if(out, [&](const loaded_message& one) { return !known.contains(one.at); });
+    for (const auto& one : out) waiting_.add({one.at, one.at});
+    return out;
+  }
+
+  void send_next() {
+    const bool is_for_actors = source_of(port_.id) == id_source::outbox;
+    parcel next{address_of(port_), 0, {}};
+    for (auto& one : oldest()) {
+      auto letter = is_for_actors ? take_address(*one.message)
+                                  : result<addressed_message>{addressed_message{{}, std::move(one.message)}};
+      if (!letter)
+        node_.on_fatal("cannot read from the store: " + port_.described + ": " + letter.error().text);
+      next.letters.push_back({one.at, std::move(letter->to), std::move(letter->message)});
+    }
+    if (next.letters.empty()) return;
+    const auto& actor = next.letters.front().actor;
+    const auto home = is_for_actors ? node_.actors->home_of_actor(actor) : port_.remote_home;
+    if (!home) {
+      // A kind may get a new home. A client has gone with its node.
+      if (!is_name_of_client(actor)) return rest();
+      for (const auto& letter : next.letters) take_out({letter.at, letter.at});
+      return;
+    }
+    if (std::exchange(home_, home) != home) last_receipt_ = unknown;
+    next.after = last_receipt_;
+    if (last_receipt_ == unknown) next.letters.clear();
+    sent_ = courier_.carry(*home, std::move(next), port_);
+  }
+
+  void on_receipt(const std::optional<receipt>& last) {
+    if (!last || last->number == last_receipt_) return rest();
+    last_receipt_ = last->number;
+    for (const auto& range : last->taken) take_out(range);
+    rest_ = rest_min;
+    letters_max_ = std::min(load_request::count_most, letters_max_ * 8);
+  }
+
+  void take_out(sequence_range range) {
+    if (waiting_.contains(range.first))
+      set_count(count_ - std::min(count_, range.last.value - range.first.value + 1));
+    waiting_.remove(range);
+    taken_.push_back(range);
+  }
+
+  // One message is enough to find out whether the receiver takes any.
+  void rest() {
+    is_resting_ = true;
+    letters_max_ = 1;
+    self_->delayed_send(self_, rest_, tick{rest_tick});
+    rest_ = std::min(rest_max, rest_ * 2);
+  }
+
+  void set_count(std::uint64_t now) noexcept { courier_.waiting += now - std::exchange(count_, now); }
+
+  queue_port& port_;
+  node_context& node_;
+  courier& courier_;
+  worker_actor::pointer self_ = nullptr;
+  batch_writer writer_;
+
+  sequence_set waiting_;  // the range from before the start may have gaps
+  std::uint64_t count_ = 0;
+  std::vector<sequence_range> taken_;  // the receiver has these, and they are still to be erased
+  std::optional<node_number> home_;    // where the last parcel went
+  std::uint64_t last_receipt_ = unknown;
+  std::shared_ptr<const courier::errand> sent_;
+  std::size_t letters_max_ = load_request::count_most;
+  std::chrono::milliseconds rest_ = rest_min;
+  bool is_resting_ = false, is_removed_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<mailbox_logic> make_outbox(queue_port& port, const recovered_mailbox& recovered,
+                                           courier& by) {
+  return std::make_unique<outbox_actor>(port, recovered, by);
+}
+
+}  // namespace posthorn::cluster

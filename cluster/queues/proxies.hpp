@@ -1,0 +1,70 @@
+// The clients' side of the way to queues of other nodes. It sends on what was posted to proxy ports, and remembers what is not
+// settled yet, so that it can answer for a node that goes down: publishes are refused, requests get 404, consumers are cancelled.
+// A link that is only cut needs nothing from here, since its session sends again what was lost.
+//
+// Limits    the budget for publishes and the credit of consumers bound what is under way, as they do on one node.
+// Threads   the cluster's.
+#pragma once
+
+#include "actors/other_nodes.hpp"
+#include "cluster/queues/remote_holders.hpp"
+#include "cluster/queues/traffic_way.hpp"
+#include "cluster/queues/unsettled_publishes.hpp"
+
+#include <map>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+namespace posthorn::cluster {
+
+class proxies {
+public:
+  explicit proxies(traffic_way& way) : way_{way} {}
+
+  void forward(std::vector<proxied_message>& messages);
+  void on(node_number from, client_news& news);
+  void on_down(node_number node);
+
+private:
+  using port_ptr = std::shared_ptr<queue_port>;
+
+  struct client {
+    connection_actor handle;
+    std::map<node_number, unsettled_publishes> homes;  // the nodes on which it has a stand-in
+  };
+  // The request is kept as its client has sent it.
+  struct open_request {
+    client_key client{};
+    request_token token = 0;
+    port_ptr to;
+    call_message what;
+  };
+
+  template <class Message>
+  void take(const port_ptr& to, Message& message);
+  void take(const port_ptr& to, publish_batch& message);
+  void take(const port_ptr& to, arrived& message);
+  void take(const port_ptr& to, answer_held& message);
+  void take(const port_ptr& to, release_holders& message);
+  queue_call& call(const queue_port& to, const connection_actor& from, call_message what);
+  void send_gathered();
+
+  // False: nobody waits for it.
+  bool on_reply(reply& answer);
+  void end_consumer(consumer_id id);
+  void on_gone(client_key key);
+  // The queue's node is down.
+  template <class Request>
+  void answer_for(queue_port& to, const Request& request) const;
+
+  traffic_way& way_;
+  std::unordered_map<client_key, client> clients_;
+  std::map<request_token, open_request> requests_;  // by the token with which they travel
+  request_token last_token_ = 0;
+  remote_holders holders_;
+  std::map<node_number, std::vector<traffic_item>> gathered_;
+  std::vector<std::pair<node_number, limit_answered>> answered_;  // they go behind all that is gathered
+};
+
+}  // namespace posthorn::cluster

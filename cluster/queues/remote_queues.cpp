@@ -1,0 +1,178 @@
+#include "cluster/queues/remote_queues.hpp"
+
+#include "actors/broker.hpp"
+#include "actors/durable/actor_registry.hpp"
+#include "actors/journal/outgoing.hpp"
+#include "actors/runtime/run_here.hpp"
+#include "cluster/schema/shared_schema.hpp"
+
+#include <algorithm>
+#include <type_traits>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// A node without a majority, or with a full disk, may never catch up. It goes on with the queues that it knows.
+constexpr std::chrono::seconds schema_wait_max{3};
+
+// Deliveries, confirms and receipts mean the same under every schema.
+bool depends_on_schema(const traffic_item& item) {
+  const auto* news = std::get_if<client_news>(&item);
+  if (news == nullptr)
+    return std::holds_alternative<queue_call>(item) || std::holds_alternative<parcel>(item);
+  return std::holds_alternative<reply>(news->what) || std::holds_alternative<consumer_cancelled>(news->what);
+}
+
+}  // namespace
+
+mailbox_address address_of(const queue_port& proxy) {
+  const auto vhost = proxy.origin->vhost.lock();
+  return {proxy.id, vhost ? vhost->name() : std::string{}, proxy.origin->name};
+}
+
+remote_queues::remote_queues(node_context& context, links& to_others, shared_schema& schema)
+    : traffic_way{context, to_others}, schema_{schema}, stand_ins_{*this}, courier_{*this} {
+  proxies_.emplace(static_cast<traffic_way&>(*this));
+  network.listen(topic::queues,
+                 {.on_frame = [this](node_number from, const frame& come) { on_frame(from, come); },
+                  .on_up = [this](node_number other) { on_up(other); },
+                  .on_down = [this](node_number other) { on_down(other); },
+                  .on_room = [this](node_number other) { peers_[other].beyond_window.clear(); }});
+  schema_.on_followed([this] { take_early(); });
+}
+
+void remote_queues::detach() {
+  proxies_.reset();
+  peers_.clear();
+}
+
+// --- any thread ---------------------------------------------------------------------------------------------------
+
+void remote_queues::forward(std::vector<proxied_message> messages) {
+  network.post([this, all = std::move(messages)]() mutable { proxies_->forward(all); });
+}
+
+void remote_queues::answer(node_number at, direct_reply what) {
+  network.post([this, at, direct = std::move(what)] {
+    if (!network.has_room(at, topic::queues)) return node.counters.unroutable->inc();
+    send_one(at, direct);
+  });
+}
+
+bool remote_queues::is_up(node_number other) const {
+  const std::lock_guard guard{mutex_};
+  return other == node.number || up_.contains(other);
+}
+
+// --- the way ------------------------------------------------------------------------------------------------------
+
+void remote_queues::send(node_number to, std::vector<traffic_item> items) {
+  // A node that has only its store's schema so far names no index.
+  const bool names_index =
+      schema_.followed_index() != 0 && std::any_of(items.begin(), items.end(), depends_on_schema);
+  traffic out{names_index ? schema_.known_index() : 0, std::move(items)};
+  if (to == node.number) return network.post([this, to, own = std::move(out)]() mutable { take(to, own); });
+  if (!network.is_up(to)) return;
+  auto made = frame_of(out);
+  // The budget soon forgets the publishes of a client that has gone, but they still wait here.
+  if (std::holds_alternative<queue_call>(out.items.front()) && !network.has_room(to, topic::queues)) {
+    std::size_t size = 0;
+    for (const auto& one : made.envelopes) size += one->footprint();
+    if (size != 0) peers_[to].beyond_window.emplace_back(node.publishes, size);
+  }
+  network.send(to, topic::queues, std::move(made));
+}
+
+std::shared_ptr<queue_port> remote_queues::find(const mailbox_address& address) const {
+  if (broker_ == nullptr) return nullptr;
+  if (source_of(address.id) == id_source::name) {
+    return node.actors->home_of_actor(address.name) == node.number ? node.actors->find(address.name)
+                                                                   : nullptr;
+  }
+  const auto vhost = node.is_home(address.id) ? broker_->find_vhost(address.vhost) : nullptr;
+  if (!vhost) return nullptr;
+  const auto where = vhost->snapshot();
+  const auto is_meant = [&](const queue_ptr& mailbox) {
+    return mailbox && mailbox->id == address.id && mailbox->port;
+  };
+  if (const auto* queue = where->find_queue(address.name); queue != nullptr && is_meant(*queue)) {
+    return port_of(**queue).shared_from_this();
+  }
+  const auto* exchange = where->find_exchange(address.name);
+  return exchange != nullptr && is_meant(exchange->own_mailbox)
+             ? port_of(*exchange->own_mailbox).shared_from_this()
+             : nullptr;
+}
+
+// --- other nodes --------------------------------------------------------------------------------------------------
+
+void remote_queues::on_up(node_number other) {
+  const std::lock_guard guard{mutex_};
+  up_.insert(other);
+}
+
+void remote_queues::on_down(node_number other) {
+  {
+    const std::lock_guard guard{mutex_};
+    up_.erase(other);
+  }
+  // Acknowledgements and confirms that have come still count.
+  for (auto& come : peers_[other].early) take(other, come);
+  peers_.erase(other);
+  proxies_->on_down(other);
+  stand_ins_.on_down(other);
+  courier_.on_down(other);
+}
+
+void remote_queues::on_frame(node_number from, const frame& come) {
+  auto read = traffic_in(come);
+  if (!read) return network.drop(from, read.error().text);
+  auto& early = peers_[from].early;
+  if (!early.empty() || waits_for_schema(*read)) return early.push_back(std::move(*read));
+  take(from, *read);
+}
+
+bool remote_queues::waits_for_schema(const traffic& come) {
+  const auto followed = schema_.followed_index();
+  if (come.schema_index <= followed || followed < overdue_index_) return false;
+  if (awaited_index_ < come.schema_index) {
+    awaited_index_ = come.schema_index;
+    network.after(schema_wait_max, [this, index = awaited_index_] {
+      overdue_index_ = std::max(overdue_index_, index);
+      take_early();
+    });
+  }
+  return true;
+}
+
+void remote_queues::take_early() {
+  for (auto& [from, one] : peers_) {
+    for (; !one.early.empty() && !waits_for_schema(one.early.front()); one.early.pop_front())
+      take(from, one.early.front());
+  }
+}
+
+void remote_queues::take(node_number from, traffic& come) {
+  const run_here queues{node.system};
+  const bool knows_all = come.schema_index != 0 && come.schema_index <= schema_.followed_index();
+  for (auto& any : come.items) {
+    std::visit(
+        [&]<class Item>(Item& item) {
+          if constexpr (std::is_same_v<Item, queue_call>) {
+            stand_ins_.on(from, item, knows_all);
+          } else if constexpr (std::is_same_v<Item, client_news>) {
+            proxies_->on(from, item);
+          } else if constexpr (std::is_same_v<Item, parcel> || std::is_same_v<Item, receipt>) {
+            courier_.on(from, item);
+          } else if constexpr (std::is_same_v<Item, direct_reply>) {
+            if (const auto direct = node.answers.load()) direct->answer(item.address, item.message);
+          } else {
+            stand_ins_.on(from, item);
+          }
+        },
+        any);
+  }
+}
+
+}  // namespace posthorn::cluster

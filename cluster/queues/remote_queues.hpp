@@ -1,0 +1,73 @@
+// Any node, any queue: the frames of `topic::queues`, and who gets which.
+//
+//   client -> proxy port -> proxies -> link -> stand_ins -> queue, and back the same way
+//   batch  -> outbox     -> courier -> link -> courier   -> queue
+//
+// A frame names the index of the schema that its sender knew, and waits here until this node has come as far.
+//
+// Threads   the cluster's, unless a function says otherwise.
+#pragma once
+
+#include "cluster/queues/courier.hpp"
+#include "cluster/queues/proxies.hpp"
+#include "cluster/queues/stand_ins.hpp"
+
+#include <deque>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+
+namespace posthorn {
+class broker;
+}
+
+namespace posthorn::cluster {
+
+class shared_schema;
+
+class remote_queues final : traffic_way {
+public:
+  // Made before the cluster's thread starts.
+  remote_queues(node_context& context, links& to_others, shared_schema& schema);
+  // Other nodes may use the broker from now on.
+  void attach(broker& running) { broker_ = &running; }
+  // The cluster's thread has stopped: the handles of all clients are let go. On the caller's thread.
+  void detach();
+
+  // These may be called on any thread: see other_nodes.
+  void forward(std::vector<proxied_message> messages);
+  void answer(node_number at, direct_reply what);
+  [[nodiscard]] bool is_up(node_number other) const;
+  [[nodiscard]] courier& outboxes() noexcept { return courier_; }
+
+private:
+  struct peer {
+    std::deque<traffic> early;                         // the first of them waits for the schema
+    std::vector<publish_budget::share> beyond_window;  // publishers wait while the link is behind
+  };
+
+  void send(node_number to, std::vector<traffic_item> items) override;
+  [[nodiscard]] std::shared_ptr<queue_port> find(const mailbox_address& address) const override;
+
+  void on_frame(node_number from, const frame& come);
+  void on_up(node_number other);
+  void on_down(node_number other);
+  void take_early();
+  void take(node_number from, traffic& come);
+  [[nodiscard]] bool waits_for_schema(const traffic& come);
+
+  shared_schema& schema_;
+  broker* broker_ = nullptr;
+  std::optional<proxies> proxies_;
+  stand_ins stand_ins_;
+  courier courier_;
+  std::map<node_number, peer> peers_;
+  std::uint64_t awaited_index_ = 0;  // a timer is set for it
+  std::uint64_t overdue_index_ = 0;  // no frame waits until the node has come so far
+
+  mutable std::mutex mutex_;  // guards `up_`
+  std::set<node_number> up_;
+};
+
+}  // namespace posthorn::cluster

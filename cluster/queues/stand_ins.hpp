@@ -1,0 +1,49 @@
+// The queues' side of the way from clients of other nodes. Each such client has a *stand-in* here, which the queues take for a
+// connection of this node: they send to it, watch it, and take back what it holds when it ends. It ends with its client, or with
+// the session of its client's node.
+//
+// Threads   the cluster's.
+#pragma once
+
+#include "cluster/queues/traffic_way.hpp"
+
+#include <map>
+#include <memory>
+#include <unordered_map>
+
+namespace posthorn::cluster {
+
+class stand_ins {
+public:
+  explicit stand_ins(traffic_way& way) : way_{way} {}
+
+  // `knows_all` says that this node knows all of the schema that the sender did: a queue that is not here was deleted.
+  void on(node_number from, queue_call& call, bool knows_all);
+  void on(node_number from, const client_gone& gone);
+  void on(node_number from, const limit_answered& answered);
+  void on_down(node_number node);
+
+private:
+  struct stand_in {
+    connection_actor handle;
+    // It has an id of its own, so that no queue takes it for the one that the same client had in an earlier session.
+    connection_id id{};
+    connection_id client{};  // as the ids of its publishers have it
+  };
+  struct node_clients {
+    std::unordered_map<client_key, stand_in> clients;
+    std::unordered_map<limit_key, std::weak_ptr<channel_limit>> limits;  // the queues own these copies
+    std::size_t limits_swept_at = 0;  // so many were left by the last sweep
+  };
+
+  stand_in& stand_in_for(node_number from, client_key key);
+  std::shared_ptr<channel_limit> limit_of(node_number from, const queue_call& call);
+  void pass_on(node_number to, connection_id heard_by, client_news& news);
+  void end(const stand_in& one) const;
+
+  traffic_way& way_;
+  std::map<node_number, node_clients> nodes_;
+  stand_in nobody_;
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,159 @@
+@0xd025fc86f87315ad;
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("posthorn::wire");
+
+# All that passes between the clients of one node and the mailboxes of another. actors/messages.hpp says what each message
+# means. A field `message` is an index into the envelopes of the frame. An ordinal is never reused or given another type.
+
+struct Traffic {
+  schemaIndex @0 :UInt64;  # the receiver waits until it has followed the schema so far
+  items @1 :List(Item);  # in order
+
+  struct Item {
+    union {
+      call @0 :Call;  # proxy -> stand-in
+      clientGone @1 :UInt64;  # proxy -> stand-in: all that the client holds goes back
+      limitAnswered :group {  # proxy -> stand-in: so many deliveries under a channel's limit were answered
+        limit @2 :UInt64;
+        count @3 :UInt64;
+      }
+      news @4 :News;  # stand-in -> proxy
+      directReply :group {
+        address @5 :Data;
+        message @6 :UInt32;
+      }
+      parcel @7 :Parcel;  # outbox -> home, which answers with its last receipt
+      receipt @8 :Receipt;
+    }
+  }
+
+  struct Address {
+    id @0 :UInt64;
+    vhost @1 :Data;
+    name @2 :Data;
+  }
+  struct Range {
+    first @0 :UInt64;
+    last @1 :UInt64;
+  }
+
+  struct Call {
+    to @0 :Address;
+    client @1 :UInt64;  # 0: nobody is answered
+    token @2 :UInt64;
+    limit @3 :UInt64;  # that the consumers' channel has; 0: none
+    limitMost @4 :UInt32;
+    union {
+      publish @5 :List(Arrival);
+      arrive @6 :List(Arrival);  # the node's own messages, for which nobody waits
+      answer :group {
+        answers @7 :List(Answer);
+        grants @8 :List(Grant);
+      }
+      consume @9 :Consumer;
+      cancel @10 :UInt64;
+      fetch :group {
+        holder @11 :UInt64;
+        acknowledges @12 :Bool;
+      }
+      release @13 :List(UInt64);
+      purge @14 :Void;
+      awaitErased @15 :Void;
+      inspect @16 :Void;
+      remove :group {
+        ifUnused @17 :Bool;
+        ifEmpty @18 :Bool;
+      }
+      shareLimit @19 :List(UInt64);
+    }
+  }
+  struct Arrival {
+    message @0 :UInt32;
+    publisher @1 :UInt64;
+    number @2 :UInt64;
+  }
+  struct Answer {
+    holder @0 :UInt64;
+    how @1 :UInt8;  # 0: acknowledged, 1: rejected, 2: returned, 3: discarded, 4: released
+    which @2 :List(Range);
+  }
+  struct Grant {
+    to @0 :UInt64;
+    bytes @1 :Int64;
+  }
+  struct Consumer {
+    id @0 :UInt64;
+    prefetch @1 :UInt32;
+    acknowledges @2 :Bool;
+    credit @3 :Int64;
+    priority @4 :Int64;
+    weight @5 :UInt32;
+    timeout @6 :Int64 = -1;  # milliseconds; negative: it names none
+    exclusive @7 :Bool;
+    reading @8 :Reading;  # of a stream
+  }
+  struct Reading {
+    from @0 :UInt8;  # 0: first, 1: last, 2: next, 3: offset, 4: time
+    value @1 :UInt64;  # an offset, or milliseconds since 1970 by the wall clock
+    filter @2 :List(Data);
+    unfiltered @3 :Bool;
+  }
+
+  struct News {
+    client @0 :UInt64;
+    token @1 :UInt64;  # of the call that is answered
+    union {
+      deliver @2 :List(Delivery);
+      settled @3 :List(Settlement);
+      cancelled :group {
+        consumer @4 :UInt64;
+        tookTooLong @5 :Bool;
+      }
+      done @6 :Void;
+      refused :group {
+        why @7 :UInt8;  # refusal::kind in mailbox/refusal.hpp
+        text @8 :Data;
+      }
+      counts :group {
+        ready @9 :UInt64;
+        consumers @10 :UInt64;
+      }
+      removed @11 :UInt64;
+      fetched :group {
+        delivery @12 :Delivery;  # none: the queue is empty
+        remaining @13 :UInt64;
+      }
+    }
+  }
+  struct Delivery {
+    message @0 :UInt32;
+    to @1 :UInt64;
+    at @2 :UInt64;
+    redelivered @3 :Bool;
+    attempts @4 :UInt16;
+    returns @5 :UInt16;
+  }
+  struct Settlement {
+    publisher @0 :UInt64;
+    first @1 :UInt64;
+    last @2 :UInt64;
+    rejected @3 :Bool;
+  }
+
+  struct Parcel {
+    to @0 :Address;
+    after @1 :UInt64;  # the outbox has erased what the receipt of this number names
+    letters @2 :List(Letter);
+  }
+  struct Letter {
+    message @0 :UInt32;
+    at @1 :UInt64;  # its sequence in the outbox
+    actor @2 :Data;  # empty: it is for the parcel's address
+  }
+  struct Receipt {
+    outbox @0 :UInt64;
+    number @1 :UInt64;
+    taken @2 :List(Range);
+  }
+}

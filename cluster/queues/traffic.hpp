@@ -1,0 +1,76 @@
+// The messages between the clients of one node and the mailboxes of another as plain values, and as frames (traffic.capnp).
+// Handles of actors and shared limits do not travel: numbers stand for them.
+#pragma once
+
+#include "actors/messages.hpp"
+#include "cluster/links/frame.hpp"
+#include "persist/actor_records.hpp"
+
+#include <cstdint>
+#include <string>
+#include <variant>
+#include <vector>
+
+namespace posthorn::cluster {
+
+// Both are counted by the clients' node; 0 stands for none.
+using client_key = strong_id<struct client_key_tag>;
+using limit_key = strong_id<struct limit_key_tag>;
+
+// The id tells a queue from an earlier one of the same name.
+struct mailbox_address {
+  mailbox_id id{};
+  std::string vhost, name;
+};
+
+using call_message =
+    std::variant<publish_batch, arrived, answer_held, consume, cancel_consumer, fetch_message,
+                 release_holders, purge_queue, await_erased, inspect_queue, delete_queue, share_limit>;
+struct queue_call {
+  mailbox_address to;
+  call_message what;
+  client_key client{};
+  limit_key limit{};
+  std::uint32_t limit_most = 0;
+};
+struct client_gone {
+  client_key client{};
+};
+struct limit_answered {
+  limit_key limit{};
+  std::uint64_t count = 0;
+};
+struct client_news {
+  client_key client{};
+  std::variant<deliver, settled, consumer_cancelled, reply> what;
+};
+struct direct_reply {
+  std::string address;
+  envelope_ptr message;
+};
+// The oldest messages of an outbox.
+struct parcel {
+  struct letter {
+    sequence at{};
+    std::string actor;  // empty: it is for the parcel's address
+    envelope_ptr message;
+  };
+  mailbox_address to;
+  std::uint64_t after = 0;  // the outbox has erased what the receipt of this number names
+  std::vector<letter> letters;
+};
+
+using traffic_item =
+    std::variant<queue_call, client_gone, limit_answered, client_news, direct_reply, parcel, receipt>;
+
+struct traffic {
+  std::uint64_t schema_index = 0;
+  std::vector<traffic_item> items;
+};
+
+// An envelope that several items have is in the frame once.
+[[nodiscard]] frame frame_of(const traffic& what);
+// `corrupted`: the frame is no traffic.
+[[nodiscard]] result<traffic> traffic_in(const frame& from);
+
+}  // namespace posthorn::cluster

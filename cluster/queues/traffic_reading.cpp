@@ -1,0 +1,177 @@
+// How a frame becomes traffic again. Nothing in it is believed unchecked.
+#include "cluster/queues/traffic.hpp"
+
+#include "cluster/queues/traffic.capnp.h"
+
+namespace posthorn::cluster {
+
+namespace {
+
+class traffic_reader {
+  using Traffic = wire::Traffic;
+
+public:
+  explicit traffic_reader(const frame& from) : from_{from} {}
+
+  result<traffic> read() {
+    traffic out;
+    const auto whole = read_frame<Traffic>(from_, [&](Traffic::Reader root) {
+      out = {root.getSchemaIndex(), all<traffic_item>(root.getItems())};
+    });
+    if (!whole) return whole.error();
+    if (fault_ != nullptr) return corrupted(std::string{"a frame has "} + fault_);
+    return out;
+  }
+
+private:
+  template <class Value, class List>
+  std::vector<Value> all(List list) {
+    std::vector<Value> out;
+    out.reserve(list.size());
+    for (const auto one : list) out.push_back(get(one));
+    return out;
+  }
+  envelope_ptr message_at(std::uint32_t index) {
+    if (index < from_.envelopes.size()) return from_.envelopes[index];
+    fault_ = "fewer envelopes than it speaks of";
+    return nullptr;
+  }
+  template <class Enum>
+  Enum up_to(Enum last, std::uint8_t value) {
+    if (value > static_cast<std::uint8_t>(last)) fault_ = "a code that this version does not know";
+    return static_cast<Enum>(value);
+  }
+
+  static consumer_id get(std::uint64_t id) { return {id}; }
+  static std::string get(capnp::Data::Reader text) { return text_of(text); }
+  static mailbox_address get(Traffic::Address::Reader r) {
+    return {{r.getId()}, text_of(r.getVhost()), text_of(r.getName())};
+  }
+  sequence_range get(Traffic::Range::Reader r) {
+    if (r.getLast() < r.getFirst()) fault_ = "a range that ends before it begins";
+    return {{r.getFirst()}, {r.getLast()}};
+  }
+  arrival get(Traffic::Arrival::Reader r) {
+    return {message_at(r.getMessage()), {r.getPublisher()}, r.getNumber()};
+  }
+  held_answer get(Traffic::Answer::Reader r) {
+    return {{r.getHolder()}, up_to(outcome::released, r.getHow()), all<sequence_range>(r.getWhich())};
+  }
+  static credit_grant get(Traffic::Grant::Reader r) { return {{r.getTo()}, r.getBytes()}; }
+  stream_reading get(Traffic::Reading::Reader r) {
+    return {{up_to(stream_start::from::time, r.getFrom()), r.getValue()},
+            {all<std::string>(r.getFilter()), r.getUnfiltered()}};
+  }
+  delivery get(Traffic::Delivery::Reader r) {
+    return {{r.getTo()},        {r.getAt()},     message_at(r.getMessage()),
+            r.getRedelivered(), r.getAttempts(), r.getReturns()};
+  }
+  settlement get(Traffic::Settlement::Reader r) {
+    if (r.getLast() < r.getFirst()) fault_ = "a range that ends before it begins";
+    return {{r.getPublisher()}, r.getFirst(), r.getLast(), r.getRejected()};
+  }
+  parcel::letter get(Traffic::Letter::Reader r) {
+    return {{r.getAt()}, text_of(r.getActor()), message_at(r.getMessage())};
+  }
+
+  consume consumer_in(Traffic::Consumer::Reader r, request_token token) {
+    consume out{
+        {},
+        {},
+        token,
+        {{r.getId()}, r.getPrefetch(), r.getAcknowledges(), r.getCredit(), r.getPriority(), r.getWeight()},
+        r.getExclusive()};
+    if (r.getTimeout() >= 0) out.consumer.timeout = std::chrono::milliseconds{r.getTimeout()};
+    if (r.hasReading()) out.reading = std::make_shared<const stream_reading>(get(r.getReading()));
+    return out;
+  }
+
+  call_message message_in(Traffic::Call::Reader r) {
+    using Call = Traffic::Call;
+    const auto token = r.getToken();
+    switch (r.which()) {
+      case Call::PUBLISH: return publish_batch{{}, {}, all<arrival>(r.getPublish())};
+      case Call::ARRIVE: return arrived{{}, all<arrival>(r.getArrive())};
+      case Call::ANSWER:
+        return answer_held{all<held_answer>(r.getAnswer().getAnswers()),
+                           all<credit_grant>(r.getAnswer().getGrants())};
+      case Call::CONSUME: return consumer_in(r.getConsume(), token);
+      case Call::CANCEL: return cancel_consumer{{}, token, {r.getCancel()}};
+      case Call::FETCH:
+        return fetch_message{{}, {}, token, {r.getFetch().getHolder()}, r.getFetch().getAcknowledges()};
+      case Call::RELEASE: return release_holders{all<consumer_id>(r.getRelease())};
+      case Call::PURGE: return purge_queue{{}, token};
+      case Call::AWAIT_ERASED: return await_erased{{}, token};
+      case Call::INSPECT: return inspect_queue{{}, token};
+      case Call::REMOVE:
+        return delete_queue{{}, token, r.getRemove().getIfUnused(), r.getRemove().getIfEmpty()};
+      case Call::SHARE_LIMIT:
+        if (r.getLimit() == 0) fault_ = "no limit to share";
+        return share_limit{{}, token, nullptr, all<consumer_id>(r.getShareLimit())};
+    }
+    fault_ = "a call that this version does not know";
+    return {};
+  }
+
+  decltype(client_news::what) message_in(Traffic::News::Reader r) {
+    using News = Traffic::News;
+    const auto token = r.getToken();
+    switch (r.which()) {
+      case News::DELIVER: return deliver{all<delivery>(r.getDeliver())};
+      case News::SETTLED: return settled{all<settlement>(r.getSettled())};
+      case News::CANCELLED:
+        return consumer_cancelled{{r.getCancelled().getConsumer()}, r.getCancelled().getTookTooLong()};
+      case News::DONE: return reply{token, done{}};
+      case News::REFUSED:
+        return reply{token, refusal{up_to(refusal::kind::internal_error, r.getRefused().getWhy()),
+                                    text_of(r.getRefused().getText())}};
+      case News::COUNTS:
+        return reply{token, queue_counts{r.getCounts().getReady(), r.getCounts().getConsumers()}};
+      case News::REMOVED: return reply{token, messages_removed{r.getRemoved()}};
+      case News::FETCHED: {
+        fetched got{std::nullopt, r.getFetched().getRemaining()};
+        if (r.getFetched().hasDelivery()) got.message = get(r.getFetched().getDelivery());
+        return reply{token, std::move(got)};
+      }
+    }
+    fault_ = "news that this version does not know";
+    return {};
+  }
+
+  traffic_item get(Traffic::Item::Reader r) {
+    using Item = Traffic::Item;
+    switch (r.which()) {
+      case Item::CALL: {
+        const auto call = r.getCall();
+        return queue_call{
+            get(call.getTo()), message_in(call), {call.getClient()}, {call.getLimit()}, call.getLimitMost()};
+      }
+      case Item::CLIENT_GONE: return client_gone{{r.getClientGone()}};
+      case Item::LIMIT_ANSWERED:
+        return limit_answered{{r.getLimitAnswered().getLimit()}, r.getLimitAnswered().getCount()};
+      case Item::NEWS: return client_news{{r.getNews().getClient()}, message_in(r.getNews())};
+      case Item::DIRECT_REPLY:
+        return direct_reply{text_of(r.getDirectReply().getAddress()),
+                            message_at(r.getDirectReply().getMessage())};
+      case Item::PARCEL:
+        return parcel{get(r.getParcel().getTo()), r.getParcel().getAfter(),
+                      all<parcel::letter>(r.getParcel().getLetters())};
+      case Item::RECEIPT:
+        return receipt{{r.getReceipt().getOutbox()},
+                       {},
+                       r.getReceipt().getNumber(),
+                       all<sequence_range>(r.getReceipt().getTaken())};
+    }
+    fault_ = "an item that this version does not know";
+    return {};
+  }
+
+  const frame& from_;
+  const char* fault_ = nullptr;
+};
+
+}  // namespace
+
+result<traffic> traffic_in(const frame& from) { return traffic_reader{from}.read(); }
+
+}  // namespace posthorn::cluster
