@@ -304,9 +304,7 @@ def publish_frames(exchange, routing_key, body, properties=None, channel_id=1, f
     out = frame(FRAME_METHOD, channel_id, method_payload("basic.publish", exchange=exchange, routing_key=routing_key,
                                                          mandatory=mandatory, immediate=immediate))
     out += frame(FRAME_HEADER, channel_id, header_payload(len(body), properties))
-    for at in range(0, len(body), frame_max - 8):
-        out += frame(FRAME_BODY, channel_id, body[at:at + frame_max - 8])
-    return out
+    return out + b"".join(frame(FRAME_BODY, channel_id, body[at:at + frame_max - 8]) for at in range(0, len(body), frame_max - 8))
 
 
 class connection:

@@ -17,14 +17,25 @@ from amqp_raw import typed
 from behaviours_administration import node_with_consumer_limit
 from behaviours_stage import (asker, bodies, elapsed, get_soon, got, integer, kept_queue, long, open_channel, own_queue,
                               publish, quorum_queue, refusal, refused, same, silent, wait_for)
-from harness import equal, require, skip
+from cluster_harness import cluster
+from flow import declare
+from harness import equal, require
 
 DECLARE, PURGE, QOS, CONSUME, CANCEL, PUBLISH, GET = (50, 10), (50, 30), (60, 10), (60, 20), (60, 30), (60, 40), (60, 70)
 ACK, REJECT, NACK, RECOVER = (60, 80), (60, 90), (60, 120), (60, 110)
 
 
 def test_home_node_down_36(t):
-    raise skip("needs a cluster, one node of which is down")
+    here, home, _ = cluster(t, down_after=2)
+    publish(open_channel(t, here), declare("far", home, here), b"kept", delivery_mode=2)
+    home.kill()
+    here.wait_down(home)
+    ask = asker(t, here)
+    down = refusal(404, "home node 'mq2' of durable queue 'far' in vhost '/' is down or inaccessible", (50, 10))
+    equal([ask("queue.declare", queue="far", durable=True, passive=passive) for passive in (True, False)], [down, down])
+    home.start()
+    here.wait_up(home)
+    equal(bodies(got(ask.channel, "far")), [b"kept"])
 
 
 def test_consumer_tags_37(t):

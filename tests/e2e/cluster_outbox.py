@@ -1,0 +1,172 @@
+"""Dead letters and delayed messages reach a queue of another node once and in order, whichever node dies."""
+import time
+
+from behaviours_stage import confirming, get_soon, open_channel, wait_for
+from cluster_harness import cluster
+from flow import declare
+from harness import equal, poll, require
+
+WAITS_MS = 20
+
+
+class post:
+    """Numbered messages are published on the sender, and wait there a moment. Their key names a queue of the receiver."""
+
+    def __init__(self, t, is_delayed, **queues):
+        self.t, self.group = t, cluster(t, 2, down_after=2, relayed=True)
+        self.sender, self.receiver = self.group
+        self.sent = dict.fromkeys(queues, 0)
+        self.headers = {"x-delay": WAITS_MS} if is_delayed else None
+        channel = open_channel(t, self.sender)
+        if is_delayed:
+            channel.exchange("in", "x-delayed-message", durable=True, arguments={"x-delayed-type": "direct"})
+        else:
+            channel.exchange("in", "fanout", durable=True)
+            channel.bind(declare("dying", self.sender, **{"x-message-ttl": WAITS_MS, "x-dead-letter-exchange": "amq.direct"}), "in")
+        for queue, arguments in queues.items():
+            channel.bind(declare(queue, self.receiver, self.sender, **arguments), "in" if is_delayed else "amq.direct", queue)
+
+    def send(self, queue, count):
+        with self.sender.connect() as connection:
+            channel = confirming(connection.channel())
+            for number in range(self.sent[queue], self.sent[queue] + count):
+                channel.publish("in", queue, b"%-500d" % number, delivery_mode=2, headers=self.headers)
+            channel.confirm()
+        self.sent[queue] += count
+
+    def waiting(self):
+        return next(each["outbox"] for each in self.sender.api("GET", "cluster")["nodes"] if each["name"] == self.sender.name)
+
+    def arrived(self, queue):
+        with self.receiver.connect() as connection:
+            return connection.channel().count(queue)[0]
+
+    def settle(self, queue):
+        poll("all have arrived", lambda: self.arrived(queue) >= self.sent[queue], 30)
+        poll("the outbox is empty", lambda: self.waiting() == 0, 30)
+
+    def check(self, queue):
+        """One more is sent first: whatever comes twice stands before it."""
+        self.send(queue, 1)
+        self.settle(queue)
+        channel = open_channel(self.t, self.receiver)
+        count = channel.count(queue)[0]
+        channel.consume(queue, no_ack=True)
+        found = channel.deliveries(count, 60)
+        wrong = [(at, int(each.body)) for at, each in enumerate(found) if int(each.body) != at]
+        equal((count, wrong[:10]), (self.sent[queue], []), "how many came, and the places that have another number")
+        if not self.headers:
+            equal({(death["queue"], death["reason"], death["count"].value) for each in found
+                   for death in each.properties["headers"]["x-death"]}, {("dying", "expired", 1)})
+
+
+def random_kills(t, is_delayed):
+    way = post(t, is_delayed, out={})
+    for number in range(t.rounds(6)):
+        way.send("out", 500)
+        time.sleep(t.random.uniform(0, 1.5 * WAITS_MS / 1000))
+        for node in ([way.sender], [way.receiver], way.group)[number % 3]:
+            node.kill()
+        way.group.start()
+    way.check("out")
+
+
+def kills_before_the_answer(t, is_delayed):
+    """The receiver has messages of which the sender has not heard so. The sender has to send them again."""
+    way = post(t, is_delayed, out={})
+    for victims in ([way.sender], [way.receiver], way.group):
+        way.send("out", 1)
+        way.settle("out")
+        before = way.sent["out"]
+        way.group.relays.cut(way.receiver, way.sender, one_way=True)
+        way.send("out", 50)
+        poll("some have arrived", lambda before=before: way.arrived("out") > before)
+        for node in victims:
+            node.kill()
+        way.group.relays.mend()
+        way.group.start()
+    way.check("out")
+
+
+def receiver_is_down(t, is_delayed):
+    way = post(t, is_delayed, out={})
+    way.send("out", 10)
+    way.settle("out")
+    way.receiver.kill()
+    way.sender.wait_down(way.receiver)
+    way.send("out", 300)
+    poll("they wait in the outbox", lambda: way.waiting() == 300)
+    way.sender.restart()
+    way.send("out", 300)
+    poll("all wait in the outbox", lambda: way.waiting() == 600)
+    way.group.start()
+    way.settle("out")
+    way.check("out")
+
+
+def receiver_is_full(t, is_delayed):
+    way = post(t, is_delayed, full={"x-max-length": 5, "x-overflow": "reject-publish"}, free={})
+    channel = open_channel(t, way.receiver)
+    way.send("full", 20)
+    way.send("free", 100)
+    wait_for(channel, "free", 100)
+    wait_for(channel, "full", 5)
+    poll("the others wait in the outbox", lambda: way.waiting() == 15)
+    equal([int(get_soon(channel, "full").body) for _ in range(20)], list(range(20)))
+    way.check("free")
+    equal(channel.count("full")[0], 0)
+
+
+def test_dead_letters_under_kill_9(t):
+    random_kills(t, is_delayed=False)
+
+
+def test_delayed_messages_under_kill_9(t):
+    random_kills(t, is_delayed=True)
+
+
+def test_dead_letters_that_are_sent_again_are_taken_once(t):
+    kills_before_the_answer(t, is_delayed=False)
+
+
+def test_delayed_messages_that_are_sent_again_are_taken_once(t):
+    kills_before_the_answer(t, is_delayed=True)
+
+
+def test_dead_letters_wait_for_a_node_that_is_down(t):
+    receiver_is_down(t, is_delayed=False)
+
+
+def test_delayed_messages_wait_for_a_node_that_is_down(t):
+    receiver_is_down(t, is_delayed=True)
+
+
+def test_dead_letters_wait_for_a_full_queue_and_hold_up_no_other(t):
+    receiver_is_full(t, is_delayed=False)
+
+
+def test_delayed_messages_wait_for_a_full_queue_and_hold_up_no_other(t):
+    receiver_is_full(t, is_delayed=True)
+
+
+def test_what_waits_for_a_queue_goes_with_it(t):
+    way = post(t, False, out={"x-max-length": 1, "x-overflow": "reject-publish"})
+    way.send("out", 10)
+    poll("they wait in the outbox", lambda: way.waiting() == 9)
+    open_channel(t, way.receiver).call("queue.delete", queue="out")
+    declare("out", way.receiver, way.sender)
+    poll("the outbox is empty", lambda: way.waiting() == 0)
+    equal(way.arrived("out"), 0, "messages in the new queue of that name")
+
+
+def test_the_checker_sees_a_message_that_came_twice(t):
+    way = post(t, False, out={})
+    way.send("out", 5)
+    way.sent["out"] -= 1
+    way.send("out", 5)
+    try:
+        way.check("out")
+    except AssertionError as found:
+        require("[(5, 4)," in str(found), str(found))
+        return
+    raise AssertionError("nothing was found")
