@@ -16,7 +16,7 @@ usage() {
 usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run one node in the foreground;
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
        ./bootstrap.sh test [STAGE...]   the same, then all tests, or only these stages of them:
-                                        checks unit dashboard asan tsan fuzz install package e2e suites
+                                        checks unit dashboard asan tsan fuzz install package e2e suites cluster
        ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
                                         a small system of their own; or on this very one: here
        ./bootstrap.sh --help            this text
@@ -49,8 +49,8 @@ list_packages() {
   packages+=(amqp-tools btrfs-progs debootstrap iproute2 lintian prometheus python3 python3-pika)
   packages+=(python3-celery python3-kombu python3-gevent python3-tornado)
   packages+=(fish lowdown python3-prometheus-client zsh)
-  # Only one stage needs these, and Go alone takes half a gigabyte.
-  if [[ " ${stages[*]} " == *' e2e '* ]]; then
+  # Only two stages need these, and Go alone takes half a gigabyte.
+  if [[ " ${stages[*]} " == *' e2e '* || " ${stages[*]} " == *' cluster '* ]]; then
     packages+=(librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
     command -v go >/dev/null || packages+=(golang-go)

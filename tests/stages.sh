@@ -5,7 +5,7 @@
 # ends with an error without having counted a failure is one failure: nothing that went wrong adds up to a pass.
 
 : "${build_dir:?}" "${pika_archive:?}"  # from bootstrap.sh
-readonly all_stages=(checks unit dashboard asan tsan fuzz install package e2e suites)
+readonly all_stages=(checks unit dashboard asan tsan fuzz install package e2e suites cluster)
 # Compiled in half the time without optimization; the model tests of mailbox/ have it all the same (mailbox/meson.build).
 readonly sanitizer_options=(-Doptimization=0 -Dwerror=false -Db_lundef=false)
 
@@ -252,15 +252,31 @@ python_tests() {
   return "$status"
 }
 
-stage_e2e() {
-  install_tree
-  node_modules
+# end_to_end OPTION...: runs tests of tests/e2e against the installed tree.
+end_to_end() {
   local tests=$build_dir/tests
   python_tests "$install_root/e2e.log" tests/e2e/run.py --prefix "$installed" \
     --examples "$build_dir/examples" --faulty-node "$build_dir/node/faulty_node" --loader "$tests/e2e/loader" \
     --node-modules "$build_dir/suites/node_modules" --stored-actors "$tests/stores/stored_actors" \
     --clockshift "$tests/clockshift/clockshift.so" \
-    --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest"
+    --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" "$@"
+}
+
+stage_e2e() {
+  install_tree
+  node_modules
+  end_to_end --jobs 3 --skip ^cluster_
+}
+
+# The tests of clusters, and others with the clients on another node than the queues: the numbered behaviours, and a share of the
+# rest that the seed chooses. tests/e2e/README.md has the long forms.
+stage_cluster() {
+  install_tree
+  node_modules
+  local status=0
+  end_to_end --jobs 3 --filter ^cluster_ || status=$?
+  end_to_end --jobs 3 --across --always ^behaviours_ --share 10 --messages 1000000 || status=$?
+  return "$status"
 }
 
 # The Node.js packages of the lock file, in the build directory; installed anew when the lock file has changed.

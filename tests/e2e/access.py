@@ -98,9 +98,10 @@ def test_no_password_is_written_anywhere(t):
     node.terminate()
     with open(node.log_path, "rb") as log:
         written = log.read()
-    for name in os.listdir(node.data_dir):
-        with open(os.path.join(node.data_dir, name), "rb") as stored:
-            written += stored.read()
+    for folder, _, names in os.walk(node.directory):
+        for name in names:
+            with open(os.path.join(folder, name), "rb") as stored:
+                written += stored.read()
     for word in secrets:
         require(word.encode() not in written and word not in exported, f"{word} was written")
 

@@ -1,7 +1,6 @@
 """kill -9 under load, many times over, with a ledger outside of the broker; and proof that the ledger can find a loss."""
 import os
 import random
-import signal
 import subprocess
 import threading
 import time
@@ -25,7 +24,7 @@ def one_round(t, node, book, number, consume=True, empty=None, at_confirm=None, 
         if at_confirm and confirms == after:
             # The time of the kill itself: the main thread may wake much later, and acknowledgements would look older.
             killed_at = time.monotonic()
-            os.kill(node.process.pid, signal.SIGKILL)
+            node.send_kill()
             due.set()
 
     probe = load.disk_probe(node.directory)

@@ -168,11 +168,11 @@ def judged(events):
 
 
 class operator:
-    """One kept-alive connection to the node's HTTP interface. Not for several threads."""
+    """One kept-alive connection to the HTTP interface of the node that has the queues. Not for several threads."""
 
     def __init__(self, node, timeout=10.0, attempts=2):
         self.attempts = attempts
-        self.http = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=timeout)
+        self.http = http.client.HTTPConnection("127.0.0.1", node.home.http_port, timeout=timeout)
         self.headers = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
 
     def ask(self, method, path):
@@ -1023,7 +1023,7 @@ def test_connections_die_under_load(t):
     clients = [threading.Thread(target=survive, args=(work,), daemon=True) for work in (publish, consume, consume)]
     for each in clients:
         each.start()
-    killer = arsonist(node, random.Random(t.random.random()), problems.append, spare=(),
+    killer = arsonist(node.front, random.Random(t.random.random()), problems.append, spare=(),
                       only=lambda path: path.startswith("/amqp/connections/") or path == queue_path("work"))
     killer.start()
     poll("enough was killed", lambda: problems or killer.kills["connection"] >= 60, 120)

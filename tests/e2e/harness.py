@@ -71,6 +71,7 @@ class node:
         self.amqp_host = amqp_host
         self.port, self.http_port = free_port(), free_port()
         self.process = None
+        self.front = self.home = self  # Clients are on the one, and queues on the other; they differ in pairs.py.
         os.makedirs(directory, exist_ok=True)
 
     def command(self):
@@ -114,8 +115,14 @@ class node:
         except http.client.HTTPException:
             return False
 
-    def kill(self):
+    def check(self):
+        """The runner calls this after a test that has passed. A node alone has nothing to add."""
+
+    def send_kill(self):
         os.kill(self.process.pid, signal.SIGKILL)
+
+    def kill(self):
+        self.send_kill()
         self.process.wait()
 
     def terminate(self, timeout=10.0):
@@ -194,7 +201,7 @@ class context:
             raise skip("no --faulty-node given")
         if self.suite.peer:
             raise skip("needs a node of its own")
-        made = node(binary, os.path.join(self.directory, label), **arguments)
+        made = self.suite.node_type(binary, os.path.join(self.directory, label), **arguments)
         self.nodes.append(made)
         if start:
             made.start()

@@ -1,8 +1,11 @@
 #!/usr/bin/python3
 """Runs the end-to-end tests against an installed Posthorn. See README.md."""
 import argparse
+import contextlib
 import importlib
 import importlib.util
+import io
+import multiprocessing
 import os
 import random
 import shutil
@@ -17,6 +20,7 @@ if importlib.util.find_spec("pika") is None and sys.executable != "/usr/bin/pyth
 sys.dont_write_bytecode = True  # an installed tree stays as it was
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import harness  # noqa: E402
+import pairs  # noqa: E402
 
 TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "live", "following", "closes", "lingering_close",
           "repair", "exchange_types", "behaviours_declaration",
@@ -26,6 +30,10 @@ TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clie
           "memory", "every_route", "operating", "differential"]
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOPICS += sorted(name[:-3] for name in os.listdir(HERE) if name.startswith("cluster_") and name.endswith(".py"))
+# With --jobs, tests that begin so still have the machine to themselves: they load it, and judge what it gets done.
+ALONE = ("client_languages.", "pressure.", "transactions.", "streams.", "crash.", "fire.", "bank.", "examples.", "powercut.", "faults.",
+         "disk.", "backup.", "memory.", "cluster_cuts.", "cluster_memory.")
+OUTCOMES = ("FAIL", "pass", "skip")
 
 
 class suite:
@@ -33,7 +41,8 @@ class suite:
 
     def __init__(self, options):
         self.options = options
-        self.seed = options.seed if options.seed is not None else random.SystemRandom().randrange(10**9)
+        self.seed = options.seed
+        self.node_type = pairs.pair if options.across else harness.node
         self.prefix = os.path.abspath(options.prefix) if options.prefix else ""
         self.posthornd = os.path.join(self.prefix, "bin", "posthornd")
         self.posthorn = os.path.join(self.prefix, "bin", "posthorn")
@@ -48,7 +57,7 @@ class suite:
         if self.shared is None or self.shared.exited():
             if self.shared is not None:
                 raise AssertionError(f"the shared node died with {self.shared.process.returncode}")
-            self.shared = harness.node(self.posthornd, os.path.join(self.directory, "shared"))
+            self.shared = self.node_type(self.posthornd, tempfile.mkdtemp(dir=self.directory))
             self.shared.start()
         return self.shared
 
@@ -94,6 +103,9 @@ def run_one(running, name, function):
     since, problem, outcome = time.monotonic(), "", "pass"
     try:
         function(context)
+        for each in context.nodes or [running.shared]:
+            if isinstance(each, harness.node):
+                each.check()
     except harness.skip as reason:
         problem, outcome = str(reason), "skip"
     except Exception:  # a test may fail in any way; the others still run
@@ -108,22 +120,66 @@ def run_one(running, name, function):
             tail = each.log_tail() if each is not None else ""
             if tail:
                 print(f"--- last lines of {each.log_path}\n{tail.rstrip()}\n---")
-        print(f"      replay: --filter {name} --seed {running.seed}", flush=True)
+        print(f"      replay: --filter {name} --seed {running.seed}{' --across' * running.options.across}", flush=True)
     context.close()
     if running.shared is not None and running.shared.exited():
         print(f"FAIL  {name}  left the shared node dead ({running.shared.process.returncode})", flush=True)
         print(running.shared.log_tail())
+        running.shared.stop()
         running.shared = None
         outcome = "FAIL"
     return outcome
 
 
+def work(options, tests, taken, outcomes):
+    """Runs the next test that nobody has taken, until there is none. All that a test prints stands together."""
+    running = suite(options)
+    try:
+        while True:
+            with taken.get_lock():
+                at, taken.value = taken.value, taken.value + 1
+            if at >= len(tests):
+                return
+            with contextlib.redirect_stdout(io.StringIO()) as said:
+                outcomes[at] = OUTCOMES.index(run_one(running, *tests[at]))
+            with taken.get_lock():
+                print(said.getvalue(), end="", flush=True)
+    finally:
+        running.close()
+
+
+def run_all(options, tests, jobs):
+    """Maps the name of each test to its outcome. A test whose process has died counts as failed."""
+    forking = multiprocessing.get_context("fork")
+    outcomes = forking.Array("i", len(tests))
+    arguments = (options, tests, forking.Value("i", 0), outcomes)
+    others = [forking.Process(target=work, args=arguments) for _ in range(jobs - 1)]
+    for each in others:
+        each.start()
+    work(*arguments)
+    for each in others:
+        each.join()
+    return {name: OUTCOMES[outcome] for (name, _), outcome in zip(tests, outcomes)}
+
+
+def choose(options):
+    def has(name, parts):
+        return any(name.startswith(part[1:]) if part.startswith("^") else part in name for part in parts)
+
+    tests = [each for topic in TOPICS for each in tests_of(topic)]
+    for start in (*ALONE, *(start for starts in pairs.LEFT_OUT.values() for start in starts)):
+        harness.require(any(name.startswith(start) for name, _ in tests), f"a list names {start}, and there is no such test")
+    tests = [(name, function) for name, function in tests if (not options.filter or has(name, options.filter))
+             and not has(name, options.skip) and not (options.across and pairs.reason_to_leave_out(name))]
+    return [each for at, each in enumerate(tests) if (at + options.seed) % options.share == 0 or has(each[0], options.always)]
+
+
 def main():
     parser = argparse.ArgumentParser(description="End-to-end tests against an installed Posthorn.")
     parser.add_argument("--prefix", help="where bin/posthornd and bin/posthorn are")
-    parser.add_argument("--filter", action="append", default=[], metavar="NAME", help="only tests whose name contains it")
+    parser.add_argument("--filter", action="append", default=[], metavar="NAME", help="only tests whose name contains it; ^NAME: begins with it")
     parser.add_argument("--skip", action="append", default=[], metavar="NAME", help="leave these out")
-    parser.add_argument("--rounds", type=int, default=0, help="rounds of the crash and power cut tests")
+    parser.add_argument("--rounds", type=int, default=0, help="rounds of the tests of crashes, power cuts and clusters")
     parser.add_argument("--disk-rounds", type=int, default=0, metavar="N",
                         help="fill and empty small disks so often, on three file systems")
     parser.add_argument("--fire-seconds", type=float, default=20, metavar="N", help="length of the fire")
@@ -140,27 +196,30 @@ def main():
     parser.add_argument("--loader", metavar="PATH", help="the load driver (compiled here if not given)")
     parser.add_argument("--peer", type=int, metavar="PORT", help="check the tests against a broker that runs already")
     parser.add_argument("--list", action="store_true", help="print the tests' names")
+    parser.add_argument("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
+    parser.add_argument("--share", type=int, default=1, metavar="N", help="only every Nth test; the seed says which")
+    parser.add_argument("--always", action="append", default=[], metavar="NAME", help="these belong to every share")
+    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="tests at a time, of those that mostly wait")
     options = parser.parse_args()
+    if options.seed is None:
+        options.seed = random.SystemRandom().randrange(10**9)
+    if options.share < 1 or options.jobs < 1:
+        parser.error("--share and --jobs are 1 or more")
+    if options.peer and (options.across or options.jobs > 1):
+        parser.error("--peer goes with neither --across nor --jobs")
     if not options.prefix and not options.peer and not options.list:
         parser.error("--prefix is needed")
-    chosen = [(name, function) for topic in TOPICS for name, function in tests_of(topic)
-              if (not options.filter or any(part in name for part in options.filter))
-              and not any(part in name for part in options.skip)]
+    chosen = choose(options)
     if options.list:
         print("\n".join(name for name, _ in chosen))
         return 0
-    running = suite(options)
-    print(f"seed {running.seed}", flush=True)
-    counts = {"pass": 0, "FAIL": 0, "skip": 0}
-    failed = []
-    try:
-        for name, function in chosen:
-            outcome = run_one(running, name, function)
-            counts[outcome] += 1
-            if outcome == "FAIL":
-                failed.append(name)
-    finally:
-        running.close()
+    print(f"seed {options.seed}", flush=True)
+    if options.across:
+        pairs.prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
+    together = [each for each in chosen if options.jobs > 1 and not each[0].startswith(ALONE)]
+    outcomes = run_all(options, together, options.jobs) | run_all(options, [each for each in chosen if each not in together], 1)
+    counts = {kind: list(outcomes.values()).count(kind) for kind in OUTCOMES}
+    failed = [name for name, outcome in outcomes.items() if outcome == "FAIL"]
     if failed:
         print("failed: " + " ".join(failed))
     print(f"{counts['skip']} skipped")

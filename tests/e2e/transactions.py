@@ -1,6 +1,4 @@
 """Transactions over kill -9: what was committed is there as a whole, whatever was on its way."""
-import os
-import signal
 import threading
 
 from amqp_raw import closed, gone
@@ -79,7 +77,7 @@ def rounds_of(t, node, rounds, book):
         def on_commit(commits=commits, sharp=sharp, after=after, due=due):  # pylint: disable=dangerous-default-value
             commits.append(1)
             if sharp and len(commits) == after:
-                os.kill(node.process.pid, signal.SIGKILL)  # the sharpest moment: the answer has just been read
+                node.send_kill()  # the sharpest moment: the answer has just been read
                 due.set()
         running = worker(node, first, on_commit)
         running.start()

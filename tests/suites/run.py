@@ -19,6 +19,7 @@ sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "e2e")]
 import harness  # noqa: E402
+import pairs  # noqa: E402
 
 SUITES = ["celery_workers", "pika_acceptance", "amqplib_suite", "amqplib_programs", "kombu_programs"]
 
@@ -87,7 +88,7 @@ class bench:
         if self.options.peer:
             raise harness.skip("needs a node of its own")
         binary = os.path.join(os.path.abspath(self.options.prefix), "bin", "posthornd")
-        made = harness.node(binary, os.path.join(self.directory, label), **arguments)
+        made = (pairs.pair if self.options.across else harness.node)(binary, os.path.join(self.directory, label), **arguments)
         self.nodes.append(made)
         made.start()
         return made
@@ -139,6 +140,8 @@ class bench:
         module = importlib.import_module(self.suite)
         try:
             module.run(self)
+            for node in self.nodes:
+                node.check()
         except Exception:  # noqa: BLE001  the other suites still run
             self.running.report(f"{self.suite}.run", "FAIL", 0, traceback.format_exc())
         self.clean()
@@ -173,9 +176,14 @@ def main():
     parser.add_argument("--exceptions", default=os.path.join(HERE, "exceptions"), metavar="FILE",
                         help="the tests that may fail, with the reason (exceptions); not asked of a peer")
     parser.add_argument("--jobs", type=int, default=len(SUITES), metavar="N", help="suites at a time (all)")
+    parser.add_argument("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
     options = parser.parse_args()
+    if options.across and options.peer:
+        parser.error("--peer does not go with --across")
     if not options.prefix and not options.peer:
         parser.error("--prefix is needed")
+    if options.across:
+        pairs.prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
     running = tally({} if options.peer else read_exceptions(options.exceptions), options.filter, options.skip)
     running.options = options
     suites = [name for name in SUITES if not options.suite or name in options.suite]

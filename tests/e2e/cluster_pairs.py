@@ -1,0 +1,19 @@
+"""The proof with which every run of --across begins holds, and can fail."""
+import pairs
+from harness import require
+
+
+def test_the_queues_of_a_pair_are_on_its_home(t):
+    pairs.prove(t.suite.posthornd)
+
+
+def test_a_front_that_keeps_queues_is_found_out(t):
+    class keeping(pairs.pair):
+        front_options = ()
+
+    try:
+        pairs.prove(t.suite.posthornd, keeping)
+    except AssertionError as found:
+        require("while the home stood still" in str(found), str(found))
+        return
+    raise AssertionError("the proof holds for queues that are on the front")

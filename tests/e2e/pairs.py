@@ -1,0 +1,138 @@
+"""With --across, the node of a test is a cluster of two: clients talk to the *front*, and every queue lives on the *home*."""
+import http.client
+import json
+import os
+import signal
+import subprocess
+import tempfile
+import time
+
+import harness
+from cluster_harness import FORMED_WITHIN, member, write_secret
+from harness import equal, poll, require
+
+# These tests, named by their beginnings, do not run across. A test is never here because it fails.
+LEFT_OUT = {
+    "they make clusters of their own": ["cluster_"],
+    "they are about the settings, the start or the output of one process": ["settings.", "commands.", "operating.", "start."],
+    "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored."],
+    "their node is a part of an example's program": ["bank.", "examples."],
+    "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "every_route.", "tls."],
+}
+OWN_PORTS = ("--amqps", "--https", "--metrics")  # Only one process can listen there.
+
+
+def reason_to_leave_out(name):
+    return next((reason for reason, names in LEFT_OUT.items() if name.startswith(tuple(names))), None)
+
+
+def without_own_ports(options):
+    return [word for before, word in zip(["", *options], options) if word not in OWN_PORTS and before not in OWN_PORTS]
+
+
+class pair(harness.node):
+    """It stands for one node. Ports and process are the front's, the data directory is the home's, and both write one log."""
+
+    front_options = ("--cluster-keeps-queues", "false")
+
+    def __init__(self, binary, directory, **arguments):
+        super().__init__(binary, directory, **arguments)
+        secret = write_secret(directory)
+        self.home = member(binary, directory, "home", secret)
+        self.front = member(binary, os.path.join(directory, "front"), None, secret, amqp_host=self.amqp_host)
+        self.home.listed = self.front.listed = [self.home.address, self.front.address]
+        self.front.log_path = self.log_path
+
+    def spawn(self):
+        self.home.stop()  # It still runs if the front has ended by itself.
+        self.front.port, self.front.http_port, self.home.data_dir = self.port, self.http_port, self.data_dir
+        self.front.options, self.home.options = [*self.options, *self.front_options], without_own_ports(self.options)
+        for each in (self.home, self.front):
+            each.environment, each.command_prefix = self.environment, self.command_prefix
+            each.spawn()
+        self.process, self.started_at = self.front.process, self.home.started_at
+        return self
+
+    def start(self, timeout=FORMED_WITHIN):
+        self.spawn()
+        self.home.wait_ready(timeout)
+        self.front.wait_ready(timeout)
+        poll("the front reaches the home", lambda: all(each["running"] for each in self.members()), timeout, 0.005)
+        return time.monotonic() - self.started_at
+
+    def members(self):
+        """The nodes as the front knows them; none if the test has locked the guest out."""
+        try:
+            return self.front.api("GET", "cluster")["nodes"]
+        except AssertionError as refusal:
+            require("got 401" in str(refusal) or "got 403" in str(refusal), str(refusal))
+            return []
+
+    def check(self):
+        if self.process is None or self.front.exited():
+            return
+        require(not self.home.exited(), f"the home has ended with {self.home.process.returncode}")
+        try:
+            equal(sum(each["queues"] for each in self.members() if each["name"] != "home"), 0, "queues on the front")
+        except (OSError, http.client.HTTPException) as error:
+            raise AssertionError(f"the front does not answer after the test: {error!r}") from None
+
+    def exited(self):
+        return self.front.exited() or self.home.exited()
+
+    def send_kill(self):
+        # The home stands still first, so that neither node acts on the other's end.
+        self.home.process.send_signal(signal.SIGSTOP)
+        self.front.process.kill()
+        self.home.process.kill()
+
+    def kill(self):
+        super().kill()
+        self.home.process.wait()
+
+    def terminate(self, timeout=10.0):
+        (front_code, front_took), (home_code, home_took) = self.front.terminate(timeout), self.home.terminate(timeout)
+        return front_code or home_code, max(front_took, home_took)
+
+    def stop(self):
+        self.front.stop()
+        self.home.stop()
+
+    def rss_anon(self):
+        return max(self.front.rss_anon(), self.home.rss_anon())
+
+    def log_tail(self, lines=25):
+        return super().log_tail(2 * lines)
+
+
+def prove(posthornd, kind=pair):
+    """Shows, without believing what nodes say, that queues are the home's: they stand still with it, and its store has them."""
+    with tempfile.TemporaryDirectory(prefix="posthorn-across-") as directory:
+        node = kind(posthornd, directory, options=["--cluster-down-after", "30s"])
+        try:
+            node.start()
+            _publish_to_a_frozen_home(node)
+            equal(node.terminate()[0], 0, "exit code")
+            stored = [json.loads(subprocess.run([os.path.join(os.path.dirname(posthornd), "posthorn"), "--json", "verify", each.data_dir],
+                                                capture_output=True, check=True).stdout)["messages"] for each in (node.front, node.home)]
+            equal(stored, [0, 3], "messages in the stores of front and home")
+        except Exception as error:
+            raise AssertionError(f"{error}\n{node.log_tail()}") from error
+        finally:
+            node.stop()
+
+
+def _publish_to_a_frozen_home(node):
+    with node.connect() as connection:
+        channel = connection.channel()
+        channel.call("confirm.select")
+        queues = [channel.queue(kind, durable=True, arguments={"x-queue-type": kind}).queue for kind in ("classic", "quorum", "stream")]
+        queues += [channel.queue("", exclusive=True).queue, channel.queue("passing").queue]
+        node.home.freeze()
+        for queue in queues:
+            channel.publish("", queue, b"x", delivery_mode=2)
+        try:
+            raise AssertionError(f"a queue has answered while the home stood still: {channel.wait('basic.ack', timeout=1)}")
+        except TimeoutError:
+            node.home.thaw()
+        channel.confirm()
