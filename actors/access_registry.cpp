@@ -1,5 +1,6 @@
 #include "actors/access_registry.hpp"
 
+#include "actors/access_proposer.hpp"
 #include "actors/broker_events.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/snapshot_owner.hpp"
@@ -26,13 +27,15 @@ struct access_step {
   std::vector<asked> requests;
   access_registry next;
   access_registry::touched touched;
+  std::optional<follow_access> followed{};  // in a cluster, a step holds this and no requests
 };
+using access_input = std::variant<access_request, follow_access>;
 
 }  // namespace
 
-class access_logic final : public snapshot_owner<access_request, access_step> {
+class access_logic final : public snapshot_owner<access_input, access_step> {
 public:
-  access_logic(node_context& node, access_port& port) : node_{node}, port_{&port} {}
+  access_logic(node_context& node, access_port& port) : node_{node}, port_{&port}, proposer_{node, port} {}
 
   void begin(worker_actor::pointer self, bool after_failure) {
     take_over(self);
@@ -40,7 +43,7 @@ public:
       node_.on_fatal("a bug ended the actor of the access registry");
       return;
     }
-    if (!std::exchange(begun_, true)) resume_deletions();
+    if (!std::exchange(begun_, true) && node_.schema == nullptr) resume_deletions();
     on_idle();
   }
 
@@ -53,17 +56,32 @@ public:
 private:
   using answer_function = std::function<void(const result<access_answer>&)>;
 
-  void handle(access_request& message) { add(std::move(message)); }
-  void handle(follow_access&) {}
-  void handle(proposal_answered&) {}
+  void handle(access_request& message) {
+    if (node_.schema != nullptr) return proposer_.on(std::move(message));
+    add(std::move(message));
+  }
+  void handle(follow_access& message) { add(std::move(message)); }
+  void handle(proposal_answered& message) { proposer_.on(message); }
   void handle(access_written& message) { on_written(message.failed); }
 
   [[nodiscard]] access_step copy() const override { return {{}, *port_->snapshot(), {}}; }
   [[nodiscard]] bool has_room(const access_step& step) const override {
-    return step.requests.size() < requests_in_step_max;
+    return !step.followed && step.requests.size() < requests_in_step_max;
   }
 
-  void apply(access_request request) override {
+  void apply(access_input input) override {
+    std::visit([this](auto& m) { change(std::move(m)); }, input);
+  }
+
+  void change(follow_access decided) {
+    for (const auto& [name, text] : decided.records) {
+      expects(step_->next.replace(name, text).has_value(), "the schema takes only records that can be read");
+      step_->touched.insert(name);
+    }
+    step_->followed = std::move(decided);
+  }
+
+  void change(access_request request) {
     auto& a = step_->requests.emplace_back(asked{std::move(request), access_answer::changed, false});
     a.outcome = step_->next.on(a.request.command, step_->touched);
     a.is_deletion = a.outcome.has_value() && std::holds_alternative<close_vhost>(a.request.command);
@@ -94,6 +112,11 @@ private:
   }
 
   void answer(access_step& step) override {
+    if (step.followed) {
+      proposer_.on_followed(step.followed->version);
+      if (step.touched.empty()) return step.followed->when_followed();
+      following_[last_step_] = std::move(step.followed->when_followed);
+    }
     for (auto& a : step.requests) {
       if (a.outcome) announce(node_, a.request.command, *a.outcome);
       if (a.is_deletion) {
@@ -117,6 +140,10 @@ private:
   }
 
   void undo(access_step& step, const error& why) override {
+    if (step.followed) {  // it is decided, and has to be written some time
+      add_first(std::move(*step.followed));
+      return go_on(retry_delay);
+    }
     const auto text =
         overloaded("the change could not be made durable: " + why.text + "; free some space and try again");
     node_.log(node_context::severity::warning,
@@ -140,6 +167,7 @@ private:
   }
 
   void handle(policies_applied& message) {
+    if (const auto followed = following_.extract(message.step)) followed.mapped()();
     const auto found = answers_.find(message.step);
     if (found == answers_.end()) return;
     const auto answers = std::move(found->second);
@@ -164,7 +192,9 @@ private:
       }
       if (record.front() != 'v') continue;
       const auto has = after.find_vhost(name);
-      if (has && has->closing && port_->follow.leave_vhost) port_->follow.leave_vhost(name);
+      const auto had = before.find_vhost(name);
+      const bool is_left = has ? has->closing : had && !had->closing;
+      if (is_left && port_->follow.leave_vhost) port_->follow.leave_vhost(name);
       if (!has || has->closing || !port_->follow.find_vhost) continue;
       if (const auto vhost = port_->follow.find_vhost(name)) vhost->post(apply_policies{until_applied});
     }
@@ -195,10 +225,12 @@ private:
 
   node_context& node_;
   access_port* port_;  // its snapshot is the value
+  access_proposer proposer_;
 
   std::map<std::string, answer_function>
       deletions_;  // virtual hosts that are being deleted, and who waits for that
-  std::map<std::uint64_t, std::vector<asked>> answers_;  // by their step: they wait until it is applied
+  std::map<std::uint64_t, std::vector<asked>> answers_;       // by their step: they wait until it is applied
+  std::map<std::uint64_t, std::function<void()>> following_;  // the cluster waits in the same way
   std::uint64_t last_step_ = 0;
   bool begun_ = false;
 };

@@ -27,7 +27,7 @@ public:
 
   using answer = std::function<void(result<std::vector<command_outcome>>)>;
 
-  // The answer has an outcome for each command.
+  // The answer has an outcome for each command. An empty proposal is answered in its turn, without a majority.
   virtual void propose(topology_proposal what, answer told) = 0;
   // The answer has one outcome. It has changed nothing if the records are no longer of the version `built_on`.
   virtual void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) = 0;

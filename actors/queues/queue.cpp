@@ -271,7 +271,7 @@ private:
   }
   // When the queue will have been without use for as long as its rules allow.
   [[nodiscard]] std::optional<std::int64_t> unused_at() const override {
-    if (!rules_->expires || box_.consumer_count() != 0) return std::nullopt;
+    if (!rules_->expires || box_.consumer_count() != 0 || removal_asked_) return std::nullopt;
     return last_used_ + rules_->expires->count();
   }
   void answer_cancellations() {
@@ -301,6 +301,7 @@ private:
     removal_asked_ = false;
     for (const auto& w : std::exchange(deletions_, {})) self_->send(w.from, reply{w.token, message.why});
     answer_cancellations();
+    if (node_.schema != nullptr) remove_if_unused();  // until the cluster has a majority again
   }
 
   // Whoever publishes or consumes here is told nothing: the queue's next leader answers.

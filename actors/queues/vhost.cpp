@@ -8,6 +8,7 @@
 #include "actors/queues/exchange_histories.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/stateful_exchange.hpp"
+#include "actors/queues/topology_proposer.hpp"
 #include "actors/runtime/snapshot_owner.hpp"
 #include "actors/runtime/supervisor.hpp"
 
@@ -46,7 +47,8 @@ struct importing {
   std::optional<error> failed;       // a step could not be made durable, and the import ends there
 };
 using importing_ptr = std::shared_ptr<importing>;
-using request = std::variant<topology_request, queue_removal, release, emptying, importing_ptr>;
+using request =
+    std::variant<topology_request, queue_removal, release, emptying, importing_ptr, follow_topology>;
 
 // A step holds at most so many requests, and takes no further one when it has so many changes: 128 queues are declared in
 // about 2 ms, of which the actor works half and the committer the rest, and deleted in 4. Others wait no longer than that
@@ -74,16 +76,18 @@ struct topology_step {
   // Those who hear of it when the copy is published.
   std::vector<pending_answer> answers;
   std::vector<std::shared_ptr<queue_port>> removed;
-  std::vector<std::function<void()>> emptied;
+  std::vector<std::function<void()>> finished;
   std::vector<importing_ptr> imported;
   std::map<connection_id, names> owned;  // exclusive queues that this step declares
+  topology::changes told{};              // in a cluster, this node announces only these changes
 };
 
 }  // namespace
 
 class vhost_logic final : public snapshot_owner<request, topology_step> {
 public:
-  vhost_logic(node_context& node, vhost_port& port) : node_{node}, port_{&port}, histories_{node} {}
+  vhost_logic(node_context& node, vhost_port& port)
+      : node_{node}, port_{&port}, histories_{node}, proposer_{node, port} {}
 
   // A step that is being written will be answered to the successor. After a failure, the process starts from the store.
   void begin(worker_actor::pointer self, bool after_failure) {
@@ -107,11 +111,16 @@ public:
   void on_down(const caf::down_msg&) {}
 
 private:
+  // In a cluster, the proposer takes all requests, and the steps only follow.
+  [[nodiscard]] bool is_clustered() const noexcept { return node_.schema != nullptr; }
+
   void handle(topology_request& message) {
+    if (is_clustered()) return proposer_.on(std::move(message));
     choose(message.command);
     add(std::move(message));
   }
   void handle(import_topology& message) {
+    if (is_clustered()) return proposer_.on(std::move(message));
     add(std::make_shared<importing>(importing{std::move(message), 0, {}, {}}));
   }
 
@@ -136,7 +145,10 @@ private:
     return node_.actors->definition_of(name);
   }
 
-  void handle(queue_removal& message) { add(std::move(message)); }
+  void handle(queue_removal& message) {
+    if (is_clustered()) return proposer_.on(std::move(message));
+    add(std::move(message));
+  }
   void handle(empty_vhost& message) {
     is_closing_ = true;
     node_.bin.expire_all_of(port_->name());
@@ -174,7 +186,10 @@ private:
       applying_.clear();
     }
   }
-  void handle(release_owner& message) { add(release{std::move(message), {}}); }
+  void handle(release_owner& message) {
+    if (is_clustered()) return proposer_.on(message, owned_.contains(message.owner));
+    add(release{std::move(message), {}});
+  }
 
   [[nodiscard]] topology_step copy() const override {
     return {{}, *port_->snapshot(), {}, {}, {}, {}, {}, {}};
@@ -187,12 +202,14 @@ private:
     std::visit([this](auto& m) { change(m); }, step_->requests.back());
   }
   bool write(const topology_step& step) override {
-    if (std::none_of(step.changes.begin(), step.changes.end(), needs_writing)) return false;
+    if (std::none_of(step.changes.begin(), step.changes.end(),
+                     [this](const auto& c) { return needs_writing(c); }))
+      return false;
     node_.to_committer(write_topology{port_->shared_from_this(), step.changes});
     return true;
   }
 
-  static bool needs_writing(const topology_change& change) {
+  [[nodiscard]] bool needs_writing(const topology_change& change) const {
     if (const auto* c = std::get_if<queue_added>(&change)) return c->queue->durable;
     if (const auto* c = std::get_if<exchange_added>(&change)) return c->exchange.durable;
     // One that keeps something has written it, even if it does not survive a restart.
@@ -200,7 +217,9 @@ private:
       return c->exchange.durable || c->exchange.id.value != 0;
     if (const auto* c = std::get_if<binding_added>(&change)) return c->binding->durable;
     if (const auto* c = std::get_if<binding_removed>(&change)) return c->binding->durable;
-    return true;  // a removed queue may have written messages for want of memory
+    // A removed queue may have written messages for want of memory.
+    const auto& queue = *std::get<queue_removed>(change).queue;
+    return queue.durable || node_.is_home(queue.id);
   }
 
   void change(const topology_request& message) {
@@ -306,7 +325,7 @@ private:
     if (s.changes.size() != before) {
       add_first(std::exchange(message, {}));
     } else {
-      s.emptied.push_back(message.when_empty);
+      s.finished.push_back(message.when_empty);
     }
   }
 
@@ -332,13 +351,33 @@ private:
     }
   }
 
+  void change(follow_topology& message) {
+    auto& s = *step_;
+    for (auto& [decided, is_told_here] : message.changes) {
+      if (auto* removed = std::get_if<queue_removed>(&decided); removed && !removed->into_bin) {
+        removed->into_bin = proposer_.take_bin_entry(removed->queue->id);
+      } else if (const auto* added = std::get_if<queue_added>(&decided); added && added->queue->owner) {
+        s.owned[*added->queue->owner].insert(added->queue->name);
+      } else if (const auto* bound = std::get_if<binding_added>(&decided)) {
+        const auto& b = *bound->binding;
+        if (b.kind == destination_kind::queue && s.next.find_queue(b.destination) == nullptr)
+          s.next.restore(*actor_definition(node_, b.destination));
+      }
+      const auto before = s.changes.size();
+      s.next.follow(decided, s.changes);
+      note_removed(before, is_told_here);
+      if (is_told_here) s.told.push_back(decided);
+    }
+    s.finished.push_back(message.when_followed);
+  }
+
   // Remembers the queues that this step removes and that have an actor already: they are told.
-  void note_removed(std::size_t changes_before) {
+  void note_removed(std::size_t changes_before, bool counts = true) {
     for (std::size_t i = changes_before; i < step_->changes.size(); ++i) {
       if (const auto* removed = std::get_if<queue_removed>(&step_->changes[i]);
           removed && removed->queue->port) {
         step_->removed.push_back(port_of(*removed->queue).shared_from_this());
-        if (!removed->queue->of_actor) node_.figures.add(node_event::queue_deleted);
+        if (counts && !removed->queue->of_actor) node_.figures.add(node_event::queue_deleted);
       }
     }
   }
@@ -346,13 +385,14 @@ private:
   void handle(remember& message) {
     const auto where = port_->snapshot();
     for (const auto& p : message.passed) histories_.remember(*where, p.exchange, p.message);
+    if (is_clustered() && !message.is_from_afar) node_.schema->share(port_->name(), std::move(message));
   }
 
-  void handle(follow_topology&) {}
-  void handle(proposal_answered&) {}
+  void handle(follow_topology& message) { add(std::move(message)); }
+  void handle(proposal_answered& message) { proposer_.on(message); }
   void handle(topology_written& message) { on_written(message.failed); }
 
-  // Topic permissions go with their exchange, as in RabbitMQ.
+  // Topic permissions go with their exchange, as in RabbitMQ. The schema of a cluster sees to that itself.
   void forget_topic_permissions(const std::string& exchange) {
     if (node_.access->snapshot()->users().with_topic_permissions(port_->name(), exchange).empty()) return;
     node_.access->post(access_request{forget_exchange{port_->name(), exchange}});
@@ -368,14 +408,17 @@ private:
       } else if (const auto* removed = std::get_if<queue_removed>(&change)) {
         if (removed->queue->owner) forget_owned(*removed->queue->owner, removed->queue->name);
       } else if (const auto* bound = std::get_if<binding_added>(&change)) {
-        histories_.replay(*bound->binding, s.next);
+        if (!is_clustered()) histories_.replay(*bound->binding, s.next);
       } else if (const auto* gone = std::get_if<exchange_removed>(&change)) {
         histories_.forget(gone->exchange.name);
         remove_exchange_actor(gone->exchange, s);
-        forget_topic_permissions(gone->exchange.name);
+        if (!is_clustered()) forget_topic_permissions(gone->exchange.name);
       } else if (const auto* made = std::get_if<exchange_added>(&change)) {
         start_exchange_actor(made->exchange, s.next);
       }
+    }
+    for (const auto& change : s.told) {
+      if (const auto* bound = std::get_if<binding_added>(&change)) histories_.replay(*bound->binding, s.next);
     }
     for (const auto& [owner, created] : s.owned) {
       for (const auto& name : created) {
@@ -387,7 +430,7 @@ private:
     s.next.count_version();
     port_->publish(std::make_shared<const topology>(std::move(s.next)));
     tell_bin(s.changes);
-    announce(node_, port_->name(), s.changes);
+    announce(node_, port_->name(), is_clustered() ? s.told : s.changes);
   }
 
   // The snapshot must be without the queue before the bin has it: whoever erases an entry looks there for its actor.
@@ -407,7 +450,7 @@ private:
     const auto published = port_->snapshot();
     if (to_look_at_.empty()) applying_.clear();
     for (const auto& queue : s.removed) queue->post(queue_removed_now{queue});
-    for (const auto& emptied : s.emptied) emptied();
+    for (const auto& finished : s.finished) finished();
     for (const auto& import : s.imported) answer(*import);
     for (auto& a : s.answers) {
       if (auto* declared = std::get_if<queue_declared>(&a.what.what)) {
@@ -458,6 +501,10 @@ private:
   void undo(topology_step& s, const error& why) override {
     if (alternates_due_) change_alternates();
     if (to_look_at_.empty()) applying_.clear();
+    if (is_clustered()) {  // it is decided, and has to be written some time
+      for (; !s.requests.empty(); s.requests.pop_back()) add_first(std::move(s.requests.back()));
+      return go_on(retry_delay);
+    }
     const refusal text{refusal::kind::resource_error, "the change could not be made durable: " + why.text +
                                                           "; free some space and try again"};
     node_.log(node_context::severity::warning,
@@ -498,6 +545,7 @@ private:
 
   std::map<connection_id, names> owned_;  // exclusive queues
   exchange_histories histories_;
+  topology_proposer proposer_;
   bool is_closing_ = false;                      // the virtual host is being deleted
   bool alternates_due_ = false;                  // policies changed while a step was written
   std::vector<queue_ptr> to_look_at_;            // whose policies may be others

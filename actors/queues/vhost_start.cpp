@@ -17,6 +17,7 @@ namespace {
 
 // A binding that leads to no queue leads to a durable actor, which was there before it could be bound.
 queue_ptr bound_actor(node_context& node, const binding_definition& binding) {
+  if (node.schema != nullptr) return actor_definition(node, binding.destination);
   const auto state = node.store.read_state(actor_registry::path_of(binding.destination));
   if (state && *state) return actor_definition(node, (*state)->mailbox, binding.destination);
   node.log(node_context::severity::warning,
@@ -31,6 +32,7 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
                       const std::map<mailbox_id, recovered_mailbox>& mailboxes,
                       const std::map<mailbox_id, recovered_exchange>& stateful_exchanges) {
   topology first{name};
+  if (node.schema != nullptr) first.prefer_home(node.number);
   for (auto& e : recovered.exchanges) first.restore(std::move(e));
   for (const auto& q : recovered.queues) first.restore(q);
   for (const auto& b : recovered.bindings) {

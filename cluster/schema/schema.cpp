@@ -1,0 +1,209 @@
+#include "cluster/schema/schema.hpp"
+
+#include "access/access_record.hpp"
+#include "cluster/schema/topology_difference.hpp"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// The policy comes before the argument. RabbitMQ's older words for "balanced" mean the same.
+bool asks_for_balance(const declare_queue& command, const vhost_entry& rules) {
+  if (command.exclusive) return false;
+  const auto typed = with_default_type(command, &rules);
+  const auto arguments = decode_table(std::as_bytes(std::span{typed.arguments}));
+  if (!arguments) return false;
+  const auto applied = posthorn::apply(rules.policies, policy_subject_of(*arguments), command.name);
+  const auto* locator = applied.definition.find("queue-leader-locator");
+  if (locator == nullptr) locator = arguments->find("x-queue-leader-locator");
+  return locator != nullptr && as_string(*locator) != "client-local";
+}
+
+}  // namespace
+
+result<schema> schema::of(schema_image image) {
+  schema made;
+  made.image_ = std::move(image);
+  for (const auto& [name, text] : made.image_.records) {
+    if (const auto read = made.access_.restore(name, text); !read) return read.error();
+  }
+  for (const auto& vhost : made.image_.vhosts) {
+    if (!made.access_.find_vhost(vhost.first))
+      return corrupted("vhost " + quoted_name(vhost.first) + " has no record");
+    vhost.second.where.for_each_queue([&](const queue_ptr& queue) { made.count_queue(vhost.first, *queue); });
+  }
+  return made;
+}
+
+schema_effects schema::apply(std::uint64_t index, const schema_change& change, node_number from) {
+  schema_effects out;
+  if (is_founded() || std::holds_alternative<schema_image>(change)) {
+    std::visit([&](const auto& one) { this->change(one, from, out); }, change);
+  } else {
+    out.outcomes = overloaded("the cluster has no schema yet");
+  }
+  image_.index = index;
+  return out;
+}
+
+void schema::change(const schema_image& founding, node_number, schema_effects& out) {
+  if (is_founded()) return;
+  auto founded = of(founding);
+  if (!founded) {
+    out.outcomes = founded.error();
+    return;
+  }
+  founded->image_.access_version = 1;
+  founded->image_.members = image_.members;
+  *this = std::move(*founded);
+  // The founder may have stopped in the middle of a deletion.
+  schema_effects unheard;
+  for (const auto& entry : access_.vhosts()) {
+    if (entry->closing) administrate(forget_vhost{entry->what.name}, unheard);
+  }
+}
+
+// --- records ----------------------------------------------------------------------------------------------------
+
+void schema::change(const access_change& asked, node_number, schema_effects& out) {
+  const bool is_first = asked.built_on == image_.access_version;
+  out.outcomes->push_back({.has_changed = is_first});
+  if (!is_first) return;
+  auto next = access_;
+  for (const auto& [name, text] : asked.records) {
+    if (const auto read = next.replace(name, text); !read) {
+      out.outcomes = refused(read.error().text);
+      return;
+    }
+  }
+  access_ = std::move(next);
+  keep_records(asked.records, out);
+}
+
+void schema::administrate(const access_command& command, schema_effects& out) {
+  access_registry::touched touched;
+  if (!access_.on(command, touched)) return;
+  std::vector<access_record> records;
+  for (const auto& name : touched) records.push_back({name, access_.record(name)});
+  keep_records(records, out);
+}
+
+void schema::keep_records(const std::vector<access_record>& records, schema_effects& out) {
+  if (!records.empty()) ++image_.access_version;
+  for (const auto& record : records) {
+    out.records.push_back(record);
+    if (record.text) {
+      image_.records[record.name] = *record.text;
+    } else {
+      image_.records.erase(record.name);
+    }
+    if (!record.name.starts_with(record_kind::vhost)) continue;
+    const auto name = record.name.substr(1);
+    if (access_.find_vhost(name)) {
+      image_.vhosts.try_emplace(name, shared_vhost{topology{name}});
+    } else if (auto gone = image_.vhosts.extract(name)) {
+      note(gone.mapped(), difference(gone.mapped().where, topology{name}), out);
+    }
+  }
+}
+
+// --- topologies -------------------------------------------------------------------------------------------------
+
+void schema::change(const vhost_change& asked, node_number from, schema_effects& out) {
+  const auto& what = asked.what;
+  const auto found = image_.vhosts.find(what.vhost);
+  if (found == image_.vhosts.end())
+    return out.outcomes->assign(what.commands.size(), {being_deleted(what.vhost)});
+  auto& in = found->second;
+  auto homes = asked.homes;
+  std::erase_if(homes, [this](node_number home) { return !image_.members.contains(home); });
+  for (const auto& command : what.commands) {
+    const bool is_passed_over = what.is_import && is_there(in.where, command);
+    out.outcomes->push_back(is_passed_over ? command_outcome{} : carry_out(in, command, homes, from, out));
+  }
+  topology::changes made;
+  for (const auto& removal : what.removals) in.where.on(removal, made);
+  for (const auto owner : what.released) {
+    const auto queues = owned_.find({what.vhost, owner});
+    if (queues == owned_.end()) continue;
+    for (const auto& [id, name] : queues->second) in.where.on(remove_queue{id, name}, made);
+  }
+  note(in, made, out);
+  if (out.topologies.empty()) return;
+  // Topic permissions go with their exchange, as in RabbitMQ.
+  for (const auto& one : out.topologies.at(what.vhost)) {
+    if (const auto* gone = std::get_if<exchange_removed>(&one))
+      administrate(forget_exchange{what.vhost, gone->exchange.name}, out);
+  }
+}
+
+command_outcome schema::carry_out(shared_vhost& in, topology_command command,
+                                  const std::vector<node_number>& homes, node_number from,
+                                  schema_effects& out) {
+  const auto rules = access_.find_vhost(in.where.vhost());
+  auto* const exchange = std::get_if<declare_exchange>(&command);
+  auto* const binding = std::get_if<bind>(&command);
+  if (auto* queue = std::get_if<declare_queue>(&command)) {
+    const auto home = queue->stays_here ? from : choose_home(homes, from, asks_for_balance(*queue, *rules));
+    queue->id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
+  } else if (exchange != nullptr) {
+    exchange->id = mailbox_at(choose_home(homes, from, false), id_source::schema, ++image_.last_mailbox);
+  } else if (binding != nullptr) {
+    binding->id = {++image_.last_binding};
+  }
+  topology::changes made;
+  auto refused = decide(in.where, rules.get(), command, made);
+  if (made.empty()) return {std::move(refused)};
+  if (exchange != nullptr && !exchange->durable) in.transients[exchange->name] = {from};
+  if (binding != nullptr && binding->kind == destination_kind::queue) {
+    const auto& queue = **in.where.find_queue(binding->destination);
+    const auto source = in.transients.find(binding->source);
+    if (source != in.transients.end() && !queue.of_actor) source->second.bound.insert(home_of(queue.id));
+  }
+  note(in, made, out);
+  return {.has_changed = true};
+}
+
+node_number schema::choose_home(const std::vector<node_number>& homes, node_number from,
+                                bool is_balanced) const {
+  if (homes.empty() || (!is_balanced && std::find(homes.begin(), homes.end(), from) != homes.end()))
+    return from;
+  return *std::min_element(homes.begin(), homes.end(),
+                           [this](node_number a, node_number b) { return queue_count(a) < queue_count(b); });
+}
+
+std::size_t schema::queue_count(node_number home) const {
+  const auto found = queue_counts_.find(home);
+  return found == queue_counts_.end() ? 0 : found->second;
+}
+
+void schema::count_queue(const std::string& vhost, const queue_definition& queue) {
+  if (queue.of_actor) return;
+  ++queue_counts_[home_of(queue.id)];
+  if (queue.owner) owned_[{vhost, *queue.owner}][queue.id] = queue.name;
+}
+
+void schema::note(shared_vhost& in, const topology::changes& made, schema_effects& out) {
+  const auto& vhost = in.where.vhost();
+  for (const auto& one : made) {
+    out.topologies[vhost].push_back(one);
+    if (const auto* added = std::get_if<queue_added>(&one)) {
+      count_queue(vhost, *added->queue);
+    } else if (const auto* gone = std::get_if<exchange_removed>(&one)) {
+      if (in.where.find_exchange(gone->exchange.name) == nullptr) in.transients.erase(gone->exchange.name);
+    } else if (const auto* removed = std::get_if<queue_removed>(&one); removed && !removed->queue->of_actor) {
+      const auto& queue = *removed->queue;
+      --queue_counts_[home_of(queue.id)];
+      if (!queue.owner) continue;
+      const auto queues = owned_.find({vhost, *queue.owner});
+      queues->second.erase(queue.id);
+      if (queues->second.empty()) owned_.erase(queues);
+    }
+  }
+}
+
+}  // namespace posthorn::cluster

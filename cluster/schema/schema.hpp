@@ -1,0 +1,111 @@
+// The schema of a cluster: its users, virtual hosts, policies, exchanges, queues and bindings.
+//
+// A plain value that only the group's log changes. The same calls in the same order give the same value on every node, also
+// after a restore: no id depends on the order in which a hash map is walked. Its queues have no ports.
+//
+// Threads   none: it belongs to the cluster's thread.
+#pragma once
+
+#include "access/access_registry.hpp"
+#include "access/topology_rules.hpp"
+#include "mailbox/topology.hpp"
+#include "persist/access_table.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <variant>
+#include <vector>
+
+namespace posthorn::cluster {
+
+// A transient exchange lives as long as the incarnation that declared it, or one whose queues are bound to it.
+struct transient_exchange {
+  std::optional<node_number> declarer{};  // nothing: that incarnation is gone
+  std::set<node_number> bound{};          // queues of these nodes were bound since they last started
+};
+
+struct shared_vhost {
+  topology where;
+  std::map<std::string, transient_exchange> transients{};
+};
+
+// A snapshot holds this. As a change, it founds the schema with what the first node has.
+struct schema_image {
+  std::uint64_t index = 0;           // the log's last entry that the schema has seen
+  std::uint64_t access_version = 0;  // counts the changes of the records; 0: the schema is not founded
+  std::uint64_t last_mailbox = 0, last_binding = 0;
+  std::map<node_number, bool> members{};  // says of each that has started whether it keeps queues
+  std::map<std::string, std::string> records{};
+  std::map<std::string, shared_vhost> vhosts{};
+};
+
+struct access_change {
+  std::vector<access_record> records;
+  std::uint64_t built_on = 0;
+};
+
+struct vhost_change {
+  topology_proposal what;
+  // New mailboxes may live on these nodes. The proposing node is preferred if it is among them, and taken if there is none.
+  std::vector<node_number> homes{};
+};
+
+using schema_change = std::variant<schema_image, access_change, vhost_change>;
+
+// A node follows the topologies first, and then the records: a virtual host is empty before it goes.
+struct schema_effects {
+  std::map<std::string, topology::changes> topologies{};
+  std::vector<access_record> records{};
+  result<std::vector<command_outcome>> outcomes =
+      std::vector<command_outcome>{};  // see actors/schema_log.hpp
+};
+
+class schema {
+public:
+  // `corrupted`: a record cannot be read.
+  [[nodiscard]] static result<schema> of(schema_image image);
+
+  // A founding has no effects: each node compares what it has. Only the first one counts.
+  schema_effects apply(std::uint64_t index, const schema_change& change, node_number from);
+  // Removes what the node's earlier incarnation owned.
+  schema_effects on_started(std::uint64_t index, node_number who, bool keeps_queues);
+  // Removes that too, and the node's queues and claims. Its durable queues begin anew on the successor.
+  schema_effects on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor);
+
+  [[nodiscard]] const schema_image& image() const noexcept { return image_; }
+  [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
+  [[nodiscard]] std::size_t queue_count(node_number home) const;
+
+private:
+  void change(const schema_image& founding, node_number from, schema_effects& out);
+  void change(const access_change& asked, node_number from, schema_effects& out);
+  void change(const vhost_change& asked, node_number from, schema_effects& out);
+  command_outcome carry_out(shared_vhost& in, topology_command command, const std::vector<node_number>& homes,
+                            node_number from, schema_effects& out);
+  [[nodiscard]] node_number choose_home(const std::vector<node_number>& homes, node_number from,
+                                        bool is_balanced) const;
+
+  void administrate(const access_command& command, schema_effects& out);
+  void keep_records(const std::vector<access_record>& records, schema_effects& out);
+  // Every change of a topology passes here, so that what is derived from it stays true.
+  void note(shared_vhost& in, const topology::changes& made, schema_effects& out);
+  void count_queue(const std::string& vhost, const queue_definition& queue);
+
+  // schema_members.cpp has these.
+  void end_incarnation(shared_vhost& in, node_number who, schema_effects& out);
+  // Takes a queue or an exchange away, and puts it back with a new mailbox and its bindings.
+  void renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out);
+
+  schema_image image_;
+
+  // derived from the image
+  access_registry access_;
+  std::map<node_number, std::size_t> queue_counts_;
+  std::map<std::pair<std::string, connection_id>, std::map<mailbox_id, std::string>>
+      owned_;  // by vhost and owner
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,139 @@
+#include "cluster/schema/schema_follower.hpp"
+
+#include "access/access_record.hpp"
+#include "actors/broker.hpp"
+#include "cluster/schema/topology_difference.hpp"
+
+#include <algorithm>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// A step takes a vhost's actor and the committer a few milliseconds.
+constexpr std::size_t changes_in_step_max = 256;
+// When more steps wait, they are dropped for a comparison.
+constexpr std::size_t waiting_steps_max = 4096;
+constexpr std::chrono::seconds slow_step{5};
+
+}  // namespace
+
+schema_image image_of(const broker& running) {
+  schema_image out{.last_binding = running.context().last_binding.load()};
+  // The store may have belonged to another cluster.
+  const auto note_id = [&out](mailbox_id id) {
+    if (source_of(id) == id_source::schema)
+      out.last_mailbox = std::max(out.last_mailbox, id.value & mailbox_count_max);
+  };
+  running.context().bin.for_each([&](const bin_entry& entry) { note_id(entry.mailbox); });
+  const auto access = running.access();
+  for (const auto& name : access->record_names()) out.records.emplace(name, access->record(name).value());
+  for (const auto& port : running.vhosts()) {
+    const auto where = port->snapshot();
+    where->for_each_queue([&](const queue_ptr& queue) { note_id(queue->id); });
+    where->for_each_exchange([&](const exchange_state& exchange) { note_id(exchange.definition.id); });
+    out.vhosts.emplace(port->name(), shared_vhost{*where});
+  }
+  return out;
+}
+
+void schema_follower::add(schema_effects effects, role part) {
+  if (steps_.size() > waiting_steps_max) compare_anew();
+  if (has_to_compare_) return;
+  const auto& image = with_.truth.image();
+  for (auto& [vhost, changes] : effects.topologies) add_changes(vhost, std::move(changes), part);
+  if (!effects.records.empty())
+    steps_.push_back({records_step{std::move(effects.records), image.access_version}});
+  (steps_.empty() ? followed_ : steps_.back().completes) = image.index;
+}
+
+// A step that waits for other nodes holds no change for which they wait in turn.
+void schema_follower::add_changes(const std::string& vhost, topology::changes changes, role part) {
+  const auto& image = with_.truth.image();
+  const bool goes_last = part == role::tells_last, is_deleted = !image.vhosts.contains(vhost);
+  const auto last_has_room = [&] {
+    if (steps_.size() <= (handed_at_ ? 1U : 0U) || (steps_.back().after_others != 0) != goes_last)
+      return false;
+    const auto* last = std::get_if<vhost_step>(&steps_.back().what);
+    return last != nullptr && last->vhost == vhost && last->is_deleted == is_deleted &&
+           last->changes.size() < changes_in_step_max;
+  };
+  for (auto& change : changes) {
+    if (!last_has_room())
+      steps_.push_back({.what = vhost_step{vhost, {}, is_deleted}, .since = with_.network.now()});
+    std::get<vhost_step>(steps_.back().what).changes.push_back({std::move(change), part != role::follows});
+    if (goes_last) steps_.back().after_others = image.index;
+  }
+}
+
+void schema_follower::compare_anew() {
+  has_to_compare_ = true;
+  steps_.erase(steps_.begin() + (handed_at_ ? 1 : 0), steps_.end());
+}
+
+// No actor has a step, so the broker's snapshots stand still.
+void schema_follower::compare() {
+  const auto& image = with_.truth.image();
+  for (const auto& port : with_.running.vhosts()) {
+    const auto& name = port->name();
+    if (!image.vhosts.contains(name))
+      add_changes(name, difference(*port->snapshot(), topology{name}), role::follows);
+  }
+  const auto access = with_.running.access();
+  records_step differing{{}, image.access_version};
+  for (const auto& name : access->record_names()) {
+    if (!image.records.contains(name)) differing.records.push_back({name, std::nullopt});
+  }
+  for (const auto& [name, text] : image.records) {
+    if (access->record(name) != text) differing.records.push_back({name, text});
+  }
+  steps_.push_back({std::move(differing)});
+  for (const auto& [name, vhost] : image.vhosts) {
+    const auto port = with_.running.find_vhost(name);
+    add_changes(name, difference(port ? *port->snapshot() : topology{name}, vhost.where), role::follows);
+  }
+  steps_.back().completes = image.index;
+}
+
+void schema_follower::go_on() {
+  const auto now = with_.network.now();
+  if (handed_at_) {
+    if (now - *handed_at_ < slow_step || std::exchange(has_warned_, true)) return;
+    return with_.log(severity::warning,
+                     "a change of the cluster's schema waits to be written, and all later ones wait for it: "
+                     "see whether the disk is full");
+  }
+  if (std::exchange(has_to_compare_, false)) compare();
+  if (steps_.empty()) return;
+  auto& next = steps_.front();
+  if (!with_.others.end_wait(next.after_others, now - next.since)) return;
+  handed_at_ = now;
+  // Posted work is dropped once the thread has stopped, and the follower lives until then.
+  const auto when_followed = [this, &network = with_.network] { network.post([this] { on_step_done(); }); };
+  std::visit([&](auto& what) { hand_over(what, when_followed); }, next.what);
+}
+
+void schema_follower::hand_over(vhost_step& next, std::function<void()> when_followed) {
+  const auto port = with_.running.find_vhost(next.vhost);
+  expects(port != nullptr, "a virtual host is there before anything is in it");
+  if (next.is_deleted) with_.running.context().access->follow.leave_vhost(next.vhost);
+  port->post(follow_topology{std::move(next.changes), std::move(when_followed)});
+}
+
+void schema_follower::hand_over(records_step& next, std::function<void()> when_followed) {
+  auto& node = with_.running.context();
+  for (const auto& [name, text] : next.records) {
+    if (!text && name.starts_with(record_kind::vhost)) node.bin.expire_all_of(name.substr(1));
+  }
+  node.access->post(follow_access{std::move(next.records), next.version, std::move(when_followed)});
+}
+
+void schema_follower::on_step_done() {
+  followed_ = std::max(followed_, steps_.front().completes);
+  steps_.pop_front();
+  handed_at_.reset();
+  has_warned_ = false;
+  with_.on_step();
+}
+
+}  // namespace posthorn::cluster

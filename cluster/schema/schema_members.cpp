@@ -1,0 +1,112 @@
+// The schema removes or renews a node's queues and exchanges when the node starts again, or is no member any more.
+#include "cluster/schema/schema.hpp"
+
+#include "cluster/schema/topology_difference.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+bool keeps_messages_on(const exchange_definition& exchange, node_number node) {
+  return exchange.id.value != 0 && home_of(exchange.id) == node;
+}
+
+bool leads_to_queues_of(const topology& where, const exchange_state& exchange,
+                        const std::set<node_number>& nodes) {
+  bool leads = false;
+  exchange.bindings.for_each([&](const std::string&, const binding_ptr& binding) {
+    if (binding->kind != destination_kind::queue) return;
+    const auto& queue = **where.find_queue(binding->destination);
+    leads = leads || (!queue.of_actor && nodes.contains(home_of(queue.id)));
+  });
+  return leads;
+}
+
+}  // namespace
+
+schema_effects schema::on_started(std::uint64_t index, node_number who, bool keeps_queues) {
+  schema_effects out;
+  image_.index = index;
+  image_.members[who] = keeps_queues;
+  for (auto& [name, in] : image_.vhosts) {
+    end_incarnation(in, who, out);
+    // The node's start erases what a transient exchange has kept, so its mailbox's id is not used again.
+    for (const auto& exchange : declared_exchanges(in.where)) {
+      if (!exchange.durable && keeps_messages_on(exchange, who))
+        renew(in, exchange_removed{exchange}, who, out);
+    }
+  }
+  return out;
+}
+
+schema_effects schema::on_removed(std::uint64_t index, node_number who,
+                                  std::optional<node_number> successor) {
+  schema_effects out;
+  image_.index = index;
+  image_.members.erase(who);
+  const auto& members = image_.members;
+  auto keeper = std::find_if(members.begin(), members.end(), [](const auto& one) { return one.second; });
+  if (keeper == members.end()) keeper = members.begin();
+  const auto heir = successor.value_or(keeper != members.end() ? keeper->first : who);
+  for (auto& [name, in] : image_.vhosts) {
+    end_incarnation(in, who, out);
+    topology::changes made;
+    for (const auto& queue : declared_queues(in.where)) {
+      if (home_of(queue->id) != who) continue;
+      if (successor) {
+        renew(in, queue_removed{queue}, *successor, out);
+      } else {
+        in.where.on(remove_queue{queue->id, queue->name}, made);
+      }
+    }
+    note(in, made, out);
+    for (const auto& exchange : declared_exchanges(in.where)) {
+      if (keeps_messages_on(exchange, who)) renew(in, exchange_removed{exchange}, heir, out);
+    }
+  }
+  administrate(forget_kinds{who}, out);
+  return out;
+}
+
+void schema::end_incarnation(shared_vhost& in, node_number who, schema_effects& out) {
+  topology::changes made;
+  for (const auto& queue : declared_queues(in.where)) {
+    if ((queue->owner && node_of(*queue->owner) == who) || (!queue->durable && home_of(queue->id) == who))
+      in.where.on(remove_queue{queue->id, queue->name}, made);
+  }
+  for (auto& [name, lives] : in.transients) {
+    if (lives.declarer == who) lives.declarer.reset();
+    lives.bound.erase(who);
+    const auto* exchange = in.where.find_exchange(name);
+    if (exchange == nullptr || lives.declarer || leads_to_queues_of(in.where, *exchange, lives.bound))
+      continue;
+    in.where.on(delete_exchange{name}, made);
+  }
+  note(in, made, out);
+}
+
+void schema::renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out) {
+  topology::changes taken;
+  in.where.follow(removal, taken);
+  auto made = taken;
+  const auto id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
+  for (auto& one : taken) {
+    if (const auto* removed = std::get_if<queue_removed>(&one)) {
+      auto queue = std::make_shared<queue_definition>(*removed->queue);
+      queue->id = id;
+      in.where.follow(queue_added{std::move(queue)}, made);
+    } else if (auto* gone = std::get_if<exchange_removed>(&one)) {
+      gone->exchange.id = id;
+      in.where.follow(exchange_added{gone->exchange}, made);
+    } else {
+      in.where.follow(binding_added{std::get<binding_removed>(one).binding}, made);
+    }
+  }
+  note(in, made, out);
+}
+
+}  // namespace posthorn::cluster

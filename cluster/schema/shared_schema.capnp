@@ -1,0 +1,114 @@
+# The changes in the schema's log, its snapshots, and what nodes tell each other about it. Names may hold any octets.
+@0xff9f6e9b4788b5dc;
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("posthorn::wire");
+
+struct SharedExchange {
+  name @0 :Data;
+  type @1 :Data;
+  durable @2 :Bool;
+  autoDelete @3 :Bool;
+  internal @4 :Bool;
+  arguments @5 :Data;
+  id @6 :UInt64;  # 0 in a command
+}
+
+struct SharedQueue {
+  name @0 :Data;
+  durable @1 :Bool;
+  autoDelete @2 :Bool;
+  exclusive @3 :Bool;
+  connection @4 :UInt64;  # declares it, or owns it
+  arguments @5 :Data;
+  id @6 :UInt64;  # 0 in a declaration
+}
+
+struct SharedBinding {
+  source @0 :Data;
+  destination @1 :Data;
+  toExchange @2 :Bool;
+  routingKey @3 :Data;
+  arguments @4 :Data;
+  durable @5 :Bool;  # false in a command
+  id @6 :UInt64;     # 0 in a command
+}
+
+struct SharedRecord {
+  name @0 :Data;
+  text @1 :Data;  # absent: the record is erased
+}
+
+struct SharedCommand {  # mailbox/topology.hpp says what the fields mean, and which command has which.
+  union {
+    declareExchange @0 :SharedExchange;
+    deleteExchange @1 :Data;
+    declareQueue @2 :SharedQueue;
+    bind @3 :SharedBinding;
+    unbind @4 :SharedBinding;
+  }
+  passive @5 :Bool;
+  ifUnused @6 :Bool;
+  serverNamed @7 :Bool;
+  staysHere @8 :Bool;
+  namesActor @9 :Bool;
+  connection @10 :UInt64;
+}
+
+struct SharedImage {  # holds the whole schema, with every list in a fixed order.
+  index @0 :UInt64;
+  accessVersion @1 :UInt64;
+  lastMailbox @2 :UInt64;
+  lastBinding @3 :UInt64;
+  members @4 :List(Member);
+  records @5 :List(SharedRecord);
+  vhosts @6 :List(Vhost);
+
+  struct Member {
+    number @0 :UInt64;
+    keepsQueues @1 :Bool;
+  }
+  struct Vhost {
+    name @0 :Data;
+    exchanges @1 :List(SharedExchange);
+    queues @2 :List(SharedQueue);
+    bindings @3 :List(SharedBinding);
+    transients @4 :List(Transient);
+  }
+  struct Transient {
+    exchange @0 :Data;
+    hasDeclarer @1 :Bool;
+    declarer @2 :UInt64;
+    bound @3 :List(UInt64);
+  }
+}
+
+struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
+  union {
+    founding @0 :SharedImage;
+    access @1 :Access;
+    topology @2 :Topology;
+  }
+
+  struct Access {
+    records @0 :List(SharedRecord);
+    builtOn @1 :UInt64;
+  }
+  struct Topology {
+    vhost @0 :Data;
+    commands @1 :List(SharedCommand);
+    isImport @2 :Bool;
+    removals @3 :List(SharedQueue);  # only names and ids
+    released @4 :List(UInt64);
+    homes @5 :List(UInt64);
+  }
+}
+
+struct SharedFollowed {  # node -> all others, no answer. Its broker shows every change up to this index.
+  index @0 :UInt64;
+}
+
+struct SharedHistory {  # node -> all others, no answer. Each envelope of the frame has passed one of these exchanges.
+  vhost @0 :Data;
+  exchanges @1 :List(Data);
+}

@@ -1,0 +1,346 @@
+#include "cluster/schema/shared_schema.hpp"
+
+#include "actors/broker.hpp"
+#include "actors/schema_log.hpp"
+#include "cluster/schema/schema_codec.hpp"
+#include "cluster/schema/schema_follower.hpp"
+#include "cluster/schema/shared_histories.hpp"
+#include "cluster/schema/shared_schema.capnp.h"
+
+#include <atomic>
+#include <deque>
+#include <map>
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+// Deadlines are looked at so often while anything waits.
+constexpr milliseconds deadline_interval{100};
+// A proposal waits so long for a node that has just started to find a majority.
+constexpr milliseconds start_patience{5000};
+// An answer waits so long for the own broker to make a step.
+constexpr milliseconds broker_patience{10'000};
+// No error is answered sooner, because some askers try again at once.
+constexpr milliseconds error_delay{200};
+
+// A proposal goes through these phases:
+//
+//   held --propose_held--> proposed --apply, on_unanswered--> decided --answer_due--> gone
+struct open_change {
+  struct held {
+    schema_change change;
+  };
+  struct proposed {};
+  struct decided {
+    result<std::vector<command_outcome>> outcomes;
+    std::uint64_t index = 0;  // the answer waits until the nodes have followed so far
+  };
+  std::variant<held, proposed, decided> phase;
+  milliseconds since;  // the phase began then
+  schema_log::answer told;
+};
+
+class running_schema final : public shared_schema, private schema_log {
+public:
+  running_schema(links& network, logger log) : network_{network}, log_{std::move(log)} {
+    network_.listen(topic::schema,
+                    {.on_frame = [this](node_number from, const frame& sent) { on_progress(from, sent); },
+                     .on_up =
+                         [this](node_number node) {
+                           others_.on_up(node);
+                           tell_progress(node);
+                         },
+                     .on_down =
+                         [this](node_number node) {
+                           others_.on_down(node);
+                           go_on();
+                         }});
+    network_.listen(topic::history,
+                    {.on_frame = [this](node_number from, const frame& sent) { on_history(from, sent); }});
+  }
+
+  void use(schema_group& group) override { group_ = &group; }
+  schema_log& for_actors() noexcept override { return *this; }
+
+  void attach(broker& running, std::function<void()> on_current) override {
+    broker_ = &running;
+    on_current_ = std::move(on_current);
+    go_on();
+  }
+  void detach() override {
+    broker_ = nullptr;
+    follower_.reset();
+    held_.clear();
+    tickets_.clear();
+    open_.clear();
+    on_current_ = nullptr;
+    on_followed_.clear();
+  }
+
+  std::uint64_t known_index() const noexcept override { return follower_ ? truth_.image().index : 0; }
+  std::uint64_t followed_index() const noexcept override { return followed_; }
+  void on_followed(std::function<void()> told) override { on_followed_.push_back(std::move(told)); }
+
+  // --- the log ---
+
+  void apply(std::uint64_t index, std::string_view bytes, node_number from, std::uint64_t ticket) override {
+    const auto change = decode_change(bytes);
+    if (!change)
+      return give_up("entry " + std::to_string(index) + " of the cluster's schema cannot be read",
+                     change.error());
+    auto effects = truth_.apply(index, *change, from);
+    if (std::holds_alternative<schema_image>(*change) && !effects.outcomes)
+      return give_up("the cluster's schema cannot be founded", effects.outcomes.error());
+    on_decided(ticket, {effects.outcomes, index});
+    const auto* asked = std::get_if<vhost_change>(&*change);
+    const auto own = asked != nullptr && !asked->what.removals.empty() ? role::tells_last : role::tells;
+    follow(std::move(effects), follower_ && from == group_->members()->self ? own : role::follows);
+  }
+
+  void on_started(std::uint64_t index, const member& who) override {
+    follow(truth_.on_started(index, who.number, who.keeps_queues), role_without_asker());
+  }
+
+  void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) override {
+    // A node that leaves keeps its store as it is.
+    if (follower_ && who == group_->members()->self) has_left_ = true;
+    if (const auto count = truth_.queue_count(who); count != 0 && follower_ && !has_left_) {
+      log_(severity::warning, "node number " + std::to_string(who.value) +
+                                  " is no member any more, and the messages of its " + std::to_string(count) +
+                                  (count == 1 ? " queue" : " queues") + " are lost: " +
+                                  (successor ? "durable queues begin empty on the node that has its name now"
+                                             : "the queues are deleted"));
+    }
+    follow(truth_.on_removed(index, who, successor), role_without_asker());
+  }
+
+  std::string snapshot() const override { return encode_schema(truth_); }
+
+  // The snapshot has its own index: the group's may be that of an entry which no schema sees, and no node would ever reach it.
+  result<void> restore(std::uint64_t, std::string_view snapshot) override {
+    auto restored = decode_schema(snapshot);
+    if (!restored) return restored.error();
+    truth_ = std::move(*restored);
+    if (follower_) {
+      log_(severity::info, "this node was far behind, and takes the cluster's schema from a snapshot");
+      has_left_ = has_left_ || !truth_.image().members.contains(group_->members()->self);
+      follower_->compare_anew();
+    }
+    go_on_soon();
+    return {};
+  }
+
+  void on_current() override {
+    is_current_ = true;
+    go_on_soon();
+  }
+
+  void on_unanswered(std::uint64_t ticket, const error& why) override {
+    if (ticket == founding_ticket_) {
+      log_(severity::warning, "the cluster's schema is not founded yet: " + why.text);
+      return network_.after(error_delay, [this] {
+        founding_ticket_ = 0;
+        go_on();
+      });
+    }
+    on_decided(ticket, {overloaded("the cluster has not confirmed the change, which may still be made: " +
+                                   why.text)});
+    go_on_soon();
+  }
+
+private:
+  using role = schema_follower::role;
+
+  // --- the actors, on their threads ---
+
+  void propose(topology_proposal what, answer told) override {
+    const bool is_empty = what.commands.empty() && what.removals.empty() && what.released.empty();
+    if (is_empty) return enter({open_change::decided{std::vector<command_outcome>{}}, {}, std::move(told)});
+    enter({open_change::held{vhost_change{std::move(what)}}, {}, std::move(told)});
+  }
+  void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) override {
+    enter({open_change::held{access_change{std::move(records), built_on}}, {}, std::move(told)});
+  }
+  void enter(open_change asked) {
+    network_.post([this, asked = std::move(asked)]() mutable {
+      auto& one = open_.emplace_back(std::move(asked));
+      one.since = network_.now();
+      if (std::holds_alternative<open_change::held>(one.phase)) held_.push_back(&one);
+      go_on();
+    });
+  }
+  void share(std::string vhost, remember passed) override {
+    network_.post([this, vhost = std::move(vhost), passed = std::move(passed)] {
+      for (const auto node : others_.running()) send_history(network_, node, vhost, passed);
+    });
+  }
+
+  // --- the other nodes ---
+
+  void on_history(node_number from, const frame& sent) {
+    if (broker_ == nullptr) return;
+    if (const auto taken = take_history(*broker_, sent); !taken) network_.drop(from, taken.error().text);
+  }
+  void on_progress(node_number from, const frame& sent) {
+    const auto read = read_frame<wire::SharedFollowed>(
+        sent, [&](auto root) { others_.on_followed(from, root.getIndex()); });
+    if (!read) return network_.drop(from, read.error().text);
+    go_on();
+  }
+  void tell_progress(node_number to) {
+    network_.send(to, topic::schema,
+                  make_frame<wire::SharedFollowed>([this](auto root) { root.setIndex(followed_); }));
+  }
+
+  // --- following ---
+
+  [[nodiscard]] role role_without_asker() const {
+    return follower_ && group_->members()->leader == group_->members()->self ? role::tells : role::follows;
+  }
+  void follow(schema_effects effects, role part) {
+    if (follower_ && !has_left_) follower_->add(std::move(effects), part);
+    go_on_soon();
+  }
+  // A node that passed over an entry would differ from the others for ever.
+  void give_up(const std::string& what, const error& why) {
+    if (!fault_) fault_ = what + ": " + why.text + "; this node may need the version that the others run";
+    if (broker_ != nullptr) broker_->context().on_fatal(*fault_);
+  }
+
+  // The group is not called from within its own calls, and the entries that it applies together share a step.
+  void go_on_soon() {
+    if (std::exchange(is_going_on_, true)) return;
+    network_.post([this] {
+      is_going_on_ = false;
+      go_on();
+    });
+  }
+
+  void go_on() {
+    if (broker_ != nullptr && fault_) return broker_->context().on_fatal(*fault_);
+    if (broker_ != nullptr && is_current_ && !follower_) begin();
+    const bool follows = follower_ && !has_left_;
+    if (follows) {
+      follower_->go_on();
+      if (follower_->followed_index() > followed_) on_grown();
+    }
+    propose_held();
+    answer_due();
+    if ((open_.empty() && !(follows && follower_->is_busy())) || std::exchange(has_timer_, true)) return;
+    network_.after(deadline_interval, [this] {
+      has_timer_ = false;
+      go_on();
+    });
+  }
+
+  // The member with the lowest number founds the schema: that is node 0, unless it was forgotten first.
+  void begin() {
+    const auto all = group_->members();
+    if (!truth_.image().members.contains(all->self)) return;
+    if (truth_.is_founded()) {
+      follower_.emplace(schema_follower::parts{*broker_, truth_, network_, others_, log_, [this] {
+                                                 stepped_at_ = network_.now();
+                                                 go_on();
+                                               }});
+    } else if (founding_ticket_ == 0 && all->members.front().number == all->self) {
+      founding_ticket_ = group_->propose(encode_change(image_of(*broker_)));
+    }
+  }
+
+  void on_grown() {
+    followed_ = follower_->followed_index();
+    for (const auto node : others_.running()) tell_progress(node);
+    for (const auto& told : on_followed_) told();
+    if (const auto told = std::exchange(on_current_, nullptr)) told();
+  }
+
+  // --- proposing ---
+
+  // Gives the members that keep queues and are up, or all that keep queues if none is.
+  [[nodiscard]] std::vector<node_number> homes() const {
+    const auto self = group_->members()->self;
+    std::vector<node_number> up, down;
+    for (const auto& [number, keeps_queues] : truth_.image().members) {
+      if (keeps_queues) (number == self || network_.is_up(number) ? up : down).push_back(number);
+    }
+    return up.empty() ? down : up;
+  }
+
+  void propose_held() {
+    for (; !held_.empty(); held_.pop_front()) {
+      auto& one = *held_.front();
+      if (follower_) {
+        auto& change = std::get<open_change::held>(one.phase).change;
+        if (auto* asked = std::get_if<vhost_change>(&change)) asked->homes = homes();
+        tickets_[group_->propose(encode_change(change))] = &one;
+        one.phase = open_change::proposed{};
+      } else if (network_.now() - one.since >= start_patience) {
+        one.phase =
+            open_change::decided{overloaded("nothing was changed: this node has reached no majority of the "
+                                            "cluster since it started; try again when more nodes run")};
+      } else {
+        return;
+      }
+      one.since = network_.now();
+    }
+  }
+
+  void on_decided(std::uint64_t ticket, open_change::decided how) {
+    const auto found = tickets_.extract(ticket);
+    if (!found) return;
+    found.mapped()->phase = std::move(how);
+    found.mapped()->since = network_.now();
+  }
+
+  void answer_due() {
+    for (const auto now = network_.now(); !open_.empty(); open_.pop_front()) {
+      auto& oldest = open_.front();
+      auto* decided = std::get_if<open_change::decided>(&oldest.phase);
+      if (decided == nullptr) return;
+      if (!decided->outcomes) {
+        if (now - oldest.since < error_delay) return;
+      } else if (decided->index > followed_) {
+        if (now - std::max(oldest.since, stepped_at_) < broker_patience) return;
+        decided->outcomes = overloaded(
+            "the cluster has the change, but this node could not make it durable yet; free some space on it");
+      } else if (!others_.end_wait(decided->index, now - oldest.since)) {
+        return;
+      }
+      oldest.told(std::move(decided->outcomes));
+    }
+  }
+
+  links& network_;
+  logger log_;
+  schema_group* group_ = nullptr;
+  broker* broker_ = nullptr;  // null before `attach` and after `detach`
+  std::function<void()> on_current_;
+  std::vector<std::function<void()>> on_followed_;
+
+  schema truth_;
+  bool is_current_ = false, has_left_ = false;
+  std::optional<std::string> fault_;  // the process ends with this as soon as it has a broker
+  std::uint64_t founding_ticket_ = 0;
+
+  std::optional<schema_follower> follower_;  // is there once the schema is current and founded
+  std::atomic<std::uint64_t> followed_{0};
+  milliseconds stepped_at_{0};
+  other_followers others_;
+
+  std::deque<open_change> open_;  // in the order of their answers; the next two point into it
+  std::deque<open_change*> held_;
+  std::map<std::uint64_t, open_change*> tickets_;
+  bool is_going_on_ = false, has_timer_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<shared_schema> shared_schema::make(links& network, logger log) {
+  return std::make_unique<running_schema>(network, std::move(log));
+}
+
+}  // namespace posthorn::cluster
