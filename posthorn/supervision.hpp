@@ -37,6 +37,12 @@
 
 namespace posthorn {
 
+// Says where in a cluster a child runs, and what starts it there.
+struct on_node {
+  std::string node;     // as that node was started with
+  std::string starter;  // as its program offers it
+};
+
 // One actor of a group, and its rules.
 class child {
 public:
@@ -47,6 +53,14 @@ public:
     made_.start = [start = std::move(start)](caf::actor_system& system) mutable {
       return caf::actor_cast<caf::actor>(start(system));
     };
+  }
+
+  // The actor runs on another node of the cluster, whose program offers a starter of this name (`node::offer`). It is
+  // `starting` until that node is up and offers it. It fails when that node goes down, and ends when this one does.
+  child(std::string name, on_node where) {
+    made_.rules.name = std::move(name);
+    made_.node = std::move(where.node);
+    made_.starter = std::move(where.starter);
   }
 
   // Default: permanent.

@@ -21,6 +21,7 @@ struct event_subscriber {
   event_bus::callback tell;
   std::function<void(node_context::severity, const std::string&)> log;
   bool at_once = false;  // it has no thread
+  bool hears_this_node = true;
 
   std::mutex mutex;  // guards what follows
   std::condition_variable news;
@@ -30,9 +31,12 @@ struct event_subscriber {
 
   std::thread thread;  // of whoever ends it first; see `end`
 
-  [[nodiscard]] bool wants(const supervision_event& e) const {
+  [[nodiscard]] bool wants(event_kind kind) const {
     const auto& kinds = filter.kinds;
-    if (!kinds.empty() && std::find(kinds.begin(), kinds.end(), e.kind) == kinds.end()) return false;
+    return kinds.empty() || std::find(kinds.begin(), kinds.end(), kind) != kinds.end();
+  }
+  [[nodiscard]] bool wants(const supervision_event& e) const {
+    if (!hears_this_node || !wants(e.kind)) return false;
     const std::string_view below{filter.below};
     if (below.empty()) return true;
     if (!e.path.starts_with(below)) return false;
@@ -60,6 +64,8 @@ struct event_subscriber {
     {
       const std::lock_guard guard{mutex};
       if (ended) return true;
+      dropped += e.dropped_before;  // on the way from another node
+      dropped_since += e.dropped_before;
       if (waiting.size() >= filter.waiting_max) {
         ++dropped;
         ++dropped_since;
@@ -153,14 +159,15 @@ event_bus::event_bus(node_context& node)
 
 event_bus::~event_bus() { close(); }
 
-subscription event_bus::subscribe(event_filter filter, callback tell) {
+subscription event_bus::subscribe(event_filter filter, callback tell, hearing how) {
   auto who = std::make_shared<detail::event_subscriber>();
   while (filter.below.ends_with('/')) filter.below.pop_back();
   filter.waiting_max = std::max<std::size_t>(filter.waiting_max, 1);
   who->filter = std::move(filter);
   who->tell = std::move(tell);
   who->log = node_.log;
-  who->at_once = node_.simulated != nullptr;
+  who->at_once = node_.simulated != nullptr || how == hearing::at_once;
+  who->hears_this_node = how != hearing::by_feed;
   subscription out;
   out.who_ = who;
   const std::lock_guard guard{subscribers_->mutex};
@@ -171,6 +178,15 @@ subscription event_bus::subscribe(event_filter filter, callback tell) {
   subscribers_->all = std::move(next);
   out.among_ = subscribers_;
   return out;
+}
+
+event_bus::callback event_bus::feed_of(const subscription& whose) const {
+  return [weak = std::weak_ptr{whose.who_}, dropped = dropped_](const event& e) {
+    const auto who = weak.lock();
+    if (!who || !who->wants(e.kind)) return;
+    const auto lost = e.dropped_before + (who->put(e) ? 0 : 1);
+    if (lost != 0) dropped->inc(static_cast<std::int64_t>(lost));
+  };
 }
 
 void event_bus::publish(const supervision_event& e) {

@@ -33,12 +33,13 @@ struct event {
   failure why;                 // of started and restarted: empty
   std::uint32_t restarts = 0;  // of the actor so far
   std::uint64_t dropped_before =
-      0;  // events that this subscriber has missed between the one before and this one
+      0;               // events that this subscriber has missed between the one before and this one
+  std::string node{};  // the name of the node where it happened; empty: this one
 };
 
 // Which events a subscriber wants, and how many may wait for it.
 struct event_filter {
-  std::string below = "/";          // the actor of this path, and all below it
+  std::string below = "/";  // the actor of this path, and all below it; "mq2:/user": on that node only
   std::vector<event_kind> kinds{};  // none: all
   std::size_t waiting_max = 1024;   // events that may wait for the subscriber; at least 1
 };
@@ -78,7 +79,14 @@ public:
   event_bus(const event_bus&) = delete;
   event_bus& operator=(const event_bus&) = delete;
 
-  subscription subscribe(event_filter filter, callback tell);
+  enum class hearing : std::uint8_t {
+    in_its_thread,
+    at_once,  // the callback runs in the supervisors' actors, must not wait, and may still run while it is cancelled
+    by_feed,  // in its thread, and nothing of this node
+  };
+  subscription subscribe(event_filter filter, callback tell, hearing how = hearing::in_its_thread);
+  // The result hands an event of another node to the subscriber, whatever its path, as long as the subscription is there.
+  [[nodiscard]] callback feed_of(const subscription& whose) const;
   void publish(const supervision_event& event);
   // No more events. Returns when all that waited was told.
   void close();

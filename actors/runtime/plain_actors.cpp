@@ -1,5 +1,7 @@
 #include "actors/runtime/plain_actors.hpp"
 
+#include "actors/runtime/user_actor.hpp"
+
 #include <algorithm>
 #include <condition_variable>
 #include <map>
@@ -11,29 +13,14 @@ namespace posthorn {
 
 namespace detail {
 
-// Where one actor of a program stands; its successors come here, too.
-struct user_actor {
-  explicit user_actor(std::string p) : path{std::move(p)} {}
-
-  const std::string path;
-  mutable std::mutex mutex;   // guards what follows
-  caf::actor now;             // null: none runs
-  bool unwanted = false;      // it was stopped, and is not to be started again
-  bool has_declined = false;  // and when it was asked to start all the same, it did not
-  bool is_nothing = false;    // its starter gave no actor
-
-  void gone(const caf::actor_addr& who) {
-    const std::lock_guard guard{mutex};
-    if (now && now.address() == who) now = nullptr;
-  }
-};
-
 // All groups of a node share this state.
 struct user_tree {
-  user_tree(caf::actor_system& s, supervisor::event_sink f) : system{s}, forward{std::move(f)} {}
+  user_tree(caf::actor_system& s, supervisor::event_sink f, actors_elsewhere* o)
+      : system{s}, forward{std::move(f)}, others{o} {}
 
   caf::actor_system& system;
   const supervisor::event_sink forward;
+  actors_elsewhere* const others;  // null: the node is alone
 
   std::mutex mutex;  // guards what follows
   std::condition_variable news;
@@ -108,6 +95,25 @@ struct user_group : std::enable_shared_from_this<user_group> {
     return {errc::unreachable, "'" + path + "' has no child '" + std::string{name} + "'"};
   }
 
+  // References lead to the actor until it ends.
+  static void follow(const std::shared_ptr<user_actor>& entry, const caf::actor& started) {
+    entry->come(started);
+    started->attach_functor([entry, who = started.address()](const caf::error&) { entry->gone(who); });
+  }
+
+  // The child counts as starting until its node says that it runs.
+  actor_starter start_elsewhere(const plain_child& child, const std::shared_ptr<user_actor>& entry) {
+    auto on_started = [entry, weak = weak_from_this(),
+                       name = path_part(child.rules.name)](const caf::actor& started) {
+      follow(entry, started);
+      const auto group = weak.lock();
+      if (const auto by = group ? group->running() : nullptr) by->started(name);
+    };
+    return [others = tree->others,
+            order = child_order{child.node, child.starter, entry->path, std::move(on_started)}](
+               caf::actor_system&) { return others->start_child(order); };
+  }
+
   // The child as its supervisor starts it. What it is remembered by comes into `actors` or `groups`.
   result<child_definition> define(const plain_child& child) {
     child_definition out;
@@ -129,11 +135,19 @@ struct user_group : std::enable_shared_from_this<user_group> {
       actors.erase(name);
       return out;
     }
-    if (!child.start) {
+    const bool is_elsewhere = !child.node.empty() && !child.starter.empty();
+    if (is_elsewhere && tree->others == nullptr) {
+      return refused("child '" + child.rules.name + "' of '" + path + "' is to run on node '" + child.node +
+                     "', but this node is in no cluster: start it with cluster_settings");
+    }
+    if (!child.start && !is_elsewhere) {
       return refused("child '" + child.rules.name + "' of '" + path + "' has nothing that starts it");
     }
     auto entry = std::make_shared<user_actor>(path + "/" + name);
-    out.start = [entry, starter = child.start, &system = tree->system]() -> caf::actor {
+    out.reports_start = is_elsewhere;
+    if (is_elsewhere) out.kind = "remote";
+    out.start = [entry, starter = is_elsewhere ? start_elsewhere(child, entry) : child.start, is_elsewhere,
+                 &system = tree->system]() -> caf::actor {
       {
         const std::lock_guard guard{entry->mutex};
         entry->has_declined = entry->unwanted;
@@ -143,10 +157,8 @@ struct user_group : std::enable_shared_from_this<user_group> {
       {
         const std::lock_guard guard{entry->mutex};
         entry->is_nothing = !started;
-        if (!started) return nullptr;
-        entry->now = started;
       }
-      started->attach_functor([entry, who = started.address()](const caf::error&) { entry->gone(who); });
+      if (started && !is_elsewhere) follow(entry, started);
       return started;
     };
     const std::lock_guard guard{mutex};
@@ -284,7 +296,8 @@ struct user_group : std::enable_shared_from_this<user_group> {
 caf::actor actor_reference::get() const {
   if (!entry_) return nullptr;
   const std::lock_guard guard{entry_->mutex};
-  return entry_->now;
+  const auto& now = entry_->now;
+  return now && !now->getf(caf::abstract_actor::is_terminated_flag) ? now : caf::actor{};
 }
 
 const std::string& actor_reference::path() const noexcept {
@@ -351,10 +364,14 @@ result<supervised_group> supervised_group::group(std::string_view name) const {
   return supervised_group{found->second};
 }
 
-plain_actors::plain_actors(caf::actor_system& system, supervisor& root, supervisor::event_sink forward)
-    : root_{root}, tree_{std::make_shared<detail::user_tree>(system, std::move(forward))} {}
+plain_actors::plain_actors(caf::actor_system& system, supervisor& root, supervisor::event_sink forward,
+                           actors_elsewhere* others)
+    : root_{root}, tree_{std::make_shared<detail::user_tree>(system, std::move(forward), others)} {
+  if (others != nullptr) others->share(this);
+}
 
 plain_actors::~plain_actors() {
+  if (tree_->others != nullptr) tree_->others->share(nullptr);
   {
     const std::lock_guard guard{tree_->mutex};
     tree_->closed = true;

@@ -39,12 +39,17 @@ struct user_tree;
 }  // namespace detail
 
 struct plain_group;
+class plain_actors;
+
+// Spawns an actor, and gives its handle.
+using actor_starter = std::function<caf::actor(caf::actor_system&)>;
 
 // The definition of an actor, or of a group instead.
 struct plain_child {
   child_spec rules;
-  std::function<caf::actor(caf::actor_system&)> start{};
+  actor_starter start{};
   std::shared_ptr<const plain_group> group{};
+  std::string node{}, starter{};  // instead of `start`: that node runs what it offers under this name
 };
 
 // A supervisor and its children, from top to bottom in the order in which they start.
@@ -66,19 +71,22 @@ public:
   [[nodiscard]] Handle as() const {
     return caf::actor_cast<Handle>(get());
   }
-  // False: nobody is there just now, and it was not sent. True is no promise either, as everywhere in CAF.
+  // False: it was not sent, because nobody is there just now, or because it cannot go to the actor's node (the log says why).
+  // True is no promise either, as everywhere in CAF.
   template <class... Parts>
   bool send(Parts&&... parts) const {
     const auto to = get();
-    if (to) caf::anon_send(to, std::forward<Parts>(parts)...);
-    return static_cast<bool>(to);
+    return to && to->enqueue(caf::make_mailbox_element(nullptr, caf::make_message_id(), {},
+                                                       std::forward<Parts>(parts)...),
+                             nullptr);
   }
-  // Where it stands: "/user/workers/parser".
+  // Where it stands: "/user/workers/parser", or "mq2:/user/workers/parser" in the tree of another node.
   [[nodiscard]] const std::string& path() const noexcept;
 
 private:
   friend class supervised_group;
   friend class plain_actors;
+  friend class actors_elsewhere;
   explicit actor_reference(std::shared_ptr<const detail::user_actor> entry) : entry_{std::move(entry)} {}
 
   std::shared_ptr<const detail::user_actor> entry_;
@@ -120,14 +128,38 @@ private:
   std::shared_ptr<detail::user_group> entry_;
 };
 
+// A supervisor wants a child to run on a node of its cluster.
+struct child_order {
+  std::string node, starter;
+  std::string path;                                   // the child's, in the supervisor's tree
+  std::function<void(const caf::actor&)> on_started;  // called on any thread, once at most
+};
+
+// The groups of a node reach the other nodes of its cluster by this.
+class actors_elsewhere {
+public:
+  virtual ~actors_elsewhere() = default;
+
+  // Other nodes find these actors from now on; null: none.
+  virtual void share(const plain_actors* own) = 0;
+  // Returns at once. The handle takes the exit messages for the child, and ends as the child does.
+  [[nodiscard]] virtual caf::actor start_child(child_order order) = 0;
+
+protected:
+  static actor_reference reference_to(std::shared_ptr<const detail::user_actor> entry) {
+    return actor_reference{std::move(entry)};
+  }
+};
+
 // All groups of a node.
 class plain_actors {
 public:
   // How often groups may fail: one that fails more often is given up alone, and never ends the node.
   static constexpr restart_intensity budget_default{10, std::chrono::seconds{60}};
 
-  // `root`: the root of the tree; outlives this, as does `forward`'s target, to which all events go.
-  plain_actors(caf::actor_system& system, supervisor& root, supervisor::event_sink forward);
+  // `root`: the root of the tree; outlives this, as does `forward`'s target, to which all events go, and `others`.
+  plain_actors(caf::actor_system& system, supervisor& root, supervisor::event_sink forward,
+               actors_elsewhere* others = nullptr);
   // Stops them all, in reverse order of their start, and waits for their end.
   ~plain_actors();
   plain_actors(const plain_actors&) = delete;
