@@ -3,6 +3,7 @@
 #include "access/access_record.hpp"
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
+#include "cluster/actors/remote_actors.hpp"
 #include "cluster/links/tcp_links.hpp"
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
@@ -68,6 +69,7 @@ public:
 
   void serve(broker& running) override {
     auto current = is_current_.get_future();
+    actors_ = remote_actors::start(*links_, *group_, running);
     links_->post([this, &running] {
       queues_->attach(running);
       schema_->attach(running, [this] { end_waiting(); });
@@ -88,6 +90,7 @@ public:
 
   void stop() override {
     if (!std::exchange(is_running_, false)) return;
+    if (actors_) actors_->stop();
     links_->stop();
     queues_->detach();
     schema_->detach();
@@ -95,6 +98,7 @@ public:
 
   [[nodiscard]] links& network() noexcept override { return *links_; }
   [[nodiscard]] schema_group& group() noexcept override { return *group_; }
+  [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
   [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
   [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
 
@@ -175,6 +179,7 @@ private:
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
   std::unique_ptr<schema_group> group_;
+  std::shared_ptr<remote_actors> actors_;
 };
 
 }  // namespace

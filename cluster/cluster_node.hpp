@@ -26,6 +26,8 @@ struct broker_settings;
 
 namespace cluster {
 
+class remote_actors;
+
 class cluster_node {
 public:
   // `on_removed` is called on the cluster's thread when the node has left or was forgotten.
@@ -47,6 +49,8 @@ public:
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.
   [[nodiscard]] virtual std::uint64_t outbox_count() const noexcept = 0;
+  // A program reaches the actors of other nodes by this, after `serve`.
+  [[nodiscard]] virtual remote_actors& actors() noexcept = 0;
 };
 
 }  // namespace cluster

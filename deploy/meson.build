@@ -42,7 +42,7 @@ endif
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
   posthorn_parts = [mailbox, mailbox_schema, access, persist, persist_schema, actors, lease_schema, amqp_client, remote, amqp091_codec, net, amqp091, http, doors]
-  header_folders = ['mailbox', 'access', 'persist', 'actors', 'gateway', 'posthorn']
+  header_folders = ['mailbox', 'access', 'persist', 'actors', 'cluster', 'gateway', 'posthorn']
   foreach folder : header_folders
     header_folders += meson.project_build_root() + ':' + folder
   endforeach
@@ -56,9 +56,13 @@ if is_variable('actors_dep')
   else
     public_requires += 'caf_core'
   endif
+  whole_cluster = []
+  foreach part : cluster_parts
+    whole_cluster += part.as_link_whole()
+  endforeach
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
-    dependencies: [capnp_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, threads_dep, caf_dep.partial_dependency(compile_args: true)],
+    dependencies: [whole_cluster, capnp_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, threads_dep, caf_dep.partial_dependency(compile_args: true)],
     version: meson.project_version(),
     soversion: '0',
     install: true)

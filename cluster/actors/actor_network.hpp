@@ -1,0 +1,76 @@
+// The parts of cluster/actors share this: the way to the cluster's thread, the sessions, and the program's own actors.
+//
+// Ownership   shared with handles and references, which may outlive the node. They then use `post` only, which refuses.
+// Threads     any, unless a member says otherwise.
+#pragma once
+
+#include "actors/node_context.hpp"
+#include "actors/runtime/plain_actors.hpp"
+#include "cluster/links/links.hpp"
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+namespace posthorn::cluster {
+
+class actor_session;
+
+class actor_network {
+public:
+  actor_network(links& over, node_context& of)
+      : way{over},
+        node{of},
+        sent{of.system.metrics().counter_singleton("posthorn", "cluster-actor-messages",
+                                                   "Messages that plain actors sent to other nodes.", "1",
+                                                   true)},
+        undelivered{
+            of.system.metrics().counter_singleton("posthorn", "cluster-actor-messages-refused",
+                                                  "Messages between plain actors of two nodes that could not "
+                                                  "travel, found no room, or could not be read.",
+                                                  "1", true)} {}
+
+  // False: the work is dropped, because the last one has been posted.
+  bool post(std::function<void()> work, bool is_last = false) {
+    const std::lock_guard guard{post_mutex_};
+    if (is_closed_) return false;
+    is_closed_ = is_last;
+    way.post(std::move(work));
+    return true;
+  }
+
+  void share(const plain_actors* own) {
+    const std::lock_guard guard{own_mutex_};
+    own_ = own;
+  }
+  [[nodiscard]] result<actor_reference> find_own(std::string_view path) const {
+    const std::lock_guard guard{own_mutex_};
+    if (own_ == nullptr) return error{errc::unreachable, "this node has no actors of a program"};
+    return own_->find(path);
+  }
+
+  // Null: the node of this name is not up. On the cluster's thread.
+  [[nodiscard]] actor_session* session_with(std::string_view name) const {
+    const auto found = sessions.find(name);
+    return found == sessions.end() ? nullptr : found->second.get();
+  }
+  [[nodiscard]] std::uint64_t next_id() noexcept { return ++last_id_; }
+
+  links& way;
+  node_context& node;
+  caf::telemetry::int_counter* const sent;
+  caf::telemetry::int_counter* const undelivered;
+  line_budget lines;
+  std::map<std::string, std::shared_ptr<actor_session>, std::less<>> sessions;  // on the cluster's thread
+
+private:
+  std::atomic<std::uint64_t> last_id_{0};
+  std::recursive_mutex post_mutex_;  // work that is dropped may post as it is destroyed
+  bool is_closed_ = false;
+  mutable std::mutex own_mutex_;
+  const plain_actors* own_ = nullptr;
+};
+
+}  // namespace posthorn::cluster

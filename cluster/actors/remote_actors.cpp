@@ -1,0 +1,248 @@
+#include "cluster/actors/remote_actors.hpp"
+
+#include "actors/broker.hpp"
+#include "actors/durable/actor_registry.hpp"
+#include "cluster/actors/actor_questions.hpp"
+#include "cluster/actors/guest_children.hpp"
+#include "cluster/actors/remote_children.hpp"
+#include "cluster/actors/remote_watches.hpp"
+#include "cluster/consensus/schema_group.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+struct placed_path {
+  explicit placed_path(std::string_view given) : path{given} {
+    const auto colon = given.find(":/");
+    if (given.starts_with('/') || colon == std::string_view::npos) return;
+    node = given.substr(0, colon);
+    path = given.substr(colon + 1);
+  }
+
+  std::string node;  // empty: it names none
+  std::string path;
+};
+
+class linked_actors final : public remote_actors {
+public:
+  linked_actors(links& way, const schema_group& group, broker& running)
+      : network_{std::make_shared<actor_network>(way, running.context())},
+        group_{group},
+        bus_{running.bus()},
+        own_name_{running.node_name()},
+        watches_{network_, bus_},
+        children_{network_},
+        guests_{network_, running.tree()},
+        questions_{network_} {}
+
+  void stop() override {
+    auto closing = std::make_shared<std::promise<void>>();
+    const auto closed = closing->get_future();
+    const bool is_posted = network_->post(
+        [this, done = std::move(closing)] {
+          is_stopped_ = true;
+          watches_.close();
+          while (!by_number_.empty()) on_down(by_number_.begin()->first);
+          done->set_value();
+        },
+        /*is_last=*/true);
+    if (!is_posted) return;
+    closed.wait();
+    guests_.shut_down();
+    questions_.shut_down();
+  }
+
+  void share(const plain_actors* own) override { network_->share(own); }
+
+  result<void> offer(const std::string& name, actor_starter starter) override {
+    return guests_.offer(name, std::move(starter));
+  }
+
+  caf::actor start_child(child_order order) override {
+    if (order.node != own_name_) return children_.start(std::move(order));
+    const auto starter = guests_.starter(order.starter);
+    if (!starter)
+      throw std::invalid_argument{"this node offers no starter '" + order.starter + "': offer it first"};
+    auto running = starter(network_->node.system);
+    if (running) order.on_started(running);
+    return running;
+  }
+
+  result<actor_reference> find(std::string_view path) override {
+    const placed_path place{path};
+    if (place.node.empty() || place.node == own_name_) {
+      auto own = network_->find_own(place.path);
+      if (own || !place.node.empty()) return own;
+    }
+    auto nodes = other_members();
+    if (!place.node.empty()) {
+      if (std::find(nodes.begin(), nodes.end(), place.node) == nodes.end())
+        return error{errc::unreachable,
+                     "the cluster has no node '" + place.node + "'; see `posthorn cluster status`"};
+      nodes = {place.node};
+    }
+    std::string advice = "see `posthorn actors tree /user`";
+    for (const auto& node : nodes) {
+      // Frames keep their order, so that the entry has its actor when the answer is there.
+      auto entry = watches_.follow(node, place.path);
+      const auto found = questions_.has_path(node, place.path);
+      if (!found) advice = found.error().text;
+      if (found && *found) return reference_to(std::move(entry));
+    }
+    return error{errc::unreachable,
+                 "no actor of the cluster was found at '" + std::string{path} + "'; " + advice};
+  }
+
+  subscription watch(event_filter filter, event_bus::callback tell) override {
+    const placed_path place{filter.below};
+    filter.below = place.path;
+    if (place.node == own_name_) return bus_.subscribe(std::move(filter), std::move(tell));
+    return watches_.watch(place.node, filter, std::move(tell));
+  }
+
+  result<std::optional<actor_state>> state(std::string_view name) override {
+    const auto home = other_home_of(name);
+    if (!home) return network_->node.store.read_state(actor_registry::path_of(name));
+    auto found = questions_.state(*home, std::string{name});
+    if (!found) return found.error();
+    return std::optional{std::move(*found)};
+  }
+
+  result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
+                                         std::size_t count_max) override {
+    const auto of = [&](const std::string& node) {
+      return questions_.names(node, std::string{prefix}, std::string{after}, count_max);
+    };
+    const bool is_of_one_kind = prefix.find('/') != std::string_view::npos;
+    if (const auto home = other_home_of(prefix); home && is_of_one_kind) return of(*home);
+    auto all = network_->node.actors->names(prefix, after, count_max);
+    if (!all || is_of_one_kind) return all;
+    for (const auto& node : other_members()) {
+      const auto more = of(node);
+      if (!more) return error{more.error().code, more.error().text + ", or name one kind, as in \"order/\""};
+      all->insert(all->end(), more->begin(), more->end());
+    }
+    std::sort(all->begin(), all->end());
+    all->erase(std::unique(all->begin(), all->end()), all->end());
+    all->resize(std::min(all->size(), count_max));
+    return all;
+  }
+
+  // --- on the cluster's thread ---
+
+  void on_up(node_number node) {
+    if (is_stopped_) return;
+    const auto members = group_.members();
+    const auto* who = members->find(node);
+    if (who == nullptr) return network_->way.drop(node, "it is no member");
+    // A new store may have taken over the name.
+    if (const auto* before = network_->session_with(who->name)) on_down(before->peer());
+    const auto session = std::make_shared<actor_session>(network_, node, who->name);
+    by_number_[node] = network_->sessions[who->name] = session;
+    watches_.on_up(*session);
+    children_.on_up(*session);
+  }
+
+  void on_down(node_number node) {
+    const auto gone = by_number_.extract(node);
+    if (gone.empty()) return;
+    auto& session = *gone.mapped();
+    network_->sessions.erase(session.name());
+    session.end();
+    watches_.on_down(session);
+    children_.on_down(session);
+    guests_.on_down(session);
+    questions_.on_down(session);
+  }
+
+  void on_room(node_number node) {
+    if (const auto found = by_number_.find(node); found != by_number_.end()) found->second->on_room();
+  }
+
+  void on_frame(node_number node, const frame& what) {
+    const auto found = by_number_.find(node);
+    if (found == by_number_.end()) return;
+    const auto read = read_frame<wire::PlainFrame>(
+        what, [&](wire::PlainFrame::Reader in) { dispatch(*found->second, in); });
+    if (!read) network_->way.drop(node, read.error().text);
+  }
+
+private:
+  void dispatch(actor_session& from, wire::PlainFrame::Reader in) {
+    using kind = wire::PlainFrame;
+    const auto id = in.getId();
+    switch (in.which()) {
+      case kind::MESSAGE: return from.on_message(id, in.getMessage());
+      case kind::EXIT: return from.on_exit(id, in.getExit());
+      case kind::ENDED: return from.on_ended(id, read_exit_reason(in.getEnded()));
+      case kind::RELEASE: return from.on_release(id, in.getRelease());
+      case kind::FOLLOW: return watches_.on_follow(from, id, text_of(in.getFollow()));
+      case kind::STANDS: return watches_.on_stands(from, id, in.getStands());
+      case kind::UNFOLLOW: return watches_.on_unfollow(from, id, text_of(in.getUnfollow()));
+      case kind::WATCH: return watches_.on_watch(from, id, in.getWatch());
+      case kind::EVENT: return watches_.on_event(from, id, in.getEvent());
+      case kind::UNWATCH: return watches_.on_unwatch(from, id);
+      case kind::START_CHILD: return guests_.on_start(from, id, in.getStartChild());
+      case kind::CHILD_STARTED: return children_.on_started(from, id, in.getChildStarted());
+      case kind::CHILD_NOT_STARTED: return children_.on_ended(id, read_exit_reason(in.getChildNotStarted()));
+      case kind::STOP_CHILD: return guests_.on_stop(from, id, read_exit_reason(in.getStopChild()));
+      case kind::ASK_PATH: return questions_.on_ask_path(from, id, text_of(in.getAskPath()));
+      case kind::ASK_STATE: return questions_.on_ask_state(from, id, text_of(in.getAskState()));
+      case kind::ASK_NAMES: return questions_.on_ask_names(from, id, in.getAskNames());
+      case kind::ANSWER: return questions_.on_answer(id, in.getAnswer());
+    }
+    network_->way.drop(from.peer(), "it has sent a frame about actors that this version does not know");
+  }
+
+  // The names stand in the order in which the nodes have joined.
+  [[nodiscard]] std::vector<std::string> other_members() const {
+    const auto members = group_.members();
+    std::vector<std::string> out;
+    for (const auto& one : members->members) {
+      if (one.number != members->self) out.push_back(one.name);
+    }
+    return out;
+  }
+
+  // Nothing: the kind of this durable actor lives here, or nowhere.
+  [[nodiscard]] std::optional<std::string> other_home_of(std::string_view actor) const {
+    const auto home = network_->node.actors->home_of_kind(actor.substr(0, actor.find('/')));
+    const auto members = group_.members();
+    const auto* who = home && *home != members->self ? members->find(*home) : nullptr;
+    return who == nullptr ? std::nullopt : std::optional{who->name};
+  }
+
+  const std::shared_ptr<actor_network> network_;
+  const schema_group& group_;
+  event_bus& bus_;
+  const std::string own_name_;
+  remote_watches watches_;
+  remote_children children_;
+  guest_children guests_;
+  actor_questions questions_;
+
+  // These belong to the cluster's thread.
+  std::map<node_number, std::shared_ptr<actor_session>> by_number_;
+  bool is_stopped_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<remote_actors> remote_actors::start(links& way, const schema_group& group, broker& running) {
+  auto made = std::make_shared<linked_actors>(way, group, running);
+  way.post([&way, made] {
+    way.listen(topic::actors,
+               {.on_frame = [made](node_number node, frame what) { made->on_frame(node, what); },
+                .on_up = [made](node_number node) { made->on_up(node); },
+                .on_down = [made](node_number node) { made->on_down(node); },
+                .on_room = [made](node_number node) { made->on_room(node); }});
+  });
+  return made;
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,69 @@
+// Keeps references and subscribers of one node told of what happens in the trees of others; both ends are here. They are
+// announced anew in each session, so that they outlast the other node's restart.
+//
+// Threads   `follow` and `watch` on any, the rest on the cluster's.
+#pragma once
+
+#include "actors/runtime/event_bus.hpp"
+#include "actors/runtime/user_actor.hpp"
+#include "cluster/actors/actor_session.hpp"
+
+namespace posthorn::cluster {
+
+class remote_watches {
+public:
+  remote_watches(std::shared_ptr<actor_network> network, event_bus& bus);
+
+  // The result leads to the actor that has the path on that node, as long as anybody keeps it.
+  [[nodiscard]] std::shared_ptr<detail::user_actor> follow(const std::string& node, const std::string& path);
+  // An empty `node` means all nodes, this one too.
+  subscription watch(const std::string& node, const event_filter& filter, event_bus::callback tell);
+
+  void on_up(actor_session& with);
+  void on_down(const actor_session& with);
+  void on_stands(actor_session& from, std::uint64_t id, std::uint64_t actor);
+  void on_event(const actor_session& from, std::uint64_t id, wire::PlainFrame::Event::Reader told);
+
+  void on_follow(actor_session& from, std::uint64_t id, const std::string& path);
+  void on_unfollow(const actor_session& from, std::uint64_t id, const std::string& path);
+  void on_watch(actor_session& from, std::uint64_t id, wire::PlainFrame::Watch::Reader wanted);
+  void on_unwatch(const actor_session& from, std::uint64_t id);
+
+  // Nobody is told anything any more.
+  void close();
+
+private:
+  struct own_reference {
+    std::string node, path;
+    std::shared_ptr<detail::user_actor> entry;
+  };
+  struct own_watch {
+    std::string node;
+    event_filter filter;
+    event_bus::callback feed;
+
+    [[nodiscard]] bool is_of(const actor_session& with) const { return node.empty() || node == with.name(); }
+  };
+  // Another node wants to be told of these.
+  struct interests {
+    std::set<std::pair<std::string, std::uint64_t>> paths;
+    std::map<std::uint64_t, subscription> events;
+  };
+
+  static void announce(actor_session& to, std::uint64_t id, const own_watch& which);
+  // The reference or watch of this id ends with the last copy of the result.
+  [[nodiscard]] std::shared_ptr<void> lifetime_of(std::uint64_t id, std::shared_ptr<void> kept = {});
+  void forget(std::uint64_t id);
+  void on_started(const std::string& path);
+  void tell_who_stands(actor_session& to, std::uint64_t id, const std::string& path);
+
+  const std::shared_ptr<actor_network> network_;
+  event_bus& bus_;
+  std::map<std::uint64_t, own_reference> references_;
+  std::map<std::uint64_t, own_watch> watches_;
+  std::map<std::string, interests> interests_;  // by the node's name
+  // This is the bus's subscriber before any of `interests_`, so that a reference is right when its actor's start is told.
+  subscription starts_;
+};
+
+}  // namespace posthorn::cluster
