@@ -17,6 +17,8 @@
 #include "actors/durable/client.hpp"
 #include "actors/durable/queue_consumer.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "cluster/actors/remote_actors.hpp"
+#include "cluster/cluster_node.hpp"
 #include "posthorn/activity.hpp"
 #include "posthorn/answer.hpp"
 #include "posthorn/durable.hpp"
@@ -40,13 +42,13 @@ public:
   // Opens the store, which is made if it is not there, and brings back what it holds. Returns when everything durable can
   // be used. The error says what is wrong with the directory, or that another node uses it.
   static result<std::unique_ptr<node>> start(broker_settings settings) {
-    auto started = broker::start(std::move(settings));
-    if (!started) return started.error();
-    std::unique_ptr<node> out{new node{std::move(*started)}};
-    out->broker_->context().log(node_context::severity::info,
-                                "node '" + out->broker_->node_name() + "' runs; messages that wait: " +
-                                    std::to_string(out->broker_->message_count_at_start()));
-    return out;
+    return start_with(nullptr, std::move(settings));
+  }
+  // The same as a member of a cluster, in which each node has a `node_name` of its own: all queues, exchanges and actors of the
+  // other nodes can be used by the calls below. A new node waits here until a majority of `among.nodes` runs.
+  static result<std::unique_ptr<node>> start(broker_settings settings, cluster_settings among) {
+    auto part = cluster::cluster_node::prepare(std::move(among), settings);
+    return start_with(std::move(part), std::move(settings));
   }
   ~node() { stop(); }
   node(const node&) = delete;
@@ -55,13 +57,17 @@ public:
   // Everything that was confirmed is on disk already.
   void stop() {
     own_.reset();
+    if (others_) others_->stop();
+    others_ = nullptr;
     client_.reset();
     if (broker_) broker_->stop();
     broker_.reset();
+    part_.reset();
   }
 
   // Actors of these kinds that have messages wake at once, when all of the kinds are there: add together what sends to
   // each other, or the first to wake find nobody of the others. Error: one of them is not right, and none is added.
+  // In a cluster, a kind lives on the node that has added it first.
   template <class... States>
   requires(sizeof...(States) > 0) [[nodiscard]] result<void> add(const durable<States>&... kinds) {
     return broker_->context().actors->add({kinds.kind()...});
@@ -170,12 +176,14 @@ public:
   [[nodiscard]] result<std::vector<std::string>> find_actors(std::string_view prefix,
                                                              std::size_t count_max = 100,
                                                              std::string_view after = "") const {
+    if (others_) return others_->names(prefix, after, count_max);
     return broker_->context().actors->names(prefix, after, count_max);
   }
-  // Reads the state of an actor, as of its last turn that is on disk. `unreachable`: it has no state.
+  // Reads the state of an actor, as of its last turn that is on disk. `unreachable`: it has no state, or its node is down.
   template <class State>
   [[nodiscard]] result<std::unique_ptr<answer_of<State>>> state_of(std::string_view name) const {
-    const auto found = broker_->context().store.read_state(actor_registry::path_of(name));
+    const auto found =
+        others_ ? others_->state(name) : broker_->context().store.read_state(actor_registry::path_of(name));
     if (!found) return found.error();
     if (!*found || (*found)->state.empty())
       return error{errc::unreachable, "actor '" + std::string{name} + "' has no state"};
@@ -188,10 +196,22 @@ public:
   [[nodiscard]] result<supervised_group> supervise(const group& which) {
     return own_->supervise(which.definition());
   }
-  // One of them by its path, "/user/workers/parser": it stays valid over restarts.
-  [[nodiscard]] result<actor_reference> find_actor(std::string_view path) const { return own_->find(path); }
-  // Tells what befalls the actors of the tree, as long as the subscription is there.
+  // One of them by its path, "/user/workers/parser": it stays valid over restarts. If this node has none, the other nodes of
+  // its cluster are asked and waited for, so not in an actor's handler; "mq2:/user/workers/parser" asks that node only.
+  [[nodiscard]] result<actor_reference> find_actor(std::string_view path) const {
+    return others_ ? others_->find(path) : own_->find(path);
+  }
+  // Supervisors of the cluster may have children on this node from now on, which `start(caf::actor_system&)` spawns: see
+  // `on_node`. `refused`: the name is empty or taken, or the node is in no cluster.
+  template <class Start>
+  [[nodiscard]] result<void> offer(const std::string& name, Start start) {
+    if (!others_)
+      return refused("this node is in no cluster: start it with cluster_settings to offer '" + name + "'");
+    return others_->offer(name, child(name, std::move(start)).definition().start);
+  }
+  // Tells what befalls the actors of the tree, on all nodes of a cluster, as long as the subscription is there.
   subscription on_event(std::function<void(const event&)> tell, event_filter filter = {}) {
+    if (others_) return others_->watch(std::move(filter), std::move(tell));
     return broker_->bus().subscribe(std::move(filter), std::move(tell));
   }
 
@@ -207,16 +227,33 @@ public:
   [[nodiscard]] caf::actor_system& system() noexcept { return broker_->system(); }
   // The broker, which doors to the outside need.
   [[nodiscard]] posthorn::broker& broker() noexcept { return *broker_; }
+  // The node's part in its cluster, which doors need, too. Null: it is alone.
+  [[nodiscard]] cluster::cluster_node* cluster_part() noexcept { return part_.get(); }
 
 private:
-  explicit node(std::unique_ptr<posthorn::broker> b)
-      : broker_{std::move(b)},
+  static result<std::unique_ptr<node>> start_with(std::shared_ptr<cluster::cluster_node> part,
+                                                  broker_settings settings) {
+    auto started = broker::start(std::move(settings));
+    if (!started) return started.error();
+    if (part) part->serve(**started);
+    std::unique_ptr<node> out{new node{std::move(part), std::move(*started)}};
+    out->broker_->context().log(node_context::severity::info,
+                                "node '" + out->broker_->node_name() + "' runs; messages that wait: " +
+                                    std::to_string(out->broker_->message_count_at_start()));
+    return out;
+  }
+  node(std::shared_ptr<cluster::cluster_node> part, std::unique_ptr<posthorn::broker> b)
+      : part_{std::move(part)},
+        broker_{std::move(b)},
+        others_{part_ ? &part_->actors() : nullptr},
         client_{std::make_unique<client>(*broker_)},
         own_{std::make_unique<plain_actors>(broker_->system(), broker_->tree(),
-                                            broker_->context().on_supervision_event)} {}
+                                            broker_->context().on_supervision_event, others_)} {}
   [[nodiscard]] router_table& routers() noexcept { return broker_->context().actors->routers(); }
 
+  std::shared_ptr<cluster::cluster_node> part_;  // null: the node is alone
   std::unique_ptr<posthorn::broker> broker_;
+  cluster::remote_actors* others_;  // the same
   std::unique_ptr<client> client_;
   std::unique_ptr<plain_actors> own_;
 };
