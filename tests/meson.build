@@ -20,6 +20,7 @@ floors = [
   ['access', 'access_dep', false, ['unit']],
   ['persist', 'persist_dep', false, ['unit', 'concurrency']],
   ['actors', 'actors_dep', true, ['unit', 'concurrency']],
+  ['cluster', is_variable('cluster_consensus_dep') ? 'cluster_consensus_dep' : 'cluster_links_dep', false, ['unit', 'concurrency']],
   ['gateway', 'gateway_dep', true, ['unit']],
   ['node', 'node_dep', true, ['unit']],
 ]

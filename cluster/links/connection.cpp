@@ -1,0 +1,229 @@
+#include "cluster/links/connection.hpp"
+
+#include "cluster/links/loop.hpp"
+#include "cluster/links/stranger.hpp"
+
+#include <boost/asio/post.hpp>
+
+namespace posthorn::cluster::linking {
+namespace {
+
+constexpr std::size_t handshake_size_max = std::size_t{64} << 10U;
+constexpr std::chrono::seconds handshake_time_max{5};
+
+std::string_view as_text(std::span<const std::byte> octets) {
+  return {reinterpret_cast<const char*>(octets.data()), octets.size()};
+}
+
+}  // namespace
+
+connection::connection(connection_context& context, tcp::socket socket,
+                       std::optional<std::size_t> lane_wanted, outcome_handler on_outcome)
+    : context_{context},
+      socket_{std::move(socket)},
+      lane_wanted_{lane_wanted},
+      on_outcome_{std::move(on_outcome)},
+      tls_{context.proof, lane_wanted.has_value()} {}
+
+void connection::dial(const tcp::endpoint& to) {
+  // The port that the system picks for this end may be one on which a node is about to listen.
+  boost::system::error_code ignored;
+  socket_.open(to.protocol(), ignored);
+  socket_.set_option(tcp::socket::reuse_address{true}, ignored);
+  socket_.async_connect(to, [self = shared_from_this(), to](boost::system::error_code failure) {
+    if (self->phase_ == phase::closed) return;
+    // TCP may connect a socket with itself where nobody listens.
+    if (!failure && self->socket_.local_endpoint(failure) == to)
+      failure = boost::asio::error::connection_refused;
+    if (failure == boost::asio::error::connection_refused)
+      return self->fail({errc::unreachable, "no node listens there"});
+    if (failure) return self->fail({errc::unreachable, failure.message()});
+    self->begin();
+  });
+}
+
+void connection::begin() {
+  boost::system::error_code failure;
+  socket_.non_blocking(true, failure);
+  if (!failure) socket_.set_option(tcp::no_delay{true}, failure);
+  if (failure) return fail({errc::unreachable, failure.message()});
+  has_begun_ = true;
+  silence_ = {};
+  if (const auto begun = decode({}); !begun) return fail(begun.error());
+  flush_soon();
+  wait_for_octets();
+}
+
+// Each round of the loop reads once from each socket, so that bulk takes turns with small frames.
+void connection::wait_for_octets() {
+  if (phase_ == phase::closed) return;
+  socket_.async_wait(tcp::socket::wait_read, [self = shared_from_this()](boost::system::error_code) {
+    self->receive();
+    self->wait_for_octets();
+  });
+}
+
+void connection::receive() {
+  if (phase_ == phase::closed) return;
+  boost::system::error_code failure;
+  const auto size = socket_.read_some(boost::asio::buffer(context_.wire), failure);
+  if (failure == boost::asio::error::would_block) return;
+  if (failure) {
+    return fail(
+        {errc::unreachable, handshake_size_ == 0
+                                ? "it closes the connection without an answer: is that a port of --cluster?"
+                                : "the connection was closed"});
+  }
+  silence_ = {};
+  const auto wire = std::span{context_.wire}.first(size);
+  if (phase_ == phase::carrying) {
+    counted_->received += size;
+  } else {
+    handshake_size_ += size;
+    if (handshake_size_ == size && turns_stranger_away(wire)) return;
+    if (handshake_size_ > handshake_size_max)
+      return fail(refused("its handshake is longer than that of any node"));
+  }
+  const auto decoded = decode(wire);
+  // The lane has counted these frames, so they are delivered even if the connection has failed behind them.
+  if (phase_ == phase::carrying) context_.owner.on_frames(*this, arrived_);
+  arrived_.clear();
+  if (!decoded) return is_shaking_hands() ? part(decoded.error()) : fail(decoded.error());
+  if (!tls_.output().empty() || (lane_ != nullptr && lane_->wants_to_write())) flush_soon();
+}
+
+bool connection::turns_stranger_away(std::span<const std::byte> first) {
+  const auto who = stranger_of(as_text(first));
+  if (!who) return false;
+  if (!lane_wanted_) tls_.output() = who->answer;
+  part(refused(
+      "it speaks " + who->speaks +
+      (lane_wanted_
+           ? ": name the port that the node has for --cluster"
+           : ", but this port is for the nodes of the cluster: clients use those of --amqp and --http")));
+  return true;
+}
+
+result<void> connection::decode(std::span<const std::byte> wire) {
+  const auto now = time_since_boot();
+  while (phase_ != phase::parting && phase_ != phase::closed) {
+    const auto size = tls_.read(wire, context_.plain);
+    if (!size) return size.error();
+    if (phase_ == phase::securing && tls_.is_secure()) {
+      phase_ = phase::greeting;
+      context_.owner.on_secure(*this);
+    }
+    if (*size == 0) break;
+    const auto plain = std::span{context_.plain}.first(*size);
+    auto taken = phase_ == phase::carrying ? lane_->read(plain, now, arrived_) : read_greetings(plain);
+    if (!taken || wire.empty()) return taken;
+  }
+  return {};
+}
+
+result<void> connection::read_greetings(std::span<const std::byte> plain) {
+  greetings_in_ += as_text(plain);
+  while (phase_ == phase::greeting) {
+    const auto message = take_greeting(greetings_in_);
+    if (!message) return message.error();
+    if (!*message) break;
+    const auto* first = std::get_if<hello>(&**message);
+    if ((first != nullptr) == other_.has_value()) return refused("its handshake is out of order");
+    if (first != nullptr) other_ = *first;
+    context_.owner.on_greeting(*this, **message);
+  }
+  if (phase_ != phase::carrying) return {};
+  const auto rest = std::exchange(greetings_in_, {});
+  return lane_->read(std::as_bytes(std::span{rest}), time_since_boot(), arrived_);
+}
+
+void connection::say(const greeting& message) {
+  greetings_out_ += encode(message);
+  flush_soon();
+}
+
+void connection::flush_soon() {
+  if (std::exchange(will_flush_, true)) return;
+  boost::asio::post(socket_.get_executor(), [self = shared_from_this()] { self->flush(); });
+}
+
+void connection::flush() {
+  will_flush_ = false;
+  if (phase_ == phase::closed) return;
+  auto& output = tls_.output();
+  result<void> written;
+  if (!greetings_out_.empty()) written = tls_.write(std::as_bytes(std::span{greetings_out_}));
+  greetings_out_.clear();
+  const auto now = time_since_boot();
+  while (written && lane_ != nullptr && lane_->wants_to_write() &&
+         output.size() < connection_context::transfer_size)
+    written = tls_.write(std::span{context_.plain}.first(lane_->write(context_.plain, now)));
+  if (!written) return fail(written.error());
+
+  boost::system::error_code failure;
+  const auto size = socket_.write_some(boost::asio::buffer(output) + output_sent_, failure);
+  // The reading side finds a broken connection, too, after the last words that have come by it.
+  if (failure && failure != boost::asio::error::would_block) {
+    will_flush_ = true;
+    return;
+  }
+  if (counted_ != nullptr) counted_->sent += size;
+  output_sent_ += size;
+  if (output_sent_ < output.size()) {
+    will_flush_ = true;
+    socket_.async_wait(tcp::socket::wait_write,
+                       [self = shared_from_this()](boost::system::error_code) { self->flush(); });
+    return;
+  }
+  output.clear();
+  output_sent_ = 0;
+  if (phase_ == phase::parting) socket_.shutdown(tcp::socket::shutdown_send, failure);
+  if (lane_ != nullptr && lane_->wants_to_write()) flush_soon();
+}
+
+void connection::pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max) {
+  const auto self = shared_from_this();
+  age_ += passed;
+  silence_ += passed;
+  // The other side is not judged by what this side has not read yet.
+  if (silence_ > silence_max && has_begun_) receive();
+  if (silence_ > silence_max || (is_shaking_hands() && age_ > handshake_time_max))
+    fail({errc::unreachable, "it does not answer"});
+}
+
+void connection::tell(const result<store_id>& outcome) {
+  if (const auto told = std::exchange(on_outcome_, nullptr)) told(outcome);
+}
+
+void connection::part(const result<store_id>& outcome) {
+  phase_ = phase::parting;
+  flush_soon();
+  tell(outcome);
+}
+
+void connection::carry(lane& frames, traffic& counted) {
+  phase_ = phase::carrying;
+  lane_ = &frames;
+  counted_ = &counted;
+  flush_soon();
+  tell(other().node.store);
+}
+
+void connection::close() {
+  phase_ = phase::closed;
+  lane_ = nullptr;
+  counted_ = nullptr;
+  boost::system::error_code ignored;
+  socket_.close(ignored);
+}
+
+void connection::fail(const error& why) {
+  const auto before = phase_;
+  close();
+  if (before == phase::carrying)
+    context_.owner.on_cut(*this, why);
+  else if (before != phase::closed)
+    tell(why);
+}
+
+}  // namespace posthorn::cluster::linking

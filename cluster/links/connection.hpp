@@ -1,0 +1,108 @@
+// One TCP connection to another node.
+//
+//   securing --TLS is complete--> greeting --carry--> carrying --close--> closed
+//   securing or greeting --part--> parting --the other side closes, or time is up--> closed
+//
+// A connection that parts has said its last words and reads on, because a close with unread octets could destroy them.
+//
+// Ownership   shared with its waits for the socket. It tells its owner nothing after `part` or `close`.
+// Threads     the cluster's.
+#pragma once
+
+#include "cluster/links/address.hpp"
+#include "cluster/links/greeting.hpp"
+#include "cluster/links/tls_stream.hpp"
+
+namespace posthorn::cluster::linking {
+
+class connection;
+using connection_ptr = std::shared_ptr<connection>;
+
+class connection_owner {
+public:
+  virtual ~connection_owner() = default;
+
+  virtual void on_secure(connection& from) = 0;
+  virtual void on_greeting(connection& from, const greeting& message) = 0;
+  // Is called after each read of a connection that carries a lane, also if no frame is complete.
+  virtual void on_frames(connection& from, std::vector<addressed_frame>& arrived) = 0;
+  // A connection that carried a lane is closed. `corrupted`: the lane cannot go on.
+  virtual void on_cut(connection& from, const error& why) = 0;
+};
+
+// All connections of a thread share this.
+struct connection_context {
+  static constexpr std::size_t transfer_size = std::size_t{256} << 10U;
+
+  credentials proof;
+  connection_owner& owner;
+  std::vector<std::byte> wire = std::vector<std::byte>(transfer_size);
+  std::array<std::byte, tls_stream::record_size_max> plain{};
+};
+
+struct traffic {
+  std::uint64_t sent = 0, received = 0;
+};
+
+class connection : public std::enable_shared_from_this<connection> {
+public:
+  // Is told once how the handshake has ended, unless `close` ends it.
+  using outcome_handler = std::function<void(const result<store_id>&)>;
+
+  // The connection is to be dialed if a lane is given, else it was accepted.
+  connection(connection_context& context, tcp::socket socket, std::optional<std::size_t> lane_wanted,
+             outcome_handler on_outcome);
+
+  void dial(const tcp::endpoint& to);
+  void begin();
+
+  [[nodiscard]] bool is_shaking_hands() const noexcept { return phase_ <= phase::parting; }
+  [[nodiscard]] std::size_t lane_index() const noexcept {
+    return lane_wanted_.value_or(other_ ? other_->lane_index : small_lane);
+  }
+  // The other side has introduced itself so, with its first greeting.
+  [[nodiscard]] const hello& other() const { return other_.value(); }
+
+  void say(const greeting& message);
+  void part(const result<store_id>& outcome);
+  // Both outlive the connection's `close`.
+  void carry(lane& frames, traffic& counted);
+  void close();
+
+  // Writes what waits, behind all that the loop has to do in this round.
+  void flush_soon();
+  // Ends a connection that is silent for too long, or whose handshake takes too long.
+  void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);
+
+private:
+  enum class phase : std::uint8_t { securing, greeting, parting, carrying, closed };
+
+  void wait_for_octets();
+  void receive();
+  bool turns_stranger_away(std::span<const std::byte> first);
+  result<void> decode(std::span<const std::byte> wire);
+  result<void> read_greetings(std::span<const std::byte> plain);
+  void flush();
+  void tell(const result<store_id>& outcome);
+  void fail(const error& why);
+
+  connection_context& context_;
+  tcp::socket socket_;
+  const std::optional<std::size_t> lane_wanted_;
+  outcome_handler on_outcome_;
+  tls_stream tls_;
+  phase phase_ = phase::securing;
+  std::chrono::microseconds age_{0}, silence_{0};
+  bool has_begun_ = false, will_flush_ = false;
+  std::size_t output_sent_ = 0;
+
+  std::size_t handshake_size_ = 0;
+  std::string greetings_in_, greetings_out_;
+  std::optional<hello> other_;
+
+  lane* lane_ = nullptr;
+  traffic* counted_ = nullptr;
+  std::vector<addressed_frame> arrived_;
+};
+
+}  // namespace posthorn::cluster::linking

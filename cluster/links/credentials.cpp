@@ -1,0 +1,107 @@
+#include "cluster/links/credentials.hpp"
+
+#include "cluster/links/tls_stream.hpp"
+#include "mailbox/saved_text.hpp"
+
+#include <openssl/err.h>
+
+#include <cerrno>
+#include <fstream>
+
+namespace posthorn::cluster::linking {
+namespace {
+
+constexpr std::size_t secret_size_min = 16, secret_size_max = 65536;
+
+result<std::string> read_secret(const std::filesystem::path& file, const logger& log) {
+  const auto named = "the cluster's secret file " + file.string();
+  const std::string advice =
+      "; make one with `(umask 077; openssl rand -hex 32 > FILE)`, and copy it to all nodes";
+  std::string secret(secret_size_max + 1, '\0');
+  std::ifstream in{file, std::ios::binary};
+  in.read(secret.data(), static_cast<std::streamsize>(secret.size()));
+  if (const int why = errno; !in.is_open() || in.bad()) {
+    return refused("cannot read " + named + ": " + std::generic_category().message(why) +
+                   (why == EACCES ? "; give it to the user that runs the node" : advice));
+  }
+  secret.resize(static_cast<std::size_t>(in.gcount()));
+  if (secret.size() > secret_size_max) return refused(named + " is larger than 64 KiB" + advice);
+  // Octets that are no text count as they are.
+  if (auto text = saved_text(secret)) {
+    secret = std::move(*text);
+    std::erase(secret, '\r');
+  }
+  constexpr std::string_view space = " \t\r\n\v\f";
+  secret.erase(secret.find_last_not_of(space) + 1);
+  secret.erase(0, secret.find_first_not_of(space));
+  if (secret.empty()) return refused(named + " is empty" + advice);
+  if (secret.size() < secret_size_min)
+    log(severity::warning, named + " is so short that it can be guessed" + advice);
+  using std::filesystem::perms;
+  std::error_code failure;
+  const auto allowed = std::filesystem::status(file, failure).permissions();
+  if (!failure && (allowed & perms::others_read) != perms::none)
+    log(severity::warning, "every user of this machine can read " + named + ": use `chmod 600` on it");
+  return secret;
+}
+
+// Whoever has seen a handshake can try secrets against it. The rounds make each try cost some milliseconds.
+result<credentials::key> derive_key(const std::string& secret) {
+  constexpr std::string_view salt = "posthorn cluster links 1";
+  constexpr int rounds = 20000;
+  credentials::key out{};
+  if (PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()),
+                        reinterpret_cast<const unsigned char*>(salt.data()), static_cast<int>(salt.size()),
+                        rounds, EVP_sha256(), static_cast<int>(out.size()), out.data()) != 1) {
+    return refused("no key can be derived from the cluster's secret: " + openssl_reason());
+  }
+  return out;
+}
+
+result<void> use_certificates(SSL_CTX* context, const cluster_settings& settings) {
+  if (settings.certificate.empty() || settings.key.empty() || settings.ca.empty())
+    return refused("--cluster-certificate, --cluster-key and --cluster-ca belong together: set all three");
+  const auto wrong = [](const std::string& flag, const std::filesystem::path& file, const char* wanted) {
+    return refused("cannot use " + file.string() + " (" + openssl_reason() + "): " + flag + " takes " +
+                   wanted + ", in PEM");
+  };
+  SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
+  if (SSL_CTX_use_certificate_chain_file(context, settings.certificate.c_str()) != 1)
+    return wrong("--cluster-certificate", settings.certificate, "this node's certificate");
+  if (SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+      SSL_CTX_check_private_key(context) != 1) {
+    return wrong("--cluster-key", settings.key, "the key of this node's certificate, without a passphrase");
+  }
+  if (SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr) != 1)
+    return wrong("--cluster-ca", settings.ca, "the certificate that has signed those of all nodes");
+  // The cluster's authority may stand below another, which then need not be trusted.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+  return {};
+}
+
+}  // namespace
+
+result<credentials> credentials::load(const cluster_settings& settings, const logger& log) {
+  const bool has_certificate = !settings.certificate.empty() || !settings.key.empty() || !settings.ca.empty();
+  if (has_certificate != settings.secret_file.empty()) {
+    return refused(
+        std::string{"the nodes of a cluster have to know each other: set either --cluster-secret-file, or "
+                    "--cluster-certificate, --cluster-key and --cluster-ca"} +
+        (has_certificate ? ", but not both" : ""));
+  }
+  ERR_clear_error();
+  credentials out{tls_stream::make_context(has_certificate)};
+  if (out.context == nullptr) return refused("this machine's OpenSSL offers no TLS 1.3: " + openssl_reason());
+  if (has_certificate) {
+    if (const auto used = use_certificates(out.context.get(), settings); !used) return used.error();
+    return out;
+  }
+  const auto secret = read_secret(settings.secret_file, log);
+  if (!secret) return secret.error();
+  const auto derived = derive_key(*secret);
+  if (!derived) return derived.error();
+  out.shared_key = *derived;
+  return out;
+}
+
+}  // namespace posthorn::cluster::linking

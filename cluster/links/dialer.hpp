@@ -1,0 +1,57 @@
+// Makes connections to a list of addresses whenever a lane lacks one: at once after a cut, then after pauses that grow.
+//
+// Threads   the cluster's. A host's name is looked up on a thread of its own, for which nobody waits.
+#pragma once
+
+#include "cluster/links/complaints.hpp"
+#include "cluster/links/connection.hpp"
+#include "cluster/links/loop.hpp"
+
+namespace posthorn::cluster::linking {
+
+class dialer {
+public:
+  struct hooks {
+    std::function<bool(store_id, std::size_t lane_index)> lacks_connection;
+    // Is called when an address leads to something else than the last time.
+    std::function<void(const std::string& address, const result<store_id>&)> on_outcome;
+  };
+
+  dialer(loop& thread, connection_context& context, const node_identity& self, logger log, hooks told);
+  ~dialer() { close(); }
+  dialer(const dialer&) = delete;
+  dialer& operator=(const dialer&) = delete;
+
+  void set_addresses(const std::vector<std::string>& addresses);
+  // Dials, in the next round of the loop, whatever lacks a connection by then.
+  void look_soon();
+  void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);
+  void close();
+
+private:
+  struct target;
+  using target_ptr = std::shared_ptr<target>;
+  // Lookups find the loop through this, for as long as the dialer is open.
+  struct way_back {
+    std::mutex mutex;
+    loop* thread = nullptr;
+  };
+
+  void look(const target_ptr& at);
+  void look_up(const target_ptr& at);
+  void dial(const target_ptr& at, std::size_t lane_index);
+  void on_outcome(const target_ptr& at, std::size_t lane_index, const result<store_id>& outcome);
+  void report(target& at, const result<store_id>& outcome);
+
+  loop& loop_;
+  connection_context& context_;
+  const node_identity& self_;
+  complaints complaints_;
+  hooks told_;
+  std::map<std::string, target_ptr> targets_;
+  std::vector<connection_ptr> handshakes_;
+  std::shared_ptr<way_back> way_back_ = std::make_shared<way_back>();
+  bool will_look_ = false;
+};
+
+}  // namespace posthorn::cluster::linking

@@ -1,0 +1,51 @@
+// The cluster's thread: it runs sockets, timers, and the work that other threads post.
+//
+// Threads   `post` may be called from any, `start` and `join` from the owner's; all else on the loop's own.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+namespace posthorn::cluster::linking {
+
+// This clock goes on while the machine sleeps.
+[[nodiscard]] std::chrono::microseconds time_since_boot() noexcept;
+
+class loop {
+public:
+  using work = std::function<void()>;
+
+  [[nodiscard]] boost::asio::io_context& io() noexcept { return io_; }
+  void post(work one);
+  void after(std::chrono::microseconds delay, work one);
+
+  void start();
+  void quit() { io_.stop(); }
+  // Waits for the thread, if there is one, and destroys all work that has not run. Later work is dropped.
+  void join();
+
+private:
+  void run_posted();
+  void run_due();
+  void set_timer();
+  void drop_work();
+
+  boost::asio::io_context io_{1};
+  boost::asio::steady_timer timer_{io_};
+  std::multimap<std::chrono::steady_clock::time_point, work> timed_;
+  std::vector<work> running_;
+  std::thread thread_;
+
+  std::mutex mutex_;
+  std::vector<work> posted_;
+  bool has_ended_ = false;
+};
+
+}  // namespace posthorn::cluster::linking

@@ -1,0 +1,94 @@
+// The sessions of a node: it leads each handshake to a lane, and finds out when a connection or a node has gone silent.
+//
+// Threads   the cluster's.
+#pragma once
+
+#include "cluster/links/complaints.hpp"
+#include "cluster/links/connection.hpp"
+
+#include <map>
+
+namespace posthorn::cluster::linking {
+
+// Within one session it only moves on.
+enum class service : std::uint8_t { not_yet, given, withdrawn };
+
+struct peer {
+  // These last as long as the other node's process.
+  hello who;
+  session shared;
+  traffic counted;
+  std::uint64_t reconnects = 0;
+  bool has_failed = false;  // its last session ended for a fault, which the log has told
+
+  // These begin anew with each session.
+  struct session_state {
+    std::array<connection_ptr, lane_count> connections{};
+    std::array<std::chrono::microseconds, lane_count> silence{};
+    std::array<bool, lane_count> was_full{};
+    service ours = service::not_yet, theirs = service::not_yet;
+    std::optional<node_number> number{};  // is set from when this node serves it
+    bool is_up = false, is_dropped = false;
+    unsigned farewell = 0;
+    // Another process has come with the same store at this time.
+    std::uint64_t rival = 0;
+    std::chrono::microseconds rival_since{0};
+    bool is_rival_a_copy = false;
+  };
+  session_state now;
+
+  [[nodiscard]] bool has_connection() const noexcept {
+    return now.connections[small_lane] != nullptr || now.connections[bulk_lane] != nullptr;
+  }
+  void send(std::size_t lane_index, addressed_frame what);
+};
+
+class peers final : public connection_owner {
+public:
+  struct hooks {
+    std::function<void(peer&)> on_begun;
+    std::function<void(store_id, const peer::session_state& last)> on_ended;
+    std::function<void(peer&, addressed_frame&)> on_frame;
+    std::function<void(peer&, std::size_t lane_index)> on_room;
+    std::function<void(peer&)> on_connections_changed;
+  };
+
+  peers(const hello& self, std::chrono::milliseconds down_after, const logger& log, hooks told)
+      : self_{self}, down_after_{down_after}, log_{log}, complaints_{log}, told_{std::move(told)} {}
+
+  // A peer is never removed: the numbers of its sessions must not begin again while its process lives.
+  [[nodiscard]] std::map<store_id, peer>& all() noexcept { return peers_; }
+  [[nodiscard]] const std::map<store_id, peer>& all() const noexcept { return peers_; }
+  // Null: there is no session.
+  [[nodiscard]] peer* find(store_id store);
+  [[nodiscard]] bool lacks_connection(store_id store, std::size_t lane_index);
+  // A connection that is silent for longer is made anew.
+  [[nodiscard]] std::chrono::microseconds silence_max() const noexcept { return down_after_ / 5; }
+
+  // Sends heartbeats, too.
+  void pass_time(std::chrono::microseconds passed);
+  void end(peer& with, severity level, const std::string& reason);
+  // The other node has sent what makes no sense, and may do so in each new session.
+  void end_for_fault(peer& with, const std::string& reason);
+  void begin_no_more() noexcept { is_closing_ = true; }
+
+private:
+  void on_secure(connection& from) override;
+  void on_greeting(connection& from, const greeting& message) override;
+  void on_frames(connection& from, std::vector<addressed_frame>& arrived) override;
+  void on_cut(connection& from, const error& why) override;
+
+  void on_hello(connection& from);
+  bool turns_rival_away(peer& known, connection& from);
+  void follow(peer& with, connection& from, const choice& chosen);
+
+  const hello& self_;
+  const std::chrono::microseconds down_after_;
+  logger log_;
+  complaints complaints_;
+  hooks told_;
+  std::map<store_id, peer> peers_;
+  bool is_closing_ = false;
+};
+
+}  // namespace posthorn::cluster::linking
