@@ -8,6 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 
 readonly caf_archive=actor-framework_0.18.7.orig.tar.gz
 readonly caf_sha256=d5c3abe8fd67a729aab1baeece10367637d903ba335f4c79378bcadfbcd34552
+readonly raft_archive=raft_0.22.1.orig.tar.gz
+readonly raft_sha256=7e45b6f24f3671c9bfd5b146814493f87cb2e560712bd469c1f5969a4b94291a
 readonly pika_archive=python-pika_1.3.2.orig.tar.gz
 readonly pika_sha256=5eb71b9a0047c77d99378e525a2041fc50aae4a177b060f9825b3e2fdcc96fc4
 
@@ -218,6 +220,15 @@ fetch_caf() {
     say "There is no source package with CAF 0.18.7 at this mirror; Meson will ask for it upstream"
 }
 
+# The same for the consensus library: one version for all, that of Debian 13.
+fetch_raft() {
+  has_archive "$raft_archive" "$raft_sha256" && return 0
+  [[ $debian == yes ]] || return 0
+  say "Fetching the sources of raft"
+  fetch_source "$raft_archive" "$raft_sha256" trixie raft 0.22.1-1 ||
+    say "There is no source package with raft 0.22.1 at this mirror; Meson will ask for it upstream"
+}
+
 # The registry that npm would ask: the user's, or the one that Debian's package of npm names. That package is only read, for
 # installing it would take 400 others.
 npm_registry() {
@@ -287,6 +298,7 @@ prepare() {
     check_foreign_system
   fi
   fetch_caf
+  fetch_raft
   fetch_dashboard
   if [[ $purpose == test && " ${stages[*]} " == *' suites '* ]]; then fetch_pika; fi
   clean_up

@@ -25,6 +25,7 @@ struct member {
   std::uint64_t incarnation = 0;
   bool votes = false;
   bool keeps_queues = true;
+  std::uint16_t protocol = 1;  // it knows the entries and frames up to this version
 };
 
 // The cluster as this node knows it. After a start, that is what it knew last.
@@ -45,7 +46,7 @@ struct roster {
 };
 
 // The value that the group's log changes. Every node makes the same calls in the same order; after a start they begin again,
-// with `restore` or from the empty value.
+// with `restore` or from the empty value. Each call has an index of its own, which is one more than the last.
 class state_machine {
 public:
   state_machine() = default;

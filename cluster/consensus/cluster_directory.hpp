@@ -1,0 +1,68 @@
+// The folder `cluster` of a data directory: who the store is, and the log of its groups (docs/store.md).
+//
+// Threads   `as_opened` from any; all else on one at a time, and it waits for the disk.
+#pragma once
+
+#include "cluster/consensus/flat_log.hpp"
+
+#include <functional>
+#include <utility>
+
+namespace posthorn::cluster {
+
+struct store_standing {
+  std::string name{};
+  store_id store{};
+  std::uint64_t salt = 0;  // goes into the checksums of the log
+  std::uint64_t incarnation = 0;
+  cluster_id cluster{};
+  store_id promised_to{};
+  std::uint64_t promised_round = 0;
+  bool is_founder = false;
+  bool is_removed = false;
+  bool is_outdated = false;  // it has less than it once acknowledged, and never votes again
+};
+
+// One turn of the disk. The standing is written first.
+struct directory_write {
+  std::optional<store_standing> standing{};
+  std::vector<group_write> groups{};
+
+  void add(directory_write later);
+};
+
+// Starts a write without waiting. `done` is called later on the cluster's thread, in the order of the writes.
+using directory_writer = std::function<void(directory_write, std::function<void()> done)>;
+
+// This sentence tells an operator what to do with a store that cannot be a member any more.
+inline constexpr const char* start_empty_advice =
+    "Move the data directory away and start the node with an empty one, under the same name and with "
+    "--cluster-nodes: it joins as a new member, without the messages that it kept";
+
+class cluster_directory {
+public:
+  // Counts a start durably. An empty folder gets `fresh`, which has a name, an id and a salt.
+  static result<std::shared_ptr<cluster_directory>> open(std::shared_ptr<log_folder> folder,
+                                                         const store_standing& fresh, std::size_t file_size);
+  cluster_directory(std::shared_ptr<log_folder> folder, store_standing standing, std::size_t file_size)
+      : folder_(std::move(folder)),
+        standing_(std::move(standing)),
+        log_(*folder_, standing_.salt, file_size) {}
+
+  [[nodiscard]] const store_standing& as_opened() const noexcept { return standing_; }
+  // Gives away what the log had of a group at the start.
+  [[nodiscard]] group_state take(group_id group) { return std::exchange(recovered_[group], {}); }
+  // After `overloaded`, the next call brings the same.
+  [[nodiscard]] result<void> write(const directory_write& what);
+
+private:
+  std::shared_ptr<log_folder> folder_;
+  store_standing standing_;
+  flat_log log_;
+  group_states recovered_;
+};
+
+// The system draws it, and it is never 0.
+[[nodiscard]] std::uint64_t draw_id();
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,141 @@
+# Raft groups send and keep these. The C++ types that are named here explain the fields; docs/store.md has the files.
+@0xee9e4cf3a41f5d2a;
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("posthorn::wire");
+
+struct RaftReplica {
+  store @0 :UInt64;
+  votes @1 :Bool;
+}
+
+struct RaftEntry {  # group_entry
+  term @0 :UInt64;
+  data @1 :Data;
+  replicas @2 :List(RaftReplica);
+}
+
+struct RaftNote {  # raft_note
+  groupId @0 :UInt64;
+  kind @1 :UInt8;
+  term @2 :UInt64;
+  index @3 :UInt64;
+  indexTerm @4 :UInt64;
+  commit @5 :UInt64;
+  rejected @6 :UInt64;
+  acknowledged @7 :UInt64;
+  trial @8 :Bool;
+  handedOver @9 :Bool;
+  granted @10 :Bool;
+  entries @11 :List(RaftEntry);
+  offset @12 :UInt64;
+  size @13 :UInt64;
+  replicas @14 :List(RaftReplica);
+  data @15 :Data;
+}
+
+# --- on disk ---
+
+struct RaftRecord {  # group_write. The data of a snapshot has a file of its own.
+  groupId @0 :UInt64;
+  term @1 :UInt64;
+  vote @2 :UInt64;
+  commit @3 :UInt64;
+  snapshotIndex @4 :UInt64;  # 0: the record names no snapshot
+  snapshotTerm @5 :UInt64;
+  snapshotChecksum @6 :UInt64;
+  snapshotReplicas @7 :List(RaftReplica);
+  replacesLog @8 :Bool;
+  first @9 :UInt64;
+  entries @10 :List(RaftEntry);
+}
+
+struct RaftWrite {
+  records @0 :List(RaftRecord);
+}
+
+struct StoreStanding {  # store_standing
+  format @0 :UInt16;
+  name @1 :Data;
+  store @2 :UInt64;
+  salt @3 :UInt64;
+  incarnation @4 :UInt64;
+  cluster @5 :UInt64;
+  promisedTo @6 :UInt64;
+  promisedRound @7 :UInt64;
+  founder @8 :Bool;
+  removed @9 :Bool;
+  outdated @10 :Bool;
+}
+
+# --- in the log of the schema's group ---
+
+struct MemberStart {  # member_start
+  store @0 :UInt64;
+  name @1 :Data;
+  address @2 :Data;
+  incarnation @3 :UInt64;
+  run @4 :UInt64;
+  keepsQueues @5 :Bool;
+  protocol @6 :UInt16;
+}
+
+struct ProposalBatch {  # proposal_batch
+  store @0 :UInt64;
+  run @1 :UInt64;
+  number @2 :UInt64;
+  parts @3 :List(Data);
+  continues @4 :Bool;
+  unfinished @5 :Bool;
+}
+
+struct RosterCommand {  # The replicas of the same entry say who votes, and who is no member any more.
+  union {
+    start @0 :MemberStart;
+    batch @1 :ProposalBatch;
+  }
+}
+
+struct RosterSnapshot {  # member_table. The snapshot of the state machine follows this message.
+  struct Row {
+    start @0 :MemberStart;
+    number @1 :UInt64;
+    votes @2 :Bool;
+    batchTaken @3 :UInt64;
+    unfinished @4 :Data;
+  }
+  rows @0 :List(Row);
+  removed @1 :List(UInt64);
+  eventCount @2 :UInt64;
+}
+
+# --- between nodes ---
+
+struct FormationStatus {  # formation_status
+  content @0 :Bool;
+  listed @1 :Bool;
+  stands @2 :Bool;
+  round @3 :UInt64;
+  promisedTo @4 :UInt64;
+  promisedRound @5 :UInt64;
+}
+
+struct RemovalRefused {
+  who @0 :UInt64;
+  why @1 :Data;
+}
+
+struct PeerFrame {  # peer_message. Any of them may be lost: whoever wants something asks again.
+  cluster @0 :UInt64;
+  union {
+    note @1 :RaftNote;
+    forming @2 :FormationStatus;
+    leaderAddress @3 :Data;
+    start @4 :MemberStart;
+    startRefused @5 :Data;
+    batch @6 :ProposalBatch;
+    remove @7 :UInt64;
+    removalRefused @8 :RemovalRefused;
+    removed @9 :Void;
+  }
+}

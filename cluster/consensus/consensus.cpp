@@ -1,0 +1,423 @@
+#include "cluster/consensus/consensus.hpp"
+
+#include "mailbox/random.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn::cluster {
+namespace {
+
+// More notes than these do not wait for one write; they count as lost.
+constexpr std::size_t held_notes_max = 64;
+// Voters that stand early do so one after the other, so that they do not split the votes.
+constexpr std::chrono::milliseconds standing_distance{20};
+
+bool votes_in(const replica_set& replicas, store_id store) {
+  return std::find(replicas.begin(), replicas.end(), replica{store, true}) != replicas.end();
+}
+
+std::ptrdiff_t voters_only_in(const replica_set& these, const replica_set& others) {
+  return std::count_if(these.begin(), these.end(),
+                       [&others](const replica& one) { return one.votes && !votes_in(others, one.store); });
+}
+
+}  // namespace
+
+consensus::consensus(group_id group, store_id self, group_state from, time now, std::uint64_t seed,
+                     consensus_settings settings)
+    : group_(group),
+      self_(self),
+      settings_(settings),
+      core_(self, from, settings.election_timeout, settings.in_flight_max),
+      snapshot_(from.snapshot ? from.snapshot : std::make_shared<const group_snapshot>()),
+      offset_(snapshot_->index),
+      marks_written_(from.marks),
+      random_(seed),
+      now_(now) {
+  replicas_[offset_] = snapshot_->replicas;
+  for (auto& one : from.entries) {
+    if (!one->replicas.empty()) replicas_[last_index() + 1] = one->replicas;
+    entries_.push_back(std::move(one));
+  }
+  expects(commit_index() <= last_index(), "a log has what it calls committed");
+  core_.set_replicas(replicas());
+  wait_at_least(election_pause());
+  stand_soon();
+}
+
+// --- time ---
+
+void consensus::set_time(time now) {
+  now_ = now;
+  core_.set_time(now);
+}
+
+void consensus::wait_at_least(time least) {
+  const auto spread = static_cast<std::uint64_t>(least.count()) / 2 + 1;
+  deadline_ = now_ + least + time{static_cast<time::rep>(next_random(random_) % spread)};
+}
+
+// Elections that fail get more and more time, since slow disks may be the reason.
+consensus::time consensus::election_pause() const noexcept {
+  return settings_.heartbeat * (1 << std::min(election_count_, 5U));
+}
+
+void consensus::stand_soon() {
+  if (leader() != store_id{} || election_count_ > 0) return;
+  auto at = now_;
+  for (const auto& one : replicas()) {
+    if (one.store == self_) break;
+    if (one.votes) at += standing_distance;
+  }
+  deadline_ = std::min(deadline_, at);
+}
+
+void consensus::on_reached(time now) {
+  set_time(now);
+  stand_soon();
+}
+
+void consensus::on_lost(store_id other, time now) {
+  set_time(now);
+  followers_.erase(other);
+  if (other != leader()) return;
+  core_.forget_leader();
+  stand_soon();
+}
+
+void consensus::on_time(time now) {
+  if (now < deadline_ || fault_ != fault::none) return;
+  set_time(now);
+  if (leads()) {
+    deadline_ = now + settings_.heartbeat;
+    absorb(core_.heartbeat());
+    if (is_disk_behind()) hand_over(now);
+    return;
+  }
+  wait_at_least(election_pause());
+  core_.forget_leader();
+  if (holding_count_ > 0) return;
+  absorb(core_.stand());
+  if (leads()) begin_term();
+}
+
+// --- effects ---
+
+void consensus::absorb(raft_core::outcome made) {
+  if (made.has_failed) fault_ = fault::is_contradicted;
+  const auto marks = core_.marks();
+  if (marks.term != marks_written_.term || marks.vote != marks_written_.vote) write({});
+  for (auto& note : made.notes) {
+    if (note.what == raft_note::kind::piece) {
+      send_piece(note.peer, 0, 0);
+      continue;
+    }
+    if (note.what == raft_note::kind::append) fill_append(note);
+    send(std::move(note));
+  }
+}
+
+void consensus::fill_append(raft_note& note) {
+  // A probe is repeated until it is answered, so it stays small.
+  const bool is_probe = core_.is_probing(note.peer);
+  const auto count = std::exchange(note.size, 0);
+  std::size_t size = 0;
+  for (std::uint64_t i = 1; i <= count && !(is_probe && size >= settings_.piece_size); ++i) {
+    note.entries.push_back(entries_.at(note.index + i - offset_ - 1));
+    size += note.entries.back()->data.size();
+  }
+  note.commit = commit_index();
+  note.acknowledged = core_.match_of(note.peer);
+  if (is_probe && note.index > note.acknowledged) return;
+  auto& told = followers_[note.peer].commit_told;
+  told = std::max(told, std::min(note.commit, note.index + note.entries.size()));
+}
+
+void consensus::store(std::uint64_t first, std::vector<group_entry_ptr> entries) {
+  expects(first > snapshot_->index, "no entry of a snapshot is replaced");
+  expects(first <= last_index() + 1, "a log has no gap");
+  if (first <= last_index()) {
+    entries_.resize(first - offset_ - 1);
+    for (auto& one : pending_) one.last_index = std::min(one.last_index, first - 1);
+  }
+  bool have_replicas_changed = replicas_.rbegin()->first >= first;
+  replicas_.erase(replicas_.lower_bound(first), replicas_.end());
+  for (const auto& one : entries) {
+    entries_.push_back(one);
+    if (one->replicas.empty()) continue;
+    replicas_[last_index()] = one->replicas;
+    have_replicas_changed = true;
+  }
+  if (have_replicas_changed) core_.set_replicas(replicas());
+  write({.first = first, .entries = std::move(entries)});
+}
+
+void consensus::write(group_write change) {
+  change.group = group_;
+  change.marks = core_.marks();
+  const bool holds = change.replaces_log || change.marks.term != marks_written_.term ||
+                     change.marks.vote != marks_written_.vote;
+  marks_written_ = change.marks;
+  pending_.push_back({last_index(), holds});
+  if (holds) ++holding_count_;
+  effects_.writes.push_back(std::move(change));
+}
+
+void consensus::send(raft_note note) {
+  if (holding_count_ == 0) return effects_.notes.push_back(std::move(note));
+  const auto last =
+      std::find_if(pending_.rbegin(), pending_.rend(), [](const auto& one) { return one.holds_notes; });
+  if (last->held.size() < held_notes_max) last->held.push_back(std::move(note));
+}
+
+void consensus::on_written(time now) {
+  expects(!pending_.empty(), "each write is answered once");
+  set_time(now);
+  auto done = std::move(pending_.front());
+  pending_.pop_front();
+  if (done.holds_notes) {
+    --holding_count_;
+    // The others hear of the election only now.
+    if (core_.is_candidate()) wait_at_least(election_pause());
+  }
+  for (auto& note : done.held) effects_.notes.push_back(std::move(note));
+  absorb(core_.on_stored(done.last_index));
+}
+
+void consensus::keep_commit() {
+  if (pending_.empty() && commit_index() > marks_written_.commit) write({});
+}
+
+void consensus::tell_commit() {
+  for (const auto& one : replicas()) {
+    if (one.store == self_) continue;
+    const auto match = core_.match_of(one.store);
+    if (std::min(match, commit_index()) <= followers_[one.store].commit_told || term_of(match) == 0) continue;
+    raft_note note{.peer = one.store, .term = term(), .index = match, .index_term = term_of(match)};
+    fill_append(note);
+    send(std::move(note));
+  }
+}
+
+consensus::effects consensus::take_effects() {
+  if (leads()) tell_commit();
+  if (fault_ != fault::none) effects_.notes.clear();
+  return std::exchange(effects_, {});
+}
+
+// --- notes ---
+
+void consensus::on_note(raft_note note, time now) {
+  if (fault_ != fault::none) return;
+  set_time(now);
+  switch (note.what) {
+    case raft_note::kind::append: return on_append(std::move(note));
+    case raft_note::kind::piece: return on_piece(std::move(note));
+    case raft_note::kind::fetch:
+      if (leads() && note.term == term() && note.index == snapshot_->index &&
+          note.offset < snapshot_->data.size())
+        send_piece(note.peer, note.offset, settings_.piece_size);
+      return;
+    case raft_note::kind::appended:
+      if (leads() && note.term == term()) followers_[note.peer].heard_at = now;
+      return absorb(core_.receive(note));
+    default: return on_election_note(note);
+  }
+}
+
+void consensus::on_election_note(const raft_note& note) {
+  if (now_ - leader_heard_at_ >= settings_.election_timeout) core_.forget_leader();
+  const bool has_led = leads();
+  const auto before = core_.marks();
+  auto made = core_.receive(note);
+  if (made.first_new != 0) store(made.first_new, {std::make_shared<const group_entry>(group_entry{term()})});
+  absorb(std::move(made));
+  const auto after = core_.marks();
+  if (leads()) {
+    if (!has_led) begin_term();
+  } else if (after.vote != store_id{} && (after.term != before.term || after.vote != before.vote)) {
+    ++election_count_;
+    wait_at_least(after.vote == self_ ? election_pause()
+                                      : std::max(election_pause(), settings_.election_timeout));
+  }
+}
+
+void consensus::on_append(raft_note note) {
+  if (note.term >= term()) {
+    if (note.acknowledged > last_index()) {
+      fault_ = fault::has_lost_entries;
+      return;
+    }
+    leader_heard_at_ = now_;
+    election_count_ = 0;
+    wait_at_least(settings_.election_timeout);
+  }
+  if (note.index < snapshot_->index) {
+    // Guard 8: the library would take entries that the snapshot covers for new ones.
+    const auto covered = std::min<std::uint64_t>(snapshot_->index - note.index, note.entries.size());
+    note.entries.erase(note.entries.begin(), note.entries.begin() + static_cast<std::ptrdiff_t>(covered));
+    note.index = snapshot_->index;
+    note.index_term = snapshot_->term;
+  }
+  if (is_disk_behind()) note.entries.clear();
+  auto made = core_.receive(note);
+  if (made.first_new != 0) {
+    const auto known = static_cast<std::ptrdiff_t>(made.first_new - note.index - 1);
+    store(made.first_new, {note.entries.begin() + known, note.entries.end()});
+    download_.reset();
+  }
+  absorb(std::move(made));
+}
+
+// --- snapshots ---
+
+void consensus::send_piece(store_id to, std::uint64_t offset, std::size_t size) {
+  send({.what = raft_note::kind::piece,
+        .peer = to,
+        .term = term(),
+        .index = snapshot_->index,
+        .index_term = snapshot_->term,
+        .offset = offset,
+        .size = snapshot_->data.size(),
+        .replicas = snapshot_->replicas,
+        .data = snapshot_->data.substr(offset, size)});
+}
+
+// The follower fetches one piece after the other, so that heartbeats pass between them. The leader repeats its offer meanwhile.
+void consensus::on_piece(raft_note note) {
+  const bool is_known = note.index <= commit_index() || term_of(note.index) == note.index_term;
+  // Each piece counts as a heartbeat.
+  on_append({.peer = note.peer,
+             .term = note.term,
+             .index = is_known ? note.index : 0,
+             .index_term = is_known ? note.index_term : 0});
+  if (is_known || note.term != term() || holding_count_ > 0 || fault_ != fault::none) return;
+  if (!download_ || download_->leader_term != note.term || download_->so_far.index < note.index)
+    download_ = download{note.term, {note.index, note.index_term, std::move(note.replicas)}};
+  if (download_->so_far.index != note.index) return;
+  auto& data = download_->so_far.data;
+  const bool is_next = note.offset == data.size() && !note.data.empty();
+  if (is_next) data += note.data;
+  if (data.size() >= note.size) return install(note.peer);
+  if (!is_next && now_ < download_->ask_again_at) return;
+  download_->ask_again_at = now_ + 2 * settings_.heartbeat;
+  send({.what = raft_note::kind::fetch,
+        .peer = note.peer,
+        .term = term(),
+        .index = note.index,
+        .offset = data.size()});
+}
+
+void consensus::install(store_id leader) {
+  snapshot_ = std::make_shared<const group_snapshot>(std::move(download_->so_far));
+  download_.reset();
+  auto made = core_.install(leader, snapshot_->index, snapshot_->term);
+  entries_.clear();
+  offset_ = snapshot_->index;
+  replicas_ = {{offset_, snapshot_->replicas}};
+  core_.set_replicas(replicas());
+  for (auto& one : pending_) one.last_index = 0;
+  write({.snapshot = snapshot_, .replaces_log = true});
+  absorb(std::move(made));
+}
+
+bool consensus::can_compact(std::uint64_t index) const noexcept {
+  return index > snapshot_->index && index <= commit_index() && index <= core_.stored_index();
+}
+
+void consensus::compact(std::uint64_t index, std::string data) {
+  expects(can_compact(index), "a snapshot has only what is committed and stored");
+  replicas_.erase(replicas_.begin(), std::prev(replicas_.upper_bound(index)));
+  snapshot_ = std::make_shared<const group_snapshot>(
+      group_snapshot{index, term_of(index), replicas_.begin()->second, std::move(data)});
+  core_.compact(index, settings_.trailing_max);
+  for (; offset_ + settings_.trailing_max < index; ++offset_) entries_.pop_front();
+  write({.snapshot = snapshot_});
+}
+
+// --- leading ---
+
+void consensus::begin_term() {
+  followers_.clear();
+  download_.reset();
+  election_count_ = 0;
+  deadline_ = now_ + settings_.heartbeat;
+  if (term_of(last_index()) != term()) append_own({term()});
+}
+
+void consensus::append_own(group_entry entry) {
+  store(last_index() + 1, {std::make_shared<const group_entry>(std::move(entry))});
+  absorb(core_.append_one());
+}
+
+bool consensus::can_submit() const noexcept {
+  return leads() && !core_.is_handing_over() && !is_disk_behind() && fault_ == fault::none;
+}
+
+void consensus::submit(std::string data, time now) {
+  expects(can_submit(), "only a leader with room takes entries");
+  set_time(now);
+  append_own({term(), std::move(data)});
+}
+
+bool consensus::can_change_replicas() const noexcept {
+  // Guard 1: a change of an earlier leader may still win until an entry of this term is committed.
+  if (settings_.changes_replicas_in_own_term && term_of(commit_index()) != term()) return false;
+  return can_submit() && replicas_.rbegin()->first <= commit_index();
+}
+
+void consensus::change_replicas(replica_set next, std::string data, time now) {
+  expects(can_change_replicas(), "replicas change one step at a time");
+  expects(votes_in(next, self_), "a leader stays a voter");
+  expects(voters_only_in(next, replicas()) + voters_only_in(replicas(), next) <= 1,
+          "at most one voter comes or goes");
+  set_time(now);
+  append_own({term(), std::move(data), std::move(next)});
+}
+
+void consensus::hand_over(time now) {
+  if (!leads() || core_.is_handing_over()) return;
+  set_time(now);
+  store_id best{};
+  for (const auto& one : replicas()) {
+    if (!one.votes || one.store == self_ || !answers(one.store, now)) continue;
+    if (std::pair{core_.match_of(one.store), heard_at(one.store)} >
+        std::pair{core_.match_of(best), heard_at(best)})
+      best = one.store;
+  }
+  if (best != store_id{}) absorb(core_.hand_over(best));
+}
+
+// --- questions ---
+
+group_entry_ptr consensus::entry(std::uint64_t index) const {
+  return index > offset_ && index <= last_index() ? entries_[index - offset_ - 1] : nullptr;
+}
+
+std::uint64_t consensus::term_of(std::uint64_t index) const noexcept {
+  if (index == snapshot_->index) return snapshot_->term;
+  return index > offset_ && index <= last_index() ? entries_[index - offset_ - 1]->term : 0;
+}
+
+bool consensus::is_disk_behind() const noexcept {
+  return last_index() >= core_.stored_index() + settings_.unwritten_max;
+}
+
+std::optional<consensus::time> consensus::heard_at(store_id other) const {
+  const auto found = followers_.find(other);
+  return found == followers_.end() ? std::nullopt : found->second.heard_at;
+}
+
+bool consensus::answers(store_id other, time now) const {
+  const auto at = heard_at(other);
+  return other == self_ || (at && now - *at < settings_.election_timeout / 2);
+}
+
+bool consensus::has_caught_up(store_id other, time now) const {
+  const auto match = core_.match_of(other);
+  return answers(other, now) && match >= replicas_.rbegin()->first &&
+         match + settings_.in_flight_max >= commit_index();
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,148 @@
+// One replica of one Raft group, as a value: events go in with the time, writes and notes come out. It has no thread, no clock
+// and no I/O. Notes may be lost, late, repeated or out of order.
+//
+// After any events its owner calls `take_effects`, carries out the entries up to `commit_index`, and calls `on_time` at
+// `deadline`. If the snapshot is ahead of what the owner has carried out, the owner begins again from that.
+#pragma once
+
+#include "cluster/consensus/group_log.hpp"
+#include "cluster/consensus/raft_core.hpp"
+
+#include <chrono>
+#include <deque>
+#include <map>
+#include <optional>
+
+namespace posthorn::cluster {
+
+struct consensus_settings {
+  std::chrono::milliseconds heartbeat{100};
+  std::chrono::milliseconds election_timeout{1000};  // a follower waits up to half as long again
+  unsigned in_flight_max = 16;                       // entries on their way to one replica
+  unsigned unwritten_max = 512;                      // entries that wait for the own disk
+  unsigned trailing_max = 64;                        // entries that stay in memory behind a snapshot
+  std::size_t piece_size = 128 * 1024;               // a snapshot travels in such pieces
+  // Guard 1. Only the test that shows what it prevents turns it off.
+  bool changes_replicas_in_own_term = true;
+};
+
+class consensus {
+public:
+  using time = std::chrono::milliseconds;
+  struct effects {
+    std::vector<group_write> writes;  // each is answered by `on_written`, in order
+    std::vector<raft_note> notes;     // may be sent at once
+  };
+  // After a fault the replica takes no part any more.
+  enum class fault : std::uint8_t {
+    none,
+    has_lost_entries,  // it has less than it once acknowledged
+    is_contradicted,   // a leader has other entries than those that are committed here
+  };
+
+  // The founder of a group starts with one durable entry of term 1 that names the replicas; all others start empty.
+  consensus(group_id group, store_id self, group_state from, time now, std::uint64_t seed,
+            consensus_settings settings = {});
+
+  void on_note(raft_note note, time now);
+  void on_written(time now);
+  void on_time(time now);
+  // A way to the other replica has opened or closed: an election need not wait for the timeout.
+  void on_reached(time now);
+  void on_lost(store_id other, time now);
+
+  [[nodiscard]] bool can_submit() const noexcept;
+  void submit(std::string data, time now);
+  [[nodiscard]] bool can_change_replicas() const noexcept;
+  // At most one voter comes or goes, and never the leader, which has to hand over first.
+  void change_replicas(replica_set next, std::string data, time now);
+  // Offers the lead to the voter that has most, among those that answer.
+  void hand_over(time now);
+  [[nodiscard]] bool can_compact(std::uint64_t index) const noexcept;
+  void compact(std::uint64_t index, std::string data);
+  // Writes the commit index, unless the disk has it or is busy.
+  void keep_commit();
+
+  [[nodiscard]] effects take_effects();
+
+  [[nodiscard]] time deadline() const noexcept { return deadline_; }
+  [[nodiscard]] fault failure() const noexcept { return fault_; }
+  [[nodiscard]] bool leads() const noexcept { return core_.leads(); }
+  // It is 0 while none is known.
+  [[nodiscard]] store_id leader() const noexcept { return core_.leader(); }
+  [[nodiscard]] std::uint64_t term() const noexcept { return core_.marks().term; }
+  [[nodiscard]] std::uint64_t commit_index() const noexcept { return core_.marks().commit; }
+  [[nodiscard]] std::uint64_t last_index() const noexcept { return offset_ + entries_.size(); }
+  // It is null outside of the log.
+  [[nodiscard]] group_entry_ptr entry(std::uint64_t index) const;
+  // Its index is 0 until there is one.
+  [[nodiscard]] const group_snapshot& snapshot() const noexcept { return *snapshot_; }
+  // These are the newest in the log, committed or not.
+  [[nodiscard]] const replica_set& replicas() const noexcept { return replicas_.rbegin()->second; }
+  // Only a leader knows these: when the other has last answered in this term, whether that was lately, and whether it could
+  // vote without holding up the group.
+  [[nodiscard]] std::optional<time> heard_at(store_id other) const;
+  [[nodiscard]] bool answers(store_id other, time now) const;
+  [[nodiscard]] bool has_caught_up(store_id other, time now) const;
+
+private:
+  struct follower {
+    std::optional<time> heard_at;
+    std::uint64_t commit_told = 0;
+  };
+  struct pending_write {
+    std::uint64_t last_index = 0;  // the log is durable up to here with it
+    bool holds_notes = false;      // it has a term, a vote or a leader's snapshot
+    std::vector<raft_note> held{};
+  };
+  struct download {
+    std::uint64_t leader_term = 0;
+    group_snapshot so_far{};
+    time ask_again_at{0};
+  };
+
+  void set_time(time now);
+  void absorb(raft_core::outcome made);
+  void store(std::uint64_t first, std::vector<group_entry_ptr> entries);
+  void write(group_write change);
+  void send(raft_note note);
+  void fill_append(raft_note& note);
+  void begin_term();
+  void append_own(group_entry entry);
+  void on_append(raft_note note);
+  void on_election_note(const raft_note& note);
+  void on_piece(raft_note note);
+  void send_piece(store_id to, std::uint64_t offset, std::size_t size);
+  void install(store_id leader);
+  void tell_commit();
+  void wait_at_least(time least);
+  void stand_soon();
+  [[nodiscard]] time election_pause() const noexcept;
+  [[nodiscard]] std::uint64_t term_of(std::uint64_t index) const noexcept;
+  [[nodiscard]] bool is_disk_behind() const noexcept;
+
+  // These are fixed after the start.
+  group_id group_;
+  store_id self_;
+  consensus_settings settings_;
+
+  raft_core core_;
+  group_snapshot_ptr snapshot_;
+  std::uint64_t offset_;  // the index before the first of `entries_`
+  std::deque<group_entry_ptr> entries_;
+  std::map<std::uint64_t, replica_set> replicas_;  // by the index from which they hold; never empty
+
+  group_marks marks_written_;
+  std::deque<pending_write> pending_;
+  std::size_t holding_count_ = 0;  // so many of `pending_` hold notes back
+  effects effects_;
+
+  std::uint64_t random_;
+  time now_, deadline_{0}, leader_heard_at_{0};
+  unsigned election_count_ = 0;  // votes that it gave, also to itself, since it last knew a leader
+  std::map<store_id, follower> followers_;
+  std::optional<download> download_;
+  fault fault_ = fault::none;
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,74 @@
+// The log that all Raft groups of a node share: files that are filled with zeros beforehand and used again (docs/store.md).
+//
+// Threads   one at a time; every call waits for the disk.
+#pragma once
+
+#include "cluster/consensus/group_log.hpp"
+#include "cluster/consensus/log_folder.hpp"
+
+#include <deque>
+#include <map>
+#include <optional>
+
+namespace posthorn::cluster {
+
+using group_states = std::map<group_id, group_state>;
+
+class flat_log {
+public:
+  // The folder outlives the log.
+  flat_log(log_folder& folder, std::uint64_t salt, std::size_t file_size)
+      : folder_(&folder), salt_(salt), file_size_(file_size) {}
+
+  // One of these two is called first. `corrupted`: more is damaged than the last write.
+  [[nodiscard]] result<void> create();
+  [[nodiscard]] result<group_states> recover();
+
+  // All become durable with one sync, or none does. After `overloaded`, the next call brings the same writes.
+  [[nodiscard]] result<void> append(const std::vector<group_write>& writes);
+
+private:
+  struct snapshot_name {
+    std::uint64_t index = 0, term = 0, checksum = 0;
+    replica_set replicas{};
+  };
+  struct record {
+    group_write change{};  // lacks its snapshot
+    snapshot_name snapshot{};
+  };
+  struct file {
+    std::string name;
+    std::size_t size = 0;
+    std::uint64_t first_write = 0;
+    std::map<group_id, std::uint64_t> highest_index{};
+  };
+  using entries_by_index = std::map<std::uint64_t, group_entry_ptr>;
+
+  static std::string encode(const std::vector<record>& records);
+  static result<std::vector<record>> decode(std::string_view content);
+  result<std::vector<record>> write_snapshots(const std::vector<group_write>& writes);
+  result<void> prepare(const std::vector<group_write>& writes);
+  result<void> add_spare(std::size_t size);
+  result<void> begin_file(std::size_t size);
+  void account(const record& one);
+  result<void> replay(std::string_view content, std::map<group_id, entries_by_index>& entries);
+  result<group_state> state_of(const record& head, const entries_by_index& entries);
+  [[nodiscard]] std::uint64_t oldest_needed() const;
+  void tidy();
+
+  log_folder* folder_;
+  std::uint64_t salt_;
+  std::size_t file_size_;
+
+  std::map<group_id, record>
+      heads_;               // each file begins with these: the marks and the snapshot of every group
+  std::deque<file> files_;  // the last one is written
+  std::vector<file> spares_;
+  std::size_t offset_ = 0;
+  std::uint64_t write_count_ = 0;
+  bool has_tried_spare_ = false;
+  std::optional<std::string> prepared_;     // this block is accounted for, and not durable yet
+  std::vector<std::string> old_snapshots_;  // they go when it is
+};
+
+}  // namespace posthorn::cluster

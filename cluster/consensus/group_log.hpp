@@ -1,0 +1,88 @@
+// The values that a Raft group keeps on disk and sends to its replicas.
+#pragma once
+
+#include "cluster/links/links.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace posthorn::cluster {
+
+using group_id = strong_id<struct group_tag>;
+
+struct replica {
+  store_id store{};
+  bool votes = false;
+
+  friend bool operator==(const replica&, const replica&) = default;
+};
+using replica_set = std::vector<replica>;
+
+struct group_entry {
+  std::uint64_t term = 0;
+  std::string data{};      // is empty in the entry with which a leader begins its term
+  replica_set replicas{};  // if there are any, they are the group from this entry on
+
+  friend bool operator==(const group_entry&, const group_entry&) = default;
+};
+using group_entry_ptr = std::shared_ptr<const group_entry>;
+
+// A snapshot stands for all entries up to its index.
+struct group_snapshot {
+  std::uint64_t index = 0, term = 0;
+  replica_set replicas{};
+  std::string data{};
+};
+using group_snapshot_ptr = std::shared_ptr<const group_snapshot>;
+
+struct group_marks {
+  std::uint64_t term = 0;
+  store_id vote{};
+  std::uint64_t commit = 0;  // may lag on disk: it only lets a replica begin with what it knew
+};
+
+// A replica starts from this.
+struct group_state {
+  group_marks marks{};
+  group_snapshot_ptr snapshot{};
+  std::vector<group_entry_ptr> entries{};  // follow the snapshot, or begin at index 1
+};
+
+// A change of a `group_state`, which becomes durable as a whole or not at all.
+struct group_write {
+  group_id group{};
+  group_marks marks{};
+  group_snapshot_ptr snapshot{};
+  bool replaces_log = false;  // the snapshot came from a leader: no entry stays
+  std::uint64_t first = 0;    // the entries replace all from this index on
+  std::vector<group_entry_ptr> entries{};
+};
+
+struct raft_note {
+  // The values are sent, and are never used again.
+  enum class kind : std::uint8_t {
+    append = 0,    // `entries` follow the one at `index`
+    appended = 1,  // the log matches up to `index`; or it lacks `rejected`, and may match up to `index`
+    ask_vote = 2,  // the candidate's log ends at `index`
+    vote = 3,
+    take_over = 4,  // the leader, whose log ends at `index`, hands over
+    piece = 5,  // `data` stands at `offset` of the snapshot of `index`; without data the snapshot is offered
+    fetch = 6,  // asks for that piece
+  };
+  kind what = kind::append;
+  store_id peer{};  // is the receiver of a note that goes out, and the sender of one that comes in
+  std::uint64_t term = 0, index = 0, index_term = 0;
+  std::uint64_t commit = 0, rejected = 0;
+  std::uint64_t acknowledged = 0;  // the receiver has told this leader that it has so many entries on disk
+  bool is_trial = false;           // a pre-vote binds nobody
+  bool is_handed_over = false;     // the candidate asks with the consent of the leader
+  bool is_granted = false;
+  std::vector<group_entry_ptr> entries{};
+  std::uint64_t offset = 0, size = 0;
+  replica_set replicas{};
+  std::string data{};
+};
+
+}  // namespace posthorn::cluster

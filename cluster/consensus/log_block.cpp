@@ -1,0 +1,53 @@
+#include "cluster/consensus/log_block.hpp"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include <bit>
+#include <cstring>
+
+namespace posthorn::cluster {
+namespace {
+
+static_assert(std::endian::native == std::endian::little);
+
+struct block_header {
+  std::uint64_t number, oldest, size, content_checksum;
+  std::uint64_t checksum;  // covers the four before it
+};
+
+std::uint64_t header_checksum(const block_header& header, std::uint64_t salt) noexcept {
+  return log_checksum({reinterpret_cast<const char*>(&header), offsetof(block_header, checksum)}, salt);
+}
+
+}  // namespace
+
+std::uint64_t log_checksum(std::string_view octets, std::uint64_t salt) noexcept {
+  return XXH3_64bits_withSeed(octets.data(), octets.size(), salt);
+}
+
+std::size_t sealed_size(std::size_t content_size) noexcept {
+  return (sizeof(block_header) + content_size + log_sector_size - 1) / log_sector_size * log_sector_size;
+}
+
+std::string seal(const log_block& block, std::uint64_t salt) {
+  block_header header{block.number, block.oldest, block.content.size(), log_checksum(block.content, salt), 0};
+  header.checksum = header_checksum(header, salt);
+  std::string octets(sealed_size(block.content.size()), '\0');
+  std::memcpy(octets.data(), &header, sizeof header);
+  block.content.copy(octets.data() + sizeof header, block.content.size());
+  return octets;
+}
+
+std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept {
+  block_header header{};
+  if (octets.size() < sizeof header) return std::nullopt;
+  std::memcpy(&header, octets.data(), sizeof header);
+  if (header.number == 0 || header.checksum != header_checksum(header, salt)) return std::nullopt;
+  const auto content = octets.substr(sizeof header, header.size);
+  if (content.size() != header.size || log_checksum(content, salt) != header.content_checksum)
+    return std::nullopt;
+  return log_block{header.number, header.oldest, content};
+}
+
+}  // namespace posthorn::cluster

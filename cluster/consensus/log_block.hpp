@@ -1,0 +1,26 @@
+// One write as it lies in a file: a header with checksums, the content, and zeros up to the end of a sector (docs/store.md).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace posthorn::cluster {
+
+inline constexpr std::size_t log_sector_size = 512;
+
+struct log_block {
+  std::uint64_t number = 0;  // counts the writes of a log, from 1
+  std::uint64_t oldest = 0;  // the log consists of the writes from this one on
+  std::string_view content{};
+};
+
+[[nodiscard]] std::uint64_t log_checksum(std::string_view octets, std::uint64_t salt) noexcept;
+[[nodiscard]] std::size_t sealed_size(std::size_t content_size) noexcept;
+// No client knows the salt, so none can send what would pass for a block within an old one.
+[[nodiscard]] std::string seal(const log_block& block, std::uint64_t salt);
+// It returns nothing unless the octets begin with a whole block.
+[[nodiscard]] std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept;
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,39 @@
+// The files of one folder, as far as the log needs them. The simulator has its own, which lose what was not synced.
+//
+// Errors    `overloaded`: the disk is full, and the same call may be made again. Every other error is final.
+// Threads   one at a time; every call may wait for the disk.
+#pragma once
+
+#include "mailbox/result.hpp"
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn::cluster {
+
+class log_folder {
+public:
+  log_folder() = default;
+  virtual ~log_folder() = default;
+  log_folder(const log_folder&) = delete;
+  log_folder& operator=(const log_folder&) = delete;
+
+  [[nodiscard]] virtual result<std::vector<std::string>> names() = 0;
+  // The content is durable when it is returned, even if its writer was killed before its sync.
+  [[nodiscard]] virtual result<std::string> read(const std::string& name) = 0;
+  // The file appears whole or not at all, and is durable on return.
+  [[nodiscard]] virtual result<void> create(const std::string& name, std::string_view content) = 0;
+  // Writes within the file, and syncs. A crash meanwhile leaves any of the sectors written.
+  [[nodiscard]] virtual result<void> overwrite(const std::string& name, std::size_t offset,
+                                               std::string_view content) = 0;
+  // The file may stay, or be back after a crash.
+  virtual void remove(const std::string& name) = 0;
+};
+
+// The folder has to exist. Only their owner may read the files.
+[[nodiscard]] std::unique_ptr<log_folder> folder_on_disk(std::filesystem::path path);
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,61 @@
+// The part of the replicated value that the schema's group keeps itself: who the members are, and which of their batches were
+// taken. It turns entries into the events that the state machine hears.
+#pragma once
+
+#include "cluster/consensus/peer_message.hpp"
+#include "cluster/consensus/schema_group.hpp"
+
+#include <set>
+
+namespace posthorn::cluster {
+
+class member_table {
+public:
+  struct row {
+    member_start start{};
+    node_number number{};
+    bool votes = false;
+    std::uint64_t batch_taken = 0;  // no batch of this run up to this number is taken any more
+    std::string unfinished{};       // has the first parts of a large change
+
+    [[nodiscard]] member as_member() const;
+  };
+  // The events happen in the order of the fields. Each has an index of its own, from `first_index` on.
+  struct events {
+    std::uint64_t first_index = 0;
+    std::optional<member> started{};
+    std::vector<member> removed{};
+    std::vector<std::string> changes{};
+    node_number from{};
+  };
+
+  // These make the data of entries.
+  [[nodiscard]] static std::string command(const member_start& start);
+  [[nodiscard]] static std::string command(const proposal_batch& batch);
+
+  [[nodiscard]] result<events> apply(const group_entry& entry);
+  [[nodiscard]] std::string snapshot() const;
+  // It returns what follows the table's own snapshot.
+  [[nodiscard]] result<std::string_view> restore(std::string_view snapshot);
+
+  [[nodiscard]] const std::vector<row>& rows() const noexcept { return rows_; }
+  // Each is null if there is no such member.
+  [[nodiscard]] const row* find(store_id store) const noexcept;
+  [[nodiscard]] const row* find(node_number number) const noexcept;
+  [[nodiscard]] const row* find(std::string_view name) const noexcept;
+  [[nodiscard]] bool was_removed(store_id store) const { return removed_.contains(store); }
+  [[nodiscard]] node_number next_number() const noexcept { return {rows_.size() + removed_.size()}; }
+  [[nodiscard]] bool wants_voters() const noexcept;
+  [[nodiscard]] std::uint64_t event_count() const noexcept { return event_count_; }
+
+private:
+  void on_start(member_start start, const replica_set& replicas, events& made);
+  void on_batch(proposal_batch batch, events& made);
+  void on_replicas(const replica_set& replicas, events& made);
+
+  std::vector<row> rows_;  // by number
+  std::set<store_id> removed_;
+  std::uint64_t event_count_ = 0;
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,82 @@
+// Nodes tell each other these things to form a cluster, to be its members, and to run its log.
+#pragma once
+
+#include "cluster/consensus/group_log.hpp"
+
+#include <variant>
+
+namespace posthorn::cluster {
+
+// This grows with each new kind of entry or frame. One is used only when the roster says that all members know it.
+inline constexpr std::uint16_t member_protocol = 1;
+
+struct group_note {
+  group_id group{};
+  raft_note note{};
+};
+
+// A node without a cluster sends this to all that it reaches.
+struct formation_status {
+  bool has_content = false;
+  bool is_listed = false;   // it has found itself in its list
+  bool stands = false;      // it asks for promises
+  std::uint64_t round = 0;  // it will never use a promise for an earlier round
+  store_id promised_to{};
+  std::uint64_t promised_round = 0;
+
+  friend bool operator==(const formation_status&, const formation_status&) = default;
+};
+
+// A node of a cluster tells this to one that looks for it. The address is empty if it knows no other leader than itself.
+struct leader_hint {
+  std::string address;
+};
+
+// A node asks to be a member, or to have its start counted.
+struct member_start {
+  store_id store{};
+  std::string name{}, address{};
+  std::uint64_t incarnation = 0;
+  std::uint64_t run = 0;  // is drawn at each start, and tells a store from a copy of it
+  bool keeps_queues = true;
+  std::uint16_t protocol = member_protocol;
+};
+
+struct start_refused {
+  std::string why;
+};
+
+// Changes of one node, which become one entry. A large change is spread over several batches.
+struct proposal_batch {
+  store_id store{};
+  std::uint64_t run = 0;
+  std::uint64_t number = 0;  // grows within a run
+  std::vector<std::string> parts{};
+  bool continues = false;      // the first part goes on with the last change of the batch before
+  bool is_unfinished = false;  // the last part does not end its change
+};
+
+struct remove_member {
+  node_number who{};
+};
+
+struct removal_refused {
+  node_number who{};
+  std::string why;
+};
+
+// The receiver is no member any more.
+struct member_removed {};
+
+struct peer_message {
+  using content = std::variant<group_note, formation_status, leader_hint, member_start, start_refused,
+                               proposal_batch, remove_member, removal_refused, member_removed>;
+  cluster_id cluster{};  // the sender belongs to it, or asks to
+  content what{};
+};
+
+[[nodiscard]] frame to_frame(const peer_message& message);
+// `corrupted`: the frame cannot be read, or says what no node would.
+[[nodiscard]] result<peer_message> read_peer_message(const frame& from, store_id sender);
+
+}  // namespace posthorn::cluster

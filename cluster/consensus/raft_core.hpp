@@ -1,0 +1,72 @@
+// The only door to the raft library: it owns the library's memory, and guards against its faults. The guards have the numbers
+// of docs/adr/0013-consensus.md. The library knows the terms of entries, and nothing of their content.
+#pragma once
+
+#include "cluster/consensus/group_log.hpp"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <vector>
+
+struct raft;
+struct raft_event;
+struct raft_message;
+
+namespace posthorn::cluster {
+
+class raft_core {
+public:
+  // An `append` lacks its entries, of which `size` has the count; a `piece` has only its index.
+  struct outcome {
+    std::vector<raft_note> notes{};
+    std::uint64_t first_new = 0;  // unless it is 0, the log has new entries from this index on
+    bool has_failed = false;      // a leader contradicts what is committed
+  };
+
+  raft_core(store_id self, const group_state& from, std::chrono::milliseconds election_timeout,
+            unsigned in_flight_max);
+
+  void set_time(std::chrono::milliseconds now) noexcept { now_ = now; }
+  void set_replicas(const replica_set& replicas);
+  void forget_leader() noexcept;
+
+  // Takes every kind but `piece` and `fetch`.
+  outcome receive(const raft_note& note);
+  outcome stand();
+  outcome heartbeat();
+  outcome append_one();
+  outcome on_stored(std::uint64_t index);
+  // The snapshot counts as stored at once: the caller sends nothing until it is.
+  outcome install(store_id leader, std::uint64_t index, std::uint64_t index_term);
+  outcome hand_over(store_id to);
+  void compact(std::uint64_t index, unsigned trailing);
+
+  [[nodiscard]] group_marks marks() const noexcept;
+  [[nodiscard]] store_id leader() const noexcept;
+  [[nodiscard]] bool leads() const noexcept;
+  [[nodiscard]] bool is_candidate() const noexcept;
+  [[nodiscard]] bool is_handing_over() const noexcept;
+  [[nodiscard]] std::uint64_t stored_index() const noexcept;
+  // Only a leader knows these two.
+  [[nodiscard]] std::uint64_t match_of(store_id other) const noexcept;
+  [[nodiscard]] bool is_probing(store_id other) const noexcept;
+
+private:
+  struct closer {
+    void operator()(::raft* state) const noexcept;
+  };
+
+  outcome step(::raft_event& event);
+  outcome deliver(store_id from, ::raft_message& message);
+  outcome on_append(const raft_note& note);
+  outcome on_appended(const raft_note& note);
+  outcome on_ask_vote(const raft_note& note);
+  outcome on_vote(const raft_note& note);
+  [[nodiscard]] std::optional<unsigned> progress_of(store_id other) const noexcept;
+
+  std::unique_ptr<::raft, closer> raft_;
+  std::chrono::milliseconds now_{0};
+};
+
+}  // namespace posthorn::cluster

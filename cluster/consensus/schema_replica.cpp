@@ -1,0 +1,302 @@
+#include "cluster/consensus/schema_replica.hpp"
+
+#include "mailbox/random.hpp"
+
+#include <algorithm>
+
+namespace posthorn::cluster {
+namespace {
+
+// Whatever may have been lost is said again so often.
+constexpr std::chrono::milliseconds replica_tick{100};
+constexpr std::chrono::seconds first_report_after{3}, next_report_after{30};
+
+}  // namespace
+
+schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_t seed,
+                               replica_settings settings)
+    : with_(std::move(with)),
+      write_(std::move(writer)),
+      settings_(settings),
+      random_(seed),
+      self_{with_.self.store,       with_.self.name,      with_.self.address,
+            with_.self.incarnation, next_random(random_), with_.settings.keeps_queues},
+      standing_(with_.directory->as_opened()),
+      desk_(with_.settings.down_after),
+      proposals_(self_.store, self_.run, settings.batch_size) {
+  with_.network.listen_to_peers(
+      {.on_up = [this](const node_identity& peer) { on_up(peer); },
+       .on_down = [this](store_id store) { on_down(store); },
+       .on_frame = [this](store_id from, frame what) { on_frame(from, what); },
+       .on_dialed = [this](const std::string& address,
+                           const result<store_id>& to) { on_dialed(address, to); }});
+  with_.network.post([this] { begin(); });
+}
+
+void schema_replica::begin() {
+  report_at_ = now() + first_report_after;
+  auto stored = with_.directory->take(schema_group_id);
+  if (standing_.cluster == cluster_id{}) {
+    formation rules{standing_, with_.settings.nodes, with_.has_content};
+    rules.on_dialed(self_.address, self_.store);
+    phase_ = forming{std::move(rules)};
+  } else if (standing_.is_founder && stored.marks.term == 0) {
+    found();
+  } else {
+    run(std::move(stored));
+  }
+  on_tick();
+  dial();
+  if (standing_.is_removed) on_own_removal();
+}
+
+// --- events ---
+
+void schema_replica::on_up(const node_identity& peer) {
+  peers_[peer.store] = peer;
+  if (auto* raft = std::get_if<consensus>(&phase_)) raft->on_reached(now());
+  introduce(peer.store);
+  settle();
+}
+
+void schema_replica::on_down(store_id store) {
+  peers_.erase(store);
+  desk_.on_down(store);
+  if (auto* state = std::get_if<forming>(&phase_)) state->rules.on_down(store);
+  if (auto* raft = std::get_if<consensus>(&phase_)) raft->on_lost(store, now());
+  settle();
+}
+
+void schema_replica::on_dialed(const std::string& address, const result<store_id>& found) {
+  auto* state = std::get_if<forming>(&phase_);
+  if (state == nullptr) return;
+  if (!found) {
+    dial_failures_[address] = found.error().text;
+    return;
+  }
+  dial_failures_.erase(address);
+  state->rules.on_dialed(address, *found);
+  settle();
+}
+
+void schema_replica::on_frame(store_id from, const frame& what) {
+  const auto peer = peers_.find(from);
+  if (peer == peers_.end()) return;
+  auto message = read_peer_message(what, from);
+  if (!message)
+    return with_.log(severity::warning, "from the node '" + peer->second.name + "': " + message.error().text);
+  if (auto* state = std::get_if<forming>(&phase_)) {
+    hear_forming(*state, peer->second, std::move(*message));
+  } else if (auto* raft = std::get_if<consensus>(&phase_)) {
+    hear_running(*raft, from, std::move(*message));
+  }
+  settle();
+}
+
+void schema_replica::hear_forming(forming& state, const node_identity& from, peer_message message) {
+  if (const auto* status = std::get_if<formation_status>(&message.what))
+    return state.rules.on_status(from, *status);
+  if (message.cluster == cluster_id{}) return;
+  if (const auto* hint = std::get_if<leader_hint>(&message.what)) {
+    state.rules.on_cluster(from, message.cluster);
+    return follow_hint(*hint);
+  }
+  if (message.cluster != state.joins) return;
+  if (const auto* answer = std::get_if<start_refused>(&message.what)) return end(refused(answer->why));
+  if (std::holds_alternative<member_removed>(message.what)) return on_own_removal();
+  if (!std::holds_alternative<group_note>(message.what)) return;
+  // A leader has admitted this store. The disk knows the cluster before it has any of its log.
+  standing_.cluster = message.cluster;
+  write_({standing_}, [] {});
+  run({});
+  hear_running(std::get<consensus>(phase_), from.store, std::move(message));
+}
+
+void schema_replica::hear_running(consensus& raft, store_id from, peer_message message) {
+  auto& what = message.what;
+  const bool is_ours = message.cluster == standing_.cluster;
+  if (is_ours && std::holds_alternative<member_removed>(what)) return on_own_removal();
+  if (std::holds_alternative<formation_status>(what) || std::holds_alternative<member_start>(what)) {
+    const auto leader = peers_.find(raft.leader());
+    send(from, leader_hint{leader == peers_.end() ? "" : leader->second.address});
+  }
+  if (!is_ours) return;
+  if (table_.was_removed(from)) return send(from, member_removed{});
+  if (auto* sent = std::get_if<group_note>(&what)) {
+    if (sent->group == schema_group_id) raft.on_note(std::move(sent->note), now());
+  } else if (const auto* batch = std::get_if<proposal_batch>(&what)) {
+    desk_.on_batch(*batch, view_of(raft));
+  } else if (auto* start = std::get_if<member_start>(&what)) {
+    desk_.on_start(std::move(*start), now());
+  } else if (const auto* hint = std::get_if<leader_hint>(&what)) {
+    follow_hint(*hint);
+  } else if (const auto* request = std::get_if<remove_member>(&what)) {
+    if (auto why = desk_.on_remove(request->who, view_of(raft)))
+      send(from, removal_refused{request->who, std::move(*why)});
+  } else if (const auto* answer = std::get_if<removal_refused>(&what)) {
+    answer_removals([answer](const removal& one) { return one.who == answer->who; }, refused(answer->why));
+  } else if (const auto* refusal = std::get_if<start_refused>(&what);
+             refusal != nullptr && !has_told_member_) {
+    end(refused(refusal->why));
+  }
+}
+
+void schema_replica::on_tick() {
+  with_.network.after(replica_tick, [this] { on_tick(); });
+  const error silence{errc::unreachable, "no majority of the cluster's nodes has answered for five seconds"};
+  for (const auto ticket : proposals_.expire(now())) with_.machine.on_unanswered(ticket, silence);
+  answer_removals([this](const removal& one) { return now() >= one.give_up_at; }, silence);
+  for (const auto& [store, peer] : peers_) introduce(store);
+  if (auto* raft = std::get_if<consensus>(&phase_)) raft->keep_commit();
+  report_waiting();
+  settle();
+}
+
+void schema_replica::report_waiting() {
+  if (has_told_current_ || now() < report_at_) return;
+  report_at_ = now() + next_report_after;
+  if (const auto* state = std::get_if<forming>(&phase_)) {
+    auto line = "this node waits for its cluster: " + state->rules.obstacle();
+    for (const auto& [address, why] : dial_failures_) line += "; " + address + ": " + why;
+    with_.log(severity::warning, line);
+  } else if (group() != nullptr && group()->leader() == store_id{}) {
+    with_.log(severity::warning, "this node waits for a majority of its cluster's nodes");
+  }
+}
+
+// Every event ends here, so the table has all that is committed when the next one comes.
+void schema_replica::settle() {
+  if (auto* state = std::get_if<forming>(&phase_)) return settle_forming(*state);
+  if (auto* raft = std::get_if<consensus>(&phase_)) settle_running(*raft);
+}
+
+void schema_replica::settle_soon() {
+  if (std::exchange(is_settle_posted_, true)) return;
+  with_.network.post([this] {
+    is_settle_posted_ = false;
+    settle();
+  });
+}
+
+// --- the way in ---
+
+void schema_replica::settle_forming(forming& state) {
+  if (state.is_saving) return;
+  const auto decided = state.rules.decide(now());
+  if (decided.failure) return end(*decided.failure);
+  if (decided.founds) {
+    standing_.cluster = {next_random(random_) | 1U};
+    standing_.is_founder = true;
+    return found();
+  }
+  const auto& status = state.rules.status();
+  if (status.promised_to != standing_.promised_to || status.promised_round != standing_.promised_round) {
+    standing_.promised_to = status.promised_to;
+    standing_.promised_round = status.promised_round;
+    state.is_saving = true;
+    return write_({standing_}, [this] {
+      if (auto* still = std::get_if<forming>(&phase_)) still->is_saving = false;
+      settle();
+    });
+  }
+  if (state.told == status && state.joins == decided.joins) return;
+  state.told = status;
+  state.joins = decided.joins;
+  for (const auto& [store, peer] : peers_) introduce(store);
+}
+
+void schema_replica::found() {
+  phase_ = founding{};
+  const auto first = std::make_shared<const group_entry>(
+      group_entry{1, member_table::command(self_), {{self_.store, true}}});
+  const group_write change{
+      .group = schema_group_id, .marks = {.term = 1, .commit = 1}, .first = 1, .entries = {first}};
+  write_({standing_, {change}}, [this, change] {
+    with_.log(severity::info, "this node has founded a cluster");
+    run({.marks = change.marks, .entries = change.entries});
+    settle();
+    for (const auto& [store, peer] : peers_) send(store, leader_hint{});
+  });
+}
+
+void schema_replica::run(group_state from) {
+  phase_.emplace<consensus>(schema_group_id, self_.store, std::move(from), now(), next_random(random_),
+                            settings_.raft);
+  desk_.on_start(self_, now());
+}
+
+void schema_replica::introduce(store_id to) {
+  if (const auto* state = std::get_if<forming>(&phase_)) {
+    if (state->told) send(to, *state->told);
+    if (state->joins != cluster_id{}) send(to, self_);
+  } else if (group() != nullptr && (!has_started() || group()->leader() == store_id{})) {
+    // The answer says where the leader is, or that this node was removed.
+    send(to, self_);
+  }
+}
+
+void schema_replica::follow_hint(const leader_hint& hint) {
+  if (hint.address.empty() || hint.address == leader_address_) return;
+  leader_address_ = hint.address;
+  dial();
+}
+
+void schema_replica::dial() {
+  // The list serves a member only until it knows today's addresses.
+  auto addresses = has_started() ? std::vector<std::string>{} : with_.settings.nodes;
+  if (!leader_address_.empty()) addresses.push_back(leader_address_);
+  for (const auto& one : table_.rows()) {
+    if (one.start.store != self_.store) addresses.push_back(one.start.address);
+  }
+  std::erase(addresses, self_.address);
+  std::sort(addresses.begin(), addresses.end());
+  addresses.erase(std::unique(addresses.begin(), addresses.end()), addresses.end());
+  if (addresses == dialed_) return;
+  dialed_ = addresses;
+  with_.network.dial(std::move(addresses));
+}
+
+void schema_replica::send(store_id to, peer_message::content what) {
+  if (!peers_.contains(to)) return;
+  const auto* state = std::get_if<forming>(&phase_);
+  with_.network.send_to_peer(
+      to, to_frame({state != nullptr ? state->joins : standing_.cluster, std::move(what)}));
+}
+
+// --- the way out ---
+
+void schema_replica::end(const error& why) {
+  phase_ = ended{};
+  for (const auto ticket : proposals_.expire(time::max())) with_.machine.on_unanswered(ticket, why);
+  answer_removals([](const removal&) { return true; }, why);
+  if (!std::exchange(has_told_member_, true)) with_.on_member(why);
+}
+
+void schema_replica::on_own_removal() {
+  phase_ = ended{};
+  standing_.is_removed = true;
+  write_({standing_}, [this] {
+    if (roster_) answer_removals([this](const removal& one) { return one.who == roster_->self; }, {});
+    end(refused(std::string{"this node was removed from its cluster"} +
+                (roster_ ? "" : std::string{". "} + start_empty_advice)));
+    if (roster_ && with_.on_removed) with_.on_removed();
+  });
+}
+
+void schema_replica::on_outdated() {
+  phase_ = ended{};
+  standing_.is_outdated = true;
+  write_({standing_}, [this] {
+    on_broken(
+        std::string{
+            "this node has less than it once acknowledged, as an old copy of its data directory does. "} +
+        start_empty_advice);
+  });
+}
+
+void schema_replica::on_broken(const std::string& why) {
+  with_.on_fatal(why);
+  end(corrupted(why));
+}
+
+}  // namespace posthorn::cluster

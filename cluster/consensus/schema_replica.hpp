@@ -1,0 +1,129 @@
+// One node's part in the schema's group: the shell that carries frames, writes and time between the links, the disk and the
+// values that decide. It has no thread, file or chance of its own, so the simulator runs it as it is.
+//
+//   forming --found--> founding --run--> running --end--> ended
+//   forming --the leader's first note--> running
+//
+// Threads   the cluster's, except for `members`.
+#pragma once
+
+#include "cluster/consensus/consensus.hpp"
+#include "cluster/consensus/formation.hpp"
+#include "cluster/consensus/leader_desk.hpp"
+#include "cluster/consensus/member_table.hpp"
+#include "cluster/consensus/proposal_queue.hpp"
+#include "cluster/consensus/schema_group.hpp"
+
+#include <mutex>
+
+namespace posthorn::cluster {
+
+inline constexpr group_id schema_group_id{0};
+
+struct replica_settings {
+  consensus_settings raft{};
+  std::size_t batch_size = 128 * 1024;
+  // A snapshot is made when the log behind the last one takes more room than this, and more than that snapshot.
+  std::size_t compact_after_size = 512 * 1024;
+};
+
+class schema_replica final : public schema_group {
+public:
+  // Nobody is called before the cluster's thread runs.
+  schema_replica(parts with, directory_writer writer, std::uint64_t seed, replica_settings settings = {});
+
+  std::uint64_t propose(std::string change) override;
+  void remove(node_number who, std::function<void(const result<void>&)> done) override;
+  [[nodiscard]] std::shared_ptr<const roster> members() const override;
+
+  // It is null unless the replica is running.
+  [[nodiscard]] const consensus* group() const noexcept { return std::get_if<consensus>(&phase_); }
+
+private:
+  using time = std::chrono::milliseconds;
+  struct founding {};
+  struct ended {};
+  struct forming {
+    formation rules;
+    std::optional<formation_status> told{};
+    cluster_id joins{};
+    bool is_saving = false;
+  };
+  struct removal {
+    node_number who{};
+    std::function<void(const result<void>&)> done;
+    time give_up_at{0}, ask_at{0};
+  };
+
+  // These are in schema_replica.cpp: events, and the way into a cluster and out of it.
+  void begin();
+  void on_up(const node_identity& peer);
+  void on_down(store_id store);
+  void on_dialed(const std::string& address, const result<store_id>& found);
+  void on_frame(store_id from, const frame& what);
+  void hear_forming(forming& state, const node_identity& from, peer_message message);
+  void hear_running(consensus& raft, store_id from, peer_message message);
+  void on_tick();
+  void report_waiting();
+  void settle();
+  void settle_soon();
+  void settle_forming(forming& state);
+  void found();
+  void run(group_state from);
+  void introduce(store_id to);
+  void follow_hint(const leader_hint& hint);
+  void dial();
+  void send(store_id to, peer_message::content what);
+  void end(const error& why);
+  void on_own_removal();
+  void on_outdated();
+  void on_broken(const std::string& why);
+
+  // These are in schema_replica_log.cpp: what goes into the log, and what comes out of it.
+  void settle_running(consensus& raft);
+  result<void> apply_committed(consensus& raft);
+  result<void> restore(const group_snapshot& snapshot);
+  void tell_machine(const member_table::events& events);
+  std::vector<std::uint64_t> tickets_taken();
+  void publish_roster();
+  void announce(consensus& raft);
+  void ask_leader(consensus& raft);
+  void answer_removals(const std::function<bool(const removal&)>& which, const result<void>& answer);
+  void carry_out(consensus& raft);
+  [[nodiscard]] bool has_started() const noexcept;
+  [[nodiscard]] leader_desk::view view_of(consensus& raft) { return {raft, table_, peers_, now()}; }
+  [[nodiscard]] time now() const { return with_.network.now(); }
+
+  // These are fixed after the start.
+  parts with_;
+  directory_writer write_;
+  replica_settings settings_;
+  std::uint64_t random_;
+  member_start self_;
+
+  store_standing standing_;
+  std::variant<std::monostate, forming, founding, consensus, ended> phase_;
+  std::map<store_id, node_identity> peers_;
+  std::vector<std::string> dialed_;
+  std::string leader_address_;
+  std::map<std::string, std::string> dial_failures_;
+  time wake_at_ = time::max(), report_at_{0};
+  bool is_settle_posted_ = false;
+
+  // These are rebuilt from the log.
+  member_table table_;
+  std::uint64_t applied_ = 0;
+  std::size_t log_size_ = 0;
+  bool have_members_changed_ = false;
+
+  leader_desk desk_;
+  proposal_queue proposals_;
+  std::uint64_t ticket_count_ = 0;
+  std::vector<removal> removals_;
+  bool has_told_member_ = false, has_told_current_ = false;
+
+  mutable std::mutex roster_mutex_;  // is held to change the pointer, and by other threads to read it
+  std::shared_ptr<const roster> roster_;
+};
+
+}  // namespace posthorn::cluster
