@@ -129,8 +129,12 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
       in_exchanges += port_of(*exchange.own_mailbox).ready.load(std::memory_order_relaxed);
     });
     snapshot->for_each_queue([&](const queue_ptr& queue) {
-      if (queue->of_actor) --queues;
-      if (!queue->of_actor && queue->port) all.add(port_of(*queue));
+      // A queue counts at its home only, so that the nodes of a cluster add up.
+      if (queue->of_actor || (queue->port && port_of(*queue).is_proxy())) {
+        --queues;
+      } else if (queue->port) {
+        all.add(port_of(*queue));
+      }
     });
   }
   actors.each_awake([&](const std::string&, const queue_port& port) {

@@ -93,7 +93,7 @@ std::vector<problem> broker::actor_problems() const {
   auto out = node.problems.by_reason();
   for (const auto& queue : node.actors->dead_letter_queues()) {
     const auto count = queue->ready.load(std::memory_order_relaxed);
-    if (count == 0) continue;
+    if (count == 0 || queue->is_proxy()) continue;
     out.push_back({problem_kind::dead_letters, queue->origin->name,
                    "durable actors gave up messages, which wait to be looked at", 0, count, "/"});
   }

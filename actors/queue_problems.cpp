@@ -125,7 +125,7 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
                 piled_queues& out) {
   std::optional<std::unordered_set<std::string>> targets;
   within.for_each_queue([&](const queue_ptr& queue) {
-    if (!queue->port || queue->of_actor) return;
+    if (!queue->port || queue->of_actor || port_of(*queue).is_proxy()) return;
     const auto& port = port_of(*queue);
     const auto ready = port.ready.load(std::memory_order_relaxed);
     if (ready == 0 || port.stream || port.known_figures() == nullptr || told.contains(&port)) return;

@@ -46,6 +46,7 @@ if is_variable('actors_dep')
   foreach folder : header_folders
     header_folders += meson.project_build_root() + ':' + folder
   endforeach
+  posthorn_parts += [peers, management_schema]
   public_requires = ['capnp', 'capnp-json']
   if caf_bundled
     posthorn_parts += caf_core

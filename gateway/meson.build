@@ -10,6 +10,8 @@ amqp091 = static_library('amqp091',
 amqp091_dep = declare_dependency(link_with: amqp091, include_directories: root_inc,
   dependencies: [actors_dep, amqp091_codec_dep, net_dep])
 
+subdir('peers')
+
 # What the HTTP door shows of a broker.
 doors = static_library('doors', 'queue_page.cpp',
   'asker.cpp', 'http_door.cpp', 'node_actors.cpp', 'node_administration.cpp', 'node_clients.cpp', 'node_live.cpp', 'node_mail.cpp', 'node_messages.cpp', 'node_metrics.cpp', 'node_queues.cpp', 'node_status.cpp', 'node_topology.cpp',
@@ -17,9 +19,9 @@ doors = static_library('doors', 'queue_page.cpp',
   'repair/errands.cpp', 'repair/looking.cpp', 'repair/moved_copy.cpp', 'repair/moving.cpp', 'repair/node_repairs.cpp',
   'repair/queue_handle.cpp', 'repair/undoing.cpp',
   include_directories: root_inc, cpp_args: version_args, cpp_pch: broker_pch,
-  dependencies: [amqp091_dep, http_dep, actors_dep, boost_dep, caf_dep])
+  dependencies: [amqp091_dep, http_dep, peers_dep, actors_dep, boost_dep, caf_dep])
 doors_dep = declare_dependency(link_with: doors, include_directories: root_inc, compile_args: version_args,
-  dependencies: [amqp091_dep, http_dep])
+  dependencies: [amqp091_dep, http_dep, peers_dep])
 
 # The way to the actors of a node that runs elsewhere; the load generator has its connection, too.
 amqp_client = static_library('amqp_client', 'remote/amqp_client.cpp',

@@ -12,6 +12,14 @@ void node_clients::detach() {
 }
 
 void node_clients::list_clients(std::function<void(std::vector<client_report>)> answer) const {
+  auto* const cluster = http::if_member(cluster_);
+  if (cluster == nullptr) return list_own_clients(std::move(answer));
+  list_own_clients([cluster, answer = std::move(answer)](std::vector<client_report> own) {
+    cluster->add_clients(std::move(own), answer);
+  });
+}
+
+void node_clients::list_own_clients(std::function<void(std::vector<client_report>)> answer) const {
   const auto* const door = door_.load();
   if (door == nullptr) return answer({});
   door->describe_clients([to = listener_, answer = std::move(answer)](std::vector<client_report> all) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "gateway/http/client_view.hpp"
+#include "gateway/http/cluster_view.hpp"
 
 #include <atomic>
 #include <functional>
@@ -21,11 +22,15 @@ class server;
 class node_clients final : public http::client_view {
 public:
   // From here on there is something to see. It stays until the HTTP server no longer calls its handler.
-  void attach(const amqp091::server* door) noexcept { door_ = door; }
+  void attach(const amqp091::server* door, http::cluster_view* cluster = nullptr) noexcept {
+    cluster_ = cluster;
+    door_ = door;
+  }
   // The HTTP server goes, and the AMQP door may stay: nobody is answered any more when this returns.
   void detach();
 
   void list_clients(std::function<void(std::vector<client_report>)> answer) const override;
+  void list_own_clients(std::function<void(std::vector<client_report>)> answer) const override;
   void close_client(std::uint64_t id, const std::string& reason) override;
 
 private:
@@ -37,6 +42,7 @@ private:
 
   const std::shared_ptr<listener> listener_ = std::make_shared<listener>();
   std::atomic<const amqp091::server*> door_ = nullptr;  // null while the node starts, and where there is none
+  std::atomic<http::cluster_view*> cluster_ = nullptr;
 };
 
 }  // namespace posthorn

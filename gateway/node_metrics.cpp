@@ -27,12 +27,12 @@ std::uint64_t value_of(std::int64_t count) noexcept {
 }
 
 // Every panel of the public dashboards joins with this series: it is there exactly once.
-void add_identity(metrics_text& out, const std::string& node, const std::string& cluster,
+void add_identity(metrics_text& out, const http::node_summary& node, const std::string& cluster,
                   std::string_view endpoint) {
   out.begin("rabbitmq_identity_info", "gauge", "The node and its cluster.");
-  out.add(1, {{"rabbitmq_node", node},
+  out.add(1, {{"rabbitmq_node", node.name},
               {"rabbitmq_cluster", cluster},
-              {"rabbitmq_cluster_permanent_id", cluster},
+              {"rabbitmq_cluster_permanent_id", node.cluster_id.empty() ? cluster : node.cluster_id},
               {"rabbitmq_endpoint", endpoint}});
 }
 
@@ -173,7 +173,8 @@ void add_whole_node(metrics_text& out, const node_context& context, const http::
        {"alarms_memory_used_watermark", "1 while publishers wait for memory.", node.memory_alarm ? 1 : 0},
        {"alarms_free_disk_space_watermark", "1 while publishers wait for disk space.",
         node.disk_alarm ? 1 : 0},
-       {"unreachable_cluster_peers_count", "Nodes of the cluster that do not answer.", 0}});
+       {"unreachable_cluster_peers_count", "Nodes of the cluster that do not answer.",
+        signed_of(node.nodes_down)}});
   out.begin("rabbitmq_global_publishers", "gauge", "Channels that are open and have published.");
   out.add(value_of(figures.publishers.load(std::memory_order_relaxed)), {{"protocol", protocol}});
   out.begin("rabbitmq_global_consumers", "gauge", "Consumers.");
@@ -296,7 +297,7 @@ void add_each_exchange(metrics_text& out, const std::string& prefix, const broke
 std::string rabbitmq_metrics(const broker& running, const http::node_summary& node,
                              const std::string& cluster) {
   metrics_text out;
-  add_identity(out, node.name, cluster, "aggregated");
+  add_identity(out, node, cluster, "aggregated");
   add_build(out);
   add_whole_node(out, running.context(), node);
   add_gauges(
@@ -313,7 +314,7 @@ std::string rabbitmq_metrics_of_objects(const broker& running, const http::node_
                                         const std::vector<http::queue_summary>& queues,
                                         const http::metrics_choice& chosen) {
   metrics_text out;
-  add_identity(out, node.name, cluster, chosen.is_detailed ? "detailed" : "per-object");
+  add_identity(out, node, cluster, chosen.is_detailed ? "detailed" : "per-object");
   add_build(out);
   const std::string prefix = chosen.is_detailed ? "rabbitmq_detailed_" : "rabbitmq_";
   if (chosen.is_detailed) {

@@ -93,6 +93,20 @@ http::queue_summary summary_of(const queue_definition& queue, const std::string&
   return out;
 }
 
+// Nothing: it lives on this node.
+std::optional<node_number> other_home_of(const queue_definition& queue, const node_context& node) {
+  if (node.others == nullptr) return std::nullopt;
+  const auto home = queue.of_actor ? node.actors->home_of_actor(queue.name) : home_of(queue.id);
+  return home == node.number ? std::nullopt : home;
+}
+
+void add_home(http::queue_summary& out, const queue_definition& queue, const node_context& node) {
+  const auto home = other_home_of(queue, node);
+  if (!home) return;
+  out.node = node.others->name_of(*home);
+  if (!node.others->is_up(*home)) out.state = "down";
+}
+
 // Adds the policies that apply to the queue. As long as there are no policies, nothing is looked up.
 void add_policies(http::queue_summary& out, const queue_definition& queue, const access_registry& now) {
   const auto vhost = queue.of_actor ? nullptr : now.find_vhost(out.vhost);
@@ -162,6 +176,7 @@ http::queue_summary summary_of(const queue_page::entry& one, broker& running, co
                                bool some_are_given_up, const std::string& node) {
   if (one.queue == nullptr) return summary_of_actor(std::string{one.name}, *one.awake, node);
   auto out = summary_of(*one.queue, std::string{one.vhost}, node);
+  add_home(out, *one.queue, running.context());
   add_policies(out, *one.queue, rules);
   if (some_are_given_up && out.state == "running")
     out.state = state_of(running.context().problems, path_of(one.vhost, one.name));
@@ -209,6 +224,8 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
   const auto state = [&](const queue_page::entry& one, const queue_port* awake) -> std::string_view {
     if (awake != nullptr) return state_of(problems, awake->path);
     if (one.queue->of_actor) return "asleep";
+    const auto home = other_home_of(*one.queue, running.context());
+    if (home && !running.context().others->is_up(*home)) return "down";
     return some_are_given_up ? state_of(problems, path_of(one.vhost, one.name)) : "running";
   };
   queue_page page{which, *rules, running.context().now(), state};
@@ -258,6 +275,7 @@ std::optional<http::queue_summary> show_queue(broker& running, const std::string
     const auto snapshot = port->snapshot();
     if (const auto* found = snapshot->find_queue(name)) {
       out = summary_of(**found, port->name(), node_name);
+      add_home(*out, **found, running.context());
       add_policies(*out, **found, *running.access());
       if (out->state == "running") out->state = state_of(running.context().problems, path_of(vhost, name));
       is_queue = !(*found)->of_actor;

@@ -7,6 +7,7 @@
 #include "actors/runtime/metrics_text.hpp"
 #include "actors/runtime/processors.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "gateway/http/members.hpp"
 #include "gateway/node_actors.hpp"
 #include "gateway/node_metrics.hpp"
 #include "gateway/node_queues.hpp"
@@ -140,6 +141,14 @@ std::vector<http::problem_summary> summaries_of_problems(const std::vector<probl
   return out;
 }
 
+// The problems of a cluster as a whole come before all kinds that a node has.
+int rank_of_problem(std::string_view code) {
+  for (const auto what : all_problem_kinds) {
+    if (code == to_string(what)) return static_cast<int>(what);
+  }
+  return -1;
+}
+
 http::login to_http(broker::login verdict) {
   switch (verdict) {
     case broker::login::accepted: return http::login::accepted;
@@ -212,12 +221,28 @@ std::optional<std::string> node_status::unkept_reason() const {
 
 std::vector<http::problem_summary> node_status::list_problems() const {
   const broker* const running = broker_;
-  return summaries_of_problems(running == nullptr ? std::vector<problem>{} : running->problems());
+  if (running == nullptr) return {};
+  auto out = summaries_of_problems(running->problems());
+  if (cluster_ == nullptr) return out;
+  const auto now = cluster_->summary();
+  for (auto& one : http::problems_of(now)) out.push_back(std::move(one));
+  for (const auto& member : now.members) {
+    if (!member.report) continue;
+    for (const auto& one : member.report->problems) out.emplace_back(one).node = member.name;
+  }
+  std::stable_sort(out.begin(), out.end(), [](const auto& a, const auto& b) {
+    return rank_of_problem(a.code) < rank_of_problem(b.code);
+  });
+  return out;
 }
 
 std::vector<http::problem_summary> node_status::list_actor_problems() const {
   const broker* const running = broker_;
-  return summaries_of_problems(running == nullptr ? std::vector<problem>{} : running->actor_problems());
+  if (running == nullptr) return {};
+  auto out = summaries_of_problems(running->actor_problems());
+  if (cluster_ == nullptr) return out;
+  for (auto& one : http::problems_of(cluster_->summary())) out.push_back(std::move(one));
+  return out;
 }
 
 boost::json::object node_status::health_since(std::int64_t from) const {
@@ -241,7 +266,29 @@ void node_status::note_refused_login(const std::string& user, const std::string&
 
 std::string node_status::cluster_name(const broker& running) const {
   auto given = running.access()->cluster_name();
-  return given.empty() ? node_name_ : given;
+  return given.empty() ? oldest_node_name() : given;
+}
+
+std::string node_status::oldest_node_name() const {
+  if (broker_ == nullptr || cluster_ == nullptr) return node_name_;
+  const auto members = cluster_->summary().members;
+  return members.empty() ? node_name_ : members.front().name;
+}
+
+// Metrics count a queue at its home only, so that the nodes of a cluster add up.
+http::node_summary node_status::own_share(const broker& running) const {
+  auto out = overview(nullptr);
+  if (cluster_ == nullptr) return out;
+  const auto now = cluster_->summary();
+  out.cluster_id = now.id;
+  for (const auto& member : now.members) out.nodes_down += member.is_running ? 0U : 1U;
+  out.queues = 0;
+  for (const auto& vhost : running.vhosts()) {
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+      if (!queue->of_actor && running.context().is_home(queue->id)) ++out.queues;
+    });
+  }
+  return out;
 }
 
 std::string node_status::metrics_of_queues(const http::metrics_choice& chosen) const {
@@ -254,7 +301,8 @@ std::string node_status::metrics_of_queues(const http::metrics_choice& chosen) c
                                                std::find(wanted.begin(), wanted.end(), vhost) != wanted.end();
                                       }});
   if (!found) return {};
-  return rabbitmq_metrics_of_objects(*running, overview(nullptr), cluster_name(*running), found->queues,
+  std::erase_if(found->queues, [this](const http::queue_summary& queue) { return queue.node != node_name_; });
+  return rabbitmq_metrics_of_objects(*running, own_share(*running), cluster_name(*running), found->queues,
                                      chosen);
 }
 
@@ -280,8 +328,8 @@ std::string node_status::metrics() const {
   out.begin("posthorn_policies", "gauge", "Policies of all virtual hosts.");
   out.add(ordinary, {{"kind", "policy"}});
   out.add(of_operator, {{"kind", "operator_policy"}});
-  return out.text() + running->metrics() +
-         rabbitmq_metrics(*running, overview(nullptr), cluster_name(*running));
+  return out.text() + running->metrics() + (cluster_ == nullptr ? "" : cluster_->metrics()) +
+         rabbitmq_metrics(*running, own_share(*running), cluster_name(*running));
 }
 
 result<std::vector<http::actor_summary>> node_status::list_actors(std::string_view path, std::size_t depth,

@@ -9,6 +9,7 @@
 #include "gateway/http/actor_tree_view.hpp"
 #include "gateway/http/alarm_view.hpp"
 #include "gateway/http/broker_view.hpp"
+#include "gateway/http/cluster_view.hpp"
 
 #include <atomic>
 #include <chrono>
@@ -29,7 +30,8 @@ public:
 
   // From here on there is something to show. Both stay until the HTTP server no longer calls its handler; there need
   // not be an AMQP door.
-  void attach(broker& running, const amqp091::server* door) noexcept {
+  void attach(broker& running, const amqp091::server* door, http::cluster_view* cluster = nullptr) noexcept {
+    cluster_ = http::if_member(cluster);
     door_ = door;
     broker_ = &running;
   }
@@ -50,6 +52,7 @@ public:
   [[nodiscard]] http::node_summary overview(
       const std::function<bool(std::string_view vhost)>& is_seen) const override;
   [[nodiscard]] std::string node_name() const override { return node_name_; }
+  [[nodiscard]] std::string oldest_node_name() const override;
   void check_login(std::string user, std::string password, bool remote_is_loopback,
                    std::function<void(http::login)> answer) const override;
   [[nodiscard]] http::login check_certified(std::string_view user, bool remote_is_loopback) const override;
@@ -82,11 +85,13 @@ public:
 
 private:
   [[nodiscard]] std::string cluster_name(const broker& running) const;
+  [[nodiscard]] http::node_summary own_share(const broker& running) const;
 
   const std::string node_name_;
   const std::chrono::nanoseconds started_at_ = time_since_boot();
   const amqp091::server* door_ = nullptr;              // set before `broker_`
   std::vector<http::listener_summary> listeners_;      // the same
+  const http::cluster_view* cluster_ = nullptr;        // the same; null: the node is alone
   std::string settings_;                               // fixed before the first request
   std::atomic<broker*> broker_ = nullptr;              // null while the store is read
   std::atomic<std::uint64_t> read_ = 0, to_read_ = 0;  // records of messages

@@ -36,7 +36,8 @@ std::int64_t node_streams::age_at(const queue_port& port, std::uint64_t offset) 
 
 std::optional<http::stream_report> node_streams::describe(const queue_definition& queue,
                                                           std::size_t readers_max) const {
-  if (queue.of_actor || !queue.port || !port_of(queue).stream) return std::nullopt;
+  if (queue.of_actor || !queue.port || !port_of(queue).stream || port_of(queue).is_proxy())
+    return std::nullopt;
   const auto& port = port_of(queue);
   http::stream_report out;
   out.first_offset = port.stream->first_offset;

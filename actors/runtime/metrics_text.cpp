@@ -143,6 +143,17 @@ void metrics_text::add(std::uint64_t value, std::initializer_list<label> labels)
 
 void metrics_text::add_part(std::string_view suffix, std::uint64_t value,
                             std::initializer_list<label> labels) {
+  add_name(suffix, labels);
+  text_ += std::to_string(value);
+  text_ += '\n';
+}
+
+void metrics_text::add_fraction(double value, std::initializer_list<label> labels) {
+  add_name({}, labels);
+  text_ += number(value) + '\n';
+}
+
+void metrics_text::add_name(std::string_view suffix, std::initializer_list<label> labels) {
   text_ += family_;
   text_ += suffix;
   const auto before = text_.size();
@@ -154,8 +165,6 @@ void metrics_text::add_part(std::string_view suffix, std::uint64_t value,
     text_ += '"';
   }
   text_ += text_.size() == before ? " " : "} ";
-  text_ += std::to_string(value);
-  text_ += '\n';
 }
 
 void metrics_text::gauge(std::string_view name, std::string_view help, std::uint64_t value) {

@@ -30,6 +30,7 @@ public:
   void begin(std::string_view family, std::string_view type, std::string_view help);
   // Adds a value to the family that was begun.
   void add(std::uint64_t value, std::initializer_list<label> labels = {});
+  void add_fraction(double value, std::initializer_list<label> labels);
 
   // Adds a part of a histogram: "_bucket", "_sum", "_count".
   void add_part(std::string_view suffix, std::uint64_t value, std::initializer_list<label> labels);
@@ -49,6 +50,8 @@ public:
   [[nodiscard]] const std::string& text() const noexcept { return text_; }
 
 private:
+  void add_name(std::string_view suffix, std::initializer_list<label> labels);
+
   std::string text_, family_;
 };
 

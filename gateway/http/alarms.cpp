@@ -4,10 +4,12 @@
 // 409 then, and what was raised by hand is cleared.
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
+#include "gateway/http/members.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace posthorn::http {
@@ -22,6 +24,12 @@ response list_alarms(const call& asked) {
     one["by_hand"] = alarm.is_by_hand;
     one[alarm.resource == "disk" ? "free" : "used"] = alarm.is;
     one["limit"] = alarm.limit;
+    boost::json::array elsewhere;
+    for (const auto& member : other_members(asked)) {
+      if (std::count(member.alarms.begin(), member.alarms.end(), alarm.resource) != 0)
+        elsewhere.push_back(text_of(member.name));
+    }
+    if (!elsewhere.empty()) one["raised_on"] = std::move(elsewhere);
     body.push_back(std::move(one));
   }
   return json_response(body);

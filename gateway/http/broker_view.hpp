@@ -96,6 +96,7 @@ struct listener_summary {
   std::string protocol;  // "amqp", "amqp/ssl", "http", "https"
   std::string address;
   std::uint16_t port = 0;
+  std::string node{};  // is set if it is another node's
 };
 
 struct node_summary {
@@ -127,6 +128,9 @@ struct node_summary {
   std::uint64_t process_id = 0, processors = 0, files_open = 0, files_max = 0, actors = 0;
   std::string data_directory{};
   std::optional<int> certificate_days{};  // until the node's certificate ends; none: it has none
+  // Only the metrics of a node in a cluster have these.
+  std::uint64_t nodes_down = 0;
+  std::string cluster_id{};
 };
 
 // Which metrics of queues are wanted.
@@ -146,6 +150,7 @@ struct problem_summary {
   std::int64_t since = 0;  // milliseconds since 1970; 0: unknown
   std::uint64_t count = 1;
   std::string vhost{};  // is set if `path` is the name of a queue
+  std::string node{};   // is set if another node of the cluster has the problem
 };
 
 // How many logins there were since the start, or since somebody counted anew.
@@ -194,6 +199,8 @@ public:
   // The settings in effect, as a file of settings has them. No password is among them.
   [[nodiscard]] virtual std::string settings_text() const { return {}; }
   [[nodiscard]] virtual std::string node_name() const { return overview(nullptr).name; }
+  // A cluster has this name until somebody gives it one.
+  [[nodiscard]] virtual std::string oldest_node_name() const { return node_name(); }
   // The answer comes on any thread, or at once.
   virtual void check_login(std::string user, std::string password, bool remote_is_loopback,
                            std::function<void(login)> answer) const = 0;

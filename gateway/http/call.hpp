@@ -27,6 +27,7 @@
 
 namespace posthorn::http {
 
+class cluster_view;
 class dashboard_pages;
 class durable_view;
 class live_door;
@@ -50,6 +51,7 @@ struct node_parts {
   trace_view* trace = nullptr;             // null: no message can be followed
   durable_view* durable = nullptr;         // null: there are no durable actors to be seen
   const stream_view* streams = nullptr;    // null: there are no streams to be seen
+  cluster_view* cluster = nullptr;         // null: the node is alone
 };
 
 // Runs something on the HTTP server's threads.

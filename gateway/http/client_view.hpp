@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace posthorn::http {
@@ -18,7 +19,11 @@ public:
 
   // All that have opened a virtual host. Answers once.
   virtual void list_clients(std::function<void(std::vector<client_report>)> answer) const = 0;
-  // Closes one of them, and tells it why; one that is gone is none of our business.
+  // Leaves out those of the cluster's other nodes.
+  virtual void list_own_clients(std::function<void(std::vector<client_report>)> answer) const {
+    list_clients(std::move(answer));
+  }
+  // Closes one of its own, and tells it why; one that is gone is none of our business.
   virtual void close_client(std::uint64_t id, const std::string& reason) = 0;
 };
 

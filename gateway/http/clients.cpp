@@ -38,6 +38,10 @@ std::string name_of(const client_report& one, const channel_report& channel) {
   return connection_name_of(one) + " (" + std::to_string(channel.number) + ')';
 }
 
+json::string node_shown(const client_report& one, const std::string& this_node) {
+  return text_of(one.node.empty() ? this_node : one.node);
+}
+
 json::object table_as_json(const std::string& encoded) {
   const auto table = decode_table(std::as_bytes(std::span{encoded}));
   return table ? to_json(*table) : json::object{};
@@ -47,7 +51,7 @@ json::object connection_as_json(const client_report& one, const std::string& nod
   auto properties = table_as_json(one.properties);
   json::object out;
   out["name"] = text_of(connection_name_of(one));
-  out["node"] = text_of(node);
+  out["node"] = node_shown(one, node);
   out["user"] = text_of(one.user);
   out["user_who_performed_action"] = text_of(one.user);
   out["vhost"] = text_of(one.vhost);
@@ -110,7 +114,7 @@ json::object consumer_as_json(const client_report& one, const channel_report& ch
   out["arguments"] = table_as_json(consumer.arguments);
   out["channel_details"] = json::object{{"name", text_of(name_of(one, channel))},
                                         {"number", channel.number},
-                                        {"node", text_of(node)},
+                                        {"node", node_shown(one, node)},
                                         {"user", text_of(one.user)},
                                         {"connection_name", text_of(connection_name_of(one))},
                                         {"peer_host", text_of(one.peer_host)},
@@ -123,7 +127,7 @@ json::object channel_as_json(const client_report& one, const channel_report& cha
   json::object out;
   out["name"] = text_of(name_of(one, channel));
   out["number"] = channel.number;
-  out["node"] = text_of(node);
+  out["node"] = node_shown(one, node);
   out["user"] = text_of(one.user);
   out["user_who_performed_action"] = text_of(one.user);
   out["vhost"] = text_of(one.vhost);
@@ -178,7 +182,9 @@ void look_at_clients(const call& asked, const responder& answer,
   if (const auto* const wanted = asked.find("vhost")) vhost = *wanted;
   if (asked.request.is_read() ? !asked.who->may_monitor() : !asked.who->may_administer())
     user = asked.who->name;
-  asked.node.clients->list_clients(
+  // Each node of a cluster closes its own.
+  const auto list = asked.request.is_read() ? &client_view::list_clients : &client_view::list_own_clients;
+  (asked.node.clients->*list)(
       [vhost, user, answer, show = std::move(show), later = asked.later](clients all) {
         std::erase_if(all, [&](const client_report& each) {
           return (vhost && each.vhost != *vhost) || (user && each.user != *user);
@@ -264,7 +270,7 @@ void list_connections_of_user(const call& asked, const responder& answer) {
                     for (const auto& each : all) {
                       if (each.user != user) continue;
                       out.push_back({{"name", text_of(connection_name_of(each))},
-                                     {"node", text_of(node)},
+                                     {"node", node_shown(each, node)},
                                      {"user", text_of(each.user)},
                                      {"vhost", text_of(each.vhost)}});
                     }

@@ -108,7 +108,7 @@ response export_definitions(const call& asked) {
     out["original_vhost_name"] = text_of(*vhost);
   } else {
     const auto given = asked.access->cluster_name();
-    out["original_cluster_name"] = text_of(given.empty() ? asked.node.broker.node_name() : given);
+    out["original_cluster_name"] = text_of(given.empty() ? asked.node.broker.oldest_node_name() : given);
   }
   return as_download(asked, json_response(out));
 }

@@ -6,6 +6,7 @@
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
 #include "gateway/http/listing.hpp"
+#include "gateway/http/members.hpp"
 #include "gateway/http/object_list.hpp"
 #include "gateway/http/topology_order.hpp"
 
@@ -23,9 +24,10 @@ namespace json = boost::json;
 
 namespace {
 
-// With the messages that went in and out.
+// With the messages that went in and out, on all nodes.
 json::object exchange_as_json(const exchange_state& exchange, const vhost_entry* rules,
-                              std::string_view vhost, std::int64_t now) {
+                              std::string_view vhost, std::int64_t now,
+                              const std::vector<member_summary>& others) {
   constexpr std::array<figure_name, 3> names = {{{"publish_in", "publish_in_details"},
                                                  {"publish_out", "publish_out_details"},
                                                  {"unroutable", "unroutable_details"}}};
@@ -33,7 +35,15 @@ json::object exchange_as_json(const exchange_state& exchange, const vhost_entry*
   const auto counts = exchange.figures->numbers();
   const auto rates = exchange.figures->rates(now);
   json::object passed;
-  for (std::size_t i = 0; i < names.size(); ++i) add_figure(passed, names[i], {counts[i], rates[i]});
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    figure all{counts[i], rates[i]};
+    for (const auto& member : others) {
+      if (!member.report) continue;
+      const auto its = member.report->exchanges.find({std::string{vhost}, exchange.definition.name});
+      if (its != member.report->exchanges.end()) all += its->second[i];
+    }
+    add_figure(passed, names[i], all);
+  }
   out["message_stats"] = std::move(passed);
   out["binding_count"] = exchange.bindings.size();
   if (rules != nullptr && rules->policies.ordinary.size() != 0) {
@@ -56,9 +66,10 @@ response list_exchanges(const call& asked) {
       return a.second->definition.name < b.second->definition.name;
     });
   }
+  const auto others = other_members(asked);
   const auto entry = [&](std::size_t i) {
     const auto& vhost = found[i].first->vhost();
-    return exchange_as_json(*found[i].second, asked.access->find_vhost(vhost).get(), vhost, now);
+    return exchange_as_json(*found[i].second, asked.access->find_vhost(vhost).get(), vhost, now, others);
   };
   const auto name = [&](std::size_t i) { return found[i].second->definition.name; };
   return object_list(asked.request.query, list_source{found.size(), entry, name});
@@ -72,7 +83,7 @@ response show_exchange(const call& asked) {
   const auto* const found = where == nullptr ? nullptr : where->find_exchange(name);
   if (found == nullptr) return error_response(404, "there is no exchange '" + name + "'");
   auto out = exchange_as_json(*found, asked.access->find_vhost(asked["vhost"]).get(), asked["vhost"],
-                              asked.node.topology->now());
+                              asked.node.topology->now(), other_members(asked));
   // Nobody counts by channel and queue: it would cost each message more than it is worth.
   out["incoming"] = json::array{};
   out["outgoing"] = json::array{};

@@ -16,6 +16,13 @@ namespace posthorn::http {
 struct figure {
   std::int64_t value = 0;
   double rate = 0;  // per second, over the last seconds
+
+  figure& operator+=(const figure& more) noexcept {
+    value += more.value;
+    rate += more.rate;
+    return *this;
+  }
+  friend bool operator==(const figure&, const figure&) = default;
 };
 
 struct figure_name {

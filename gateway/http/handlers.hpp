@@ -20,7 +20,6 @@ response check_local_alarms(const call& asked);
 response check_service(const call& asked);
 response check_vhosts(const call& asked);
 response show_version(const call& asked);
-response check_quorum(const call& asked);
 response check_port(const call& asked);
 response check_protocols(const call& asked);
 response check_certificate(const call& asked);
@@ -36,6 +35,15 @@ response forget_login_attempts(const call& asked);
 response show_replicas(const call& asked);
 response change_replicas(const call& asked);
 response rebalance_queues(const call& asked);
+
+// cluster_checks.cpp
+response check_quorum(const call& asked);
+response check_cluster_size(const call& asked);
+response check_leaders(const call& asked);
+
+// members.cpp
+response show_cluster(const call& asked);
+void forget_node(const call& asked, const responder& answer);
 
 // overview.cpp
 response show_memory(const call& asked);

@@ -10,6 +10,7 @@
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/letter_case.hpp"
+#include "gateway/http/members.hpp"
 #include "gateway/http/open_metrics.hpp"
 #include "gateway/http/query.hpp"
 #include "gateway/version.hpp"
@@ -54,7 +55,11 @@ response show_health(const call& asked) {
   // Anybody may read this, so that it has neither names nor reasons.
   std::map<std::string, std::uint64_t> counts;
   for (const auto& one : broker.list_actor_problems()) {
-    if (one.code != "memory" && one.code != "disk") counts[one.code] += one.count;
+    if (one.code != "memory" && one.code != "disk") {
+      counts[one.code] += one.count;
+    } else if (!one.node.empty()) {
+      text += "publishers wait: another node is low on " + one.code + '\n';
+    }
   }
   for (const auto& [code, count] : counts)
     text += "problem: " + code + ' ' + std::to_string(count) + " (`posthorn status` says more)\n";
@@ -78,6 +83,7 @@ response list_problems(const call& asked) {
                                {"since", one.since == 0 ? json::value(nullptr) : json::value(one.since)},
                                {"count", one.count}});
     if (!one.vhost.empty()) all.back().get_object()["vhost"] = text_of(one.vhost);
+    if (!one.node.empty()) all.back().get_object()["node"] = text_of(one.node);
   }
   return json_response(all);
 }
@@ -108,14 +114,18 @@ response show_detailed_metrics(const call& asked) {
 
 namespace {
 
-response checked_alarms(const call& asked, std::string_view reason) {
+response checked_alarms(const call& asked, const std::vector<member_summary>& others,
+                        std::string_view reason) {
   json::array raised;
-  const auto node = asked.node.broker.node_name();
-  for (const auto& alarm : asked.node.alarms.list_alarms()) {
-    if (!alarm.is_low && !alarm.is_by_hand) continue;
+  const auto add = [&](const std::string& node, const std::string& what) {
     raised.push_back(
-        json::object{{"node", text_of(node)},
-                     {"resource", text_of(alarm.resource == "disk" ? "disk space" : alarm.resource)}});
+        json::object{{"node", text_of(node)}, {"resource", text_of(what == "disk" ? "disk space" : what)}});
+  };
+  for (const auto& alarm : asked.node.alarms.list_alarms()) {
+    if (alarm.is_low || alarm.is_by_hand) add(asked.node.broker.node_name(), alarm.resource);
+  }
+  for (const auto& member : others) {
+    for (const auto& alarm : member.alarms) add(member.name, alarm);
   }
   if (raised.empty()) return json_response(json::object{{"status", "ok"}});
   return json_response(
@@ -174,11 +184,6 @@ response no_listener(json::object found) {
 
 }  // namespace
 
-response check_quorum(const call& asked) {
-  if (auto failed = failure_of(asked.node.broker)) return std::move(*failed);
-  return json_response(json::object{{"status", "ok"}, {"reason", "single node cluster"}});
-}
-
 response check_port(const call& asked) {
   const auto port = whole_number("port", asked["port"], 1, 65535);
   if (!port) return error_response(port.error());
@@ -235,11 +240,11 @@ response show_version(const call&) {
 }
 
 response check_alarms(const call& asked) {
-  return checked_alarms(asked, "There are alarms in effect in the cluster");
+  return checked_alarms(asked, other_members(asked), "There are alarms in effect in the cluster");
 }
 
 response check_local_alarms(const call& asked) {
-  return checked_alarms(asked, "There are alarms in effect on the node");
+  return checked_alarms(asked, {}, "There are alarms in effect on the node");
 }
 
 }  // namespace posthorn::http

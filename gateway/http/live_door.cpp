@@ -1,6 +1,7 @@
 #include "gateway/http/live_door.hpp"
 
 #include "access/json_text.hpp"
+#include "gateway/http/cluster_view.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/live_client.hpp"
 #include "gateway/http/live_pictures.hpp"
@@ -150,6 +151,7 @@ void live_door_state::greet(const visitor& who) const {
   boost::json::object hello;
   hello["op"] = "hello";
   hello["node"] = json_of_text(node.broker.node_name());
+  hello["clustered"] = if_member(node.cluster) != nullptr;
   hello["incarnation"] = started_at / 1000;
   hello["started_at"] = started_at;
   hello["version"] = json_of_text(product_version);

@@ -3,6 +3,7 @@
 #include "access/json_text.hpp"
 #include "gateway/http/actor_json.hpp"
 #include "gateway/http/client_totals.hpp"
+#include "gateway/http/cluster_view.hpp"
 #include "gateway/http/durable_json.hpp"
 #include "gateway/http/message_view.hpp"
 #include "gateway/http/query.hpp"
@@ -58,7 +59,8 @@ json::value time_or_null(std::int64_t at) { return at == 0 ? json::value(nullptr
 
 // Those that stop or endanger work are bad; others are being tried again.
 std::string_view severity_of(std::string_view code) {
-  constexpr std::array<std::string_view, 5> bad{"journal", "memory", "disk", "given_up", "unable"};
+  constexpr std::array<std::string_view, 7> bad{"no_majority", "node_down", "journal", "memory",
+                                                "disk",        "given_up",  "unable"};
   return std::find(bad.begin(), bad.end(), code) == bad.end() ? "trying" : "bad";
 }
 
@@ -89,6 +91,7 @@ json::object live_row_of(const queue_summary& queue, const live_viewer& viewer) 
   out["name"] = json_of_text(queue.name);
   out["type"] = json_of_text(queue.type);
   out["state"] = json_of_text(queue.state);
+  out["node"] = json_of_text(queue.node);
   out["durable"] = queue.durable;
   out["exclusive"] = queue.exclusive;
   out["ready"] = queue.messages_ready;
@@ -191,6 +194,10 @@ live_pictures::outcome live_pictures::make(const live_want& want, const live_vie
     return live_fault{want.id, 403, "not allowed: the user has not the tag monitoring"};
   if (want.vhost && (!viewer.access->find_vhost(*want.vhost) || !sees_vhost(viewer, *want.vhost)))
     return live_fault{want.id, 404, "no virtual host " + *want.vhost};
+  const bool is_of_queues = want.what == live_subject::queues || want.what == live_subject::streams;
+  if (auto* const cluster = if_member(node_.cluster);
+      cluster != nullptr && !cluster->keep_fresh() && is_of_queues)
+    return made{};
   switch (want.what) {
     case live_subject::health: return health();
     case live_subject::tree: return tree(want);
@@ -322,6 +329,7 @@ live_pictures::made live_pictures::health() {
     problem["reason"] = json_of_text(one.reason);
     problem["remedy"] = json_of_text(one.remedy);
     if (!one.vhost.empty()) problem["vhost"] = json_of_text(one.vhost);
+    if (!one.node.empty()) problem["node"] = json_of_text(one.node);
     problem["count"] = one.count;
     problem["since"] = time_or_null(one.since);
     problems.push_back(std::move(problem));
@@ -486,6 +494,7 @@ live_pictures::made live_pictures::connections(const live_want& want, const live
     row["id"] = client->id;
     row["name"] = json_of_text(name);
     row["client"] = json_of_text(peer_of(client->peer_host, client->peer_port));
+    row["node"] = json_of_text(client->node.empty() ? node_.broker.node_name() : client->node);
     row["user"] = json_of_text(client->user);
     row["vhost"] = json_of_text(client->vhost);
     row["state"] = json_of_text(client->state);

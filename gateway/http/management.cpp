@@ -6,6 +6,7 @@
 #include "gateway/http/json_body.hpp"
 #include "gateway/http/login.hpp"
 #include "gateway/http/pages.hpp"
+#include "gateway/http/placement.hpp"
 #include "gateway/http/query.hpp"
 #include "gateway/http/routes.hpp"
 #include "gateway/http/running_imports.hpp"
@@ -113,10 +114,13 @@ responder kept_as_event(const management& m, const std::string& name, const requ
   };
 }
 
-// The user `name` has shown who it is.
+enum class asked_at : std::uint8_t { this_node, another_node };
+
+// The user `name` has shown who it is. The node that was asked keeps the event, and chooses who answers.
 void run(const management& m, const std::string& name, route_match& found, request& asked,
-         const responder& told) {
-  const auto answer = is_action(found, asked) ? kept_as_event(m, name, asked, told) : told;
+         const responder& told, asked_at door) {
+  const auto answer =
+      door == asked_at::this_node && is_action(found, asked) ? kept_as_event(m, name, asked, told) : told;
   auto access = m.node.administration.access();
   auto who = access ? access->users().find(name) : nullptr;
   if (!who) return answer(unauthorized("wrong user or password"));
@@ -129,7 +133,16 @@ void run(const management& m, const std::string& name, route_match& found, reque
   if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
-  found.line->run(one, answer);
+  if (door == asked_at::another_node) return found.line->run(one, answer);
+  run_in_its_place(*found.line, one, answer);
+}
+
+void run_passed(const management& m, passed_call& passed, const responder& answer) {
+  const auto path = path_segments(passed.asked.path).value_or(std::vector<std::string>{});
+  auto found = find_route(all_routes(), passed.asked.method, path);
+  if (found.line == nullptr || found.line->where == answered::here)
+    return answer(error_response(501, "the node that has to answer this is of another version"));
+  run(m, passed.user, found, passed.asked, answer, asked_at::another_node);
 }
 
 void serve(const std::shared_ptr<const management>& m, const request& asked, responder answer) {
@@ -163,7 +176,9 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
           answer = answer](std::optional<response> refused) mutable {
            if (refused) return answer(std::move(*refused));
            m->later([m, name = std::move(name), found = std::move(found), asked = std::move(asked),
-                     answer = std::move(answer)]() mutable { run(*m, name, found, asked, answer); });
+                     answer = std::move(answer)]() mutable {
+             run(*m, name, found, asked, answer, asked_at::this_node);
+           });
          });
 }
 
@@ -252,8 +267,14 @@ response methods_of(const request& asked) {
 
 }  // namespace
 
-deferring_handler make_management(const node_parts& node, run_later later, allowed_origins origins) {
+deferring_handler make_management(const node_parts& node, run_later later, allowed_origins origins,
+                                  passed_handler* for_other_nodes) {
   const auto m = std::make_shared<const management>(node, std::move(later), std::move(origins));
+  if (for_other_nodes != nullptr) {
+    *for_other_nodes = [m](passed_call passed, const responder& answer) {
+      m->later([m, passed = std::move(passed), answer]() mutable { run_passed(*m, passed, answer); });
+    };
+  }
   return [m](const request& asked, responder answer) {
     const auto told = finished(m, asked, std::move(answer));
     if (asked.method == "OPTIONS" && asked.path.starts_with("/api/")) return told(methods_of(asked));

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "gateway/http/call.hpp"
+#include "gateway/http/cluster_view.hpp"
 #include "gateway/http/cross_origin.hpp"
 #include "gateway/http/message.hpp"
 #include "gateway/http/server.hpp"
@@ -16,8 +17,10 @@
 namespace posthorn::http {
 
 // The node's parts outlive the handler, and what `later` still has to run. Pages of the sites in `origins` are served, too.
+// `for_other_nodes` gets the handler of the calls that they pass on, which may be called on any thread.
 [[nodiscard]] deferring_handler make_management(const node_parts& node, run_later later,
-                                                allowed_origins origins = {});
+                                                allowed_origins origins = {},
+                                                passed_handler* for_other_nodes = nullptr);
 // Lets only the requests for metrics through, for a port of their own.
 [[nodiscard]] deferring_handler metrics_of(deferring_handler management);
 

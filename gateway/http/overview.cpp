@@ -1,7 +1,9 @@
-// The node at a glance, and as a member of its cluster: today the only one.
+// The node at a glance, and as a member of its cluster.
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
+#include "gateway/http/members.hpp"
 #include "gateway/http/object_list.hpp"
+#include "gateway/http/query.hpp"
 #include "gateway/http/topology_order.hpp"
 #include "gateway/version.hpp"
 #include "mailbox/exchange_type.hpp"
@@ -27,15 +29,27 @@ constexpr std::string_view no_erlang = "none";
 
 constexpr std::string_view rates_mode = "basic";
 
-node_summary node_as_seen_by(const call& asked) {
-  if (asked.who->may_monitor()) return asked.node.broker.overview(nullptr);
-  return asked.node.broker.overview([&](std::string_view vhost) { return asked.may_see(vhost); });
+node_summary with_other_nodes(const call& asked, node_summary all) {
+  for (const auto& member : other_members(asked)) {
+    if (!member.report) continue;
+    const auto& its = member.report->totals;
+    all.connections += its.connections;
+    all.channels += its.channels;
+    all.consumers += its.consumers;
+    all.messages_ready += its.messages_ready;
+    all.messages_unacknowledged += its.messages_unacknowledged;
+    all.ready_rate += its.ready_rate;
+    all.unacknowledged_rate += its.unacknowledged_rate;
+    for (std::size_t i = 0; i < all.passed.size(); ++i) all.passed[i] += its.passed[i];
+    for (std::size_t i = 0; i < all.churn.size(); ++i) all.churn[i] += its.churn[i];
+    for (const auto& listener : its.listeners) all.listeners.emplace_back(listener).node = member.name;
+  }
+  return all;
 }
 
-// The node's, unless somebody gave it one.
-std::string cluster_name_of(const call& asked) {
-  auto given = asked.access->cluster_name();
-  return given.empty() ? asked.node.broker.node_name() : given;
+node_summary node_as_seen_by(const call& asked) {
+  if (asked.who->may_monitor()) return with_other_nodes(asked, asked.node.broker.overview(nullptr));
+  return asked.node.broker.overview([&](std::string_view vhost) { return asked.may_see(vhost); });
 }
 
 json::array exchange_types_shown() {
@@ -48,7 +62,7 @@ json::array exchange_types_shown() {
 json::array listeners_of(const node_summary& node) {
   json::array out;
   for (const auto& each : node.listeners) {
-    out.push_back({{"node", text_of(node.name)},
+    out.push_back({{"node", text_of(each.node.empty() ? node.name : each.node)},
                    {"protocol", text_of(each.protocol)},
                    {"ip_address", text_of(each.address)},
                    {"port", each.port},
@@ -64,7 +78,7 @@ json::array contexts_of(const node_summary& node) {
   for (const auto& each : node.listeners) {
     if (!each.protocol.starts_with("http")) continue;
     out.push_back({{"description", "Posthorn"},
-                   {"node", text_of(node.name)},
+                   {"node", text_of(each.node.empty() ? node.name : each.node)},
                    {"path", "/"},
                    {"ip", text_of(each.address)},
                    {"port", text_of(std::to_string(each.port))}});
@@ -84,8 +98,23 @@ void add_versions(json::object& out) {
   out["erlang_full_version"] = no_erlang;
 }
 
-response no_node(const std::string& wanted, const std::string& own) {
-  return error_response(404, "there is no node '" + wanted + "': this one is '" + own + "'");
+response no_node(const call& asked) { return error_response(404, no_such_node(asked, asked["node"])); }
+
+json::array cluster_links_of(const call& asked) {
+  json::array out;
+  const auto* const cluster = if_member(asked.node.cluster);
+  if (cluster == nullptr) return out;
+  for (const auto& link : cluster->own_links()) {
+    const auto colon = link.address.rfind(':');
+    const auto port = whole_number("port", link.address.substr(colon + 1), 0, 65535);
+    const json::object bytes{{"send_bytes", link.bytes_sent}, {"recv_bytes", link.bytes_received}};
+    auto& one = out.emplace_back(bytes).get_object();
+    one["name"] = text_of(link.peer);
+    one["peer_addr"] = text_of(link.address.substr(0, colon));
+    one["peer_port"] = port ? *port : 0;
+    one["stats"] = bytes;
+  }
+  return out;
 }
 
 // The memory and disk that the node has, and uses.
@@ -100,14 +129,14 @@ void add_resources(json::object& out, const node_summary& node) {
   out["store_used"] = node.store_used;
 }
 
-json::object member_of_cluster(const node_summary& node) {
+json::object member_of_cluster(const call& asked, const node_summary& node) {
   json::object out;
   out["name"] = text_of(node.name);
   out["type"] = "disc";
   out["running"] = true;
   out["being_drained"] = false;
   out["partitions"] = json::array{};
-  out["cluster_links"] = json::array{};
+  out["cluster_links"] = cluster_links_of(asked);
   add_versions(out);
   add_resources(out, node);
   out["os_pid"] = text_of(std::to_string(node.process_id));
@@ -210,7 +239,7 @@ void show_overview(const call& asked, const responder& answer) {
 }
 
 response list_nodes(const call& asked) {
-  return object_list(asked.request.query, {member_of_cluster(asked.node.broker.overview(nullptr))});
+  return object_list(asked.request.query, {member_of_cluster(asked, asked.node.broker.overview(nullptr))});
 }
 
 namespace {
@@ -261,7 +290,7 @@ json::object memory_of(const node_summary& node, bool is_relative) {
 
 response memory_response(const call& asked, bool is_relative) {
   const auto node = asked.node.broker.overview(nullptr);
-  if (asked["node"] != node.name) return no_node(asked["node"], node.name);
+  if (asked["node"] != node.name) return no_node(asked);
   return json_response(json::object{{"memory", memory_of(node, is_relative)}});
 }
 
@@ -269,9 +298,9 @@ response memory_response(const call& asked, bool is_relative) {
 
 response show_node(const call& asked) {
   const auto name = asked.node.broker.node_name();
-  if (asked["node"] != name) return no_node(asked["node"], name);
+  if (asked["node"] != name) return no_node(asked);
   const auto node = asked.node.broker.overview(nullptr);
-  auto out = member_of_cluster(node);
+  auto out = member_of_cluster(asked, node);
   if (has_flag(asked, "memory")) out["memory"] = memory_of(node, false);
   return json_response(out);
 }
@@ -282,8 +311,7 @@ response show_memory_in_percent(const call& asked) { return memory_response(aske
 // Counters go on: they are what monitoring takes the difference of.
 response forget_samples(const call& asked) {
   const auto name = asked.node.broker.node_name();
-  if (const auto* const node = asked.find("node"); node != nullptr && *node != name)
-    return no_node(*node, name);
+  if (const auto* const node = asked.find("node"); node != nullptr && *node != name) return no_node(asked);
   if (asked.samples != nullptr) asked.samples->clear();
   return done();
 }

@@ -78,7 +78,7 @@ json::array all_global_parameters(const call& asked) {
   auto out = asked.access->global_parameters();
   if (asked.access->cluster_name().empty()) {
     out.push_back(json::object{{"name", text_of(cluster_name_parameter)},
-                               {"value", text_of(asked.node.broker.node_name())}});
+                               {"value", text_of(asked.node.broker.oldest_node_name())}});
   }
   return out;
 }

@@ -68,10 +68,10 @@ json::object to_json(const queue_summary& queue, const json::storage_ptr& memory
   out["message_bytes"] = queue.message_bytes;
   out["message_bytes_ready"] = queue.message_bytes;
   if (queue.type == "quorum" || queue.type == "stream") {
-    // One replica, on this node.
+    // One replica, on its home node.
     out["leader"] = queue.node;
     out["members"] = json::array{text_of(queue.node)};
-    out["online"] = json::array{text_of(queue.node)};
+    out["online"] = queue.state == "down" ? json::array{} : json::array{text_of(queue.node)};
   }
   out["consumers"] = queue.consumers;
   // The part of the time in which a message could go out at once: all of it, unless some wait although there are consumers.
@@ -113,6 +113,7 @@ sort_key key_of(const queue_summary& queue, std::string_view field) {
   if (field == "name") return std::string_view{queue.name};
   if (field == "vhost") return std::string_view{queue.vhost};
   if (field == "type") return std::string_view{queue.type};
+  if (field == "node") return std::string_view{queue.node};
   if (field == "state") return std::string_view{queue.state};
   if (field == "policy") return text_if_any(queue.policy);
   if (field == "operator_policy") return text_if_any(queue.operator_policy);

@@ -1,7 +1,8 @@
-// Replicas of queues. Without a cluster, this node has the only one of each.
+// Replicas of queues. Each has one, on its home node.
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
+#include "gateway/http/members.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -19,6 +20,12 @@ namespace {
 response no_member(const call& asked, const std::string& node) {
   return error_response(400, "the node '" + node + "' is no member of this cluster, which is '" +
                                  asked.node.broker.node_name() + "' alone");
+}
+
+response refusal_of_replicas() {
+  return error_response(400,
+                        "a queue has one replica, which stays on its home node: to have it elsewhere, "
+                        "declare a new queue there and move the messages");
 }
 
 }  // namespace
@@ -50,13 +57,19 @@ response change_replicas(const call& asked) {
   if (!fields) return error_response(fields.error());
   const auto name = node != nullptr ? std::optional{*node} : text_in(*fields, "node");
   if (!name) return error_response(400, "the field 'node' is missing: the name of the node");
+  if (const auto* const cluster = if_member(asked.node.cluster)) {
+    if (cluster->summary().find(*name) == nullptr) return error_response(400, no_such_node(asked, *name));
+    return refusal_of_replicas();
+  }
   if (*name != asked.node.broker.node_name()) return no_member(asked, *name);
   if (asked.request.method == "DELETE")
     return error_response(400, "this node has the only replica, which stays");
   return done();  // it is there
 }
 
-// Every queue is where it can be.
-response rebalance_queues(const call&) { return done(); }
+// On a node alone, every queue is where it can be.
+response rebalance_queues(const call& asked) {
+  return other_members(asked).empty() ? done() : refusal_of_replicas();
+}
 
 }  // namespace posthorn::http

@@ -65,12 +65,30 @@ enum class body_rule : std::uint8_t {
   file,   // the same, for administrators; and it may come in a form
 };
 
+// Says where a call is answered in a cluster (gateway/http/placement.hpp).
+enum class answered : std::uint8_t {
+  here,          // by the node that is asked
+  surveyed,      // the same, after the other nodes have told their figures
+  home,          // by the node where the queue, exchange or actor lives that the call names
+  home_or_here,  // the same; but here, if that node does not answer
+  named_node,    // by the node that the path or the body names
+  everywhere,    // by all nodes; an answer other than 404 counts
+  joined,        // by all nodes, whose lists become one
+};
+
 struct route {
+  constexpr route(std::string_view verb, std::string_view path, who_may users, handler by,
+                  body_rule rule = body_rule::any, answered place = answered::here)
+      : method{verb}, pattern{path}, who{users}, run{by}, body{rule}, where{place} {}
+  constexpr route(std::string_view verb, std::string_view path, who_may users, handler by, answered place)
+      : route{verb, path, users, by, body_rule::any, place} {}
+
   std::string_view method;   // GET is HEAD, too; "*" is every method
   std::string_view pattern;  // of the path
   who_may who;
   handler run;
-  body_rule body = body_rule::any;
+  body_rule body;
+  answered where;
 };
 
 // The names of a pattern, each with the segment that the path has there.

@@ -4,6 +4,7 @@
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
+#include "gateway/http/members.hpp"
 #include "gateway/http/object_list.hpp"
 
 #include <boost/json/array.hpp>
@@ -30,6 +31,8 @@ json::object shown(const vhost_entry& entry, const call& asked) {
       {"tracing", asked.node.administration.is_traced(v.name)},
       {"protected_from_deletion", v.is_protected},
       {"cluster_state", {{text_of(asked.node.broker.node_name()), entry.closing ? "stopping" : "running"}}}};
+  for (const auto& member : other_members(asked))
+    out["cluster_state"].as_object()[member.name] = member.is_running ? "running" : "nodedown";
   const auto type = text_of(v.default_queue_type.value_or("classic"));
   metadata["default_queue_type"] = type;
   out["default_queue_type"] = type;

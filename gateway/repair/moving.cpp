@@ -246,21 +246,21 @@ private:
     if (pick.copy && pick.targets.empty())
       pick.targets.push_back(node_.actors->find(pick.copy->routing_key()));
     for (const auto& target : pick.targets) {
-      if (!target || target->is_forwarding_port()) return refused("its target cannot be reached");
+      if (!target || (target->is_forwarding_port() && !target->is_proxy()))
+        return refused("its target cannot be reached");
       if (is_full(*target)) return refused(target->described + " is full");
     }
     for (const auto& target : pick.targets) ++coming_[target->id];
-    if (pick.targets.size() == 1 && !pick.targets.front()->stream && !pick.targets.front()->delays) {
-      const auto& target = *pick.targets.front();
+    if (pick.targets.size() != 1) return pick;
+    if (const auto& target = *pick.targets.front(); !target.stream && !target.delays && !target.is_proxy())
       targets_.try_emplace(target.origin->name, sequence{target.last_sequence + 1});
-    }
     return pick;
   }
 
-  // A queue that refuses publishes beyond its limit gets no more than fit.
+  // A queue that refuses publishes beyond its limit gets no more than fit. For one of another node, the outbox waits.
   [[nodiscard]] bool is_full(queue_port& target) {
     const auto rules = target.rules();
-    if (rules->on_overflow == mailbox_rules::overflow::drop_head) return false;
+    if (target.is_proxy() || rules->on_overflow == mailbox_rules::overflow::drop_head) return false;
     if (!coming_.contains(target.id)) {
       // Its figures have the last step's copies when it has answered anything since.
       const queue_handle asked{source_.vhost, target.origin->name, target.id, nullptr,

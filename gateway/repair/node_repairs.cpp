@@ -12,6 +12,19 @@
 #include <utility>
 
 namespace posthorn {
+namespace {
+
+// In a cluster, the lowest bits of an id are the node's number, so that no two nodes give the same.
+message_bin::claim claim_for_move(node_context& node) {
+  auto claim = node.bin.claim_new(node.clock.date());
+  while (node.others != nullptr && (claim->value & node_number_max) != node.number.value) {
+    const auto ahead = (node.number.value - claim->value) & node_number_max;
+    claim = node.bin.claim_new(static_cast<std::int64_t>(claim->value + ahead));
+  }
+  return claim;
+}
+
+}  // namespace
 
 void node_repairs::stop() {
   {
@@ -50,7 +63,7 @@ result<http::move_plan> node_repairs::plan(const http::move_order& order) {
 
 result<http::move_status> node_repairs::start(http::move_order order, std::chrono::milliseconds wait) {
   auto& node = broker_.load()->context();
-  auto claim = node.bin.claim_new(node.clock.date());
+  auto claim = claim_for_move(node);
   const auto progress = std::make_shared<move_progress>(
       http::move_status{claim->value, order.kind, order.which.vhost, order.which.queue, order.user});
   progress->note([&](http::move_status& status) { status.is_trial = order.is_trial; });

@@ -56,13 +56,14 @@ result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::st
 
 result<repair_outcome> queue_handle::ask(repair_order::command what) const {
   if (!port) return refused("this program does not run the actor " + quoted_name(name));
+  if (port->is_proxy()) return overloaded(quoted_name(name) + " lives on another node by now: ask again");
   return vhost.waits->await<repair_outcome>(
       [&](const auto& answer) { post_repair(*port, std::move(what), answer); });
 }
 
 // The store has all messages of a stream, and of an actor that sleeps.
 result<message_page> queue_handle::page_from(sequence from, std::size_t count_max) const {
-  if (port && !port->stream) {
+  if (port && (!port->stream || port->is_proxy())) {
     auto answer = ask(look_into{from, count_max});
     if (!answer) return answer.error();
     return std::move(answer->page);

@@ -116,7 +116,8 @@ private:
   result<bool> take_copies_back() {
     for (const auto& [name, first] : entry_.targets) {
       const auto target = queue_handle::open(queue_.vhost, name);
-      if (!target || !target->port) continue;  // it is gone, or has done with all and sleeps
+      if (!target || !target->port || target->port->is_proxy())
+        continue;  // it is gone, or has done with all and sleeps
       auto read = target->read({first, sequence_end}, queue_handle::page_size,
                                [&](auto page) { return take_back(*target, page); });
       if (!read || !*read) return read;
@@ -125,6 +126,7 @@ private:
       status.kept = entry_.count - std::min(entry_.count, status.sent);
       if (status.kept != 0)
         status.why = "they were taken meanwhile, or went to a stream or to several queues";
+      if (status.kept != 0 && node_.others != nullptr) status.why += ", or to another node";
     });
     return true;
   }

@@ -1,6 +1,7 @@
 // posthorn alarms: why publishers have to wait; and a drill, to see what programs do then.
 #include "node/commands/answer_field.hpp"
 #include "node/commands/command.hpp"
+#include "node/commands/order.hpp"
 #include "node/commands/text_table.hpp"
 
 #include <CLI/CLI.hpp>
@@ -38,6 +39,8 @@ exit_code list_alarms(const command_context& context) {
     if (is_true(alarm, "measured")) state = "raised";
     if (is_true(alarm, "by_hand"))
       state = is_true(alarm, "measured") ? "raised, also by hand" : "raised by hand";
+    if (!items_at(alarm, "raised_on").empty())
+      state += " here; raised on " + cell_of(part(alarm, "raised_on"));
     table.add_row({text_at(alarm, "resource"), state,
                    mebibytes(number_at(alarm, is_disk ? "free" : "used")) + (is_disk ? " free" : " used"),
                    limit == 0 ? "none" : mebibytes(limit)});

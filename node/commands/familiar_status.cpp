@@ -68,41 +68,10 @@ json::object status_of(const json::value& overview, const json::value& node, con
   return out;
 }
 
-json::object cluster_status_of(const json::value& overview, const json::value& node) {
-  const auto name = text_at(node, "name");
-  const auto& is_drained = part(node, "being_drained");
-  const bool is_in_care = is_drained.is_bool() && is_drained.get_bool();
-  json::object out;
-  out["cluster_name"] = part(overview, "cluster_name");
-  out["cluster_tags"] = json::array{};
-  out["disk_nodes"] = json::array{name};
-  out["running_nodes"] = json::array{name};
-  out["partitions"] = json::object{};
-  out["alarms"] = alarms_of(node);
-  out["feature_flags"] = json::array{};
-  out["listeners"] = json::object{{name, familiar_listeners(overview)}};
-  out["cpu_cores"] = json::object{{name, part(node, "processors")}};
-  out["maintenance_status"] =
-      json::object{{name, is_in_care ? "under maintenance" : "not under maintenance"}};
-  out["versions"] = json::object{{name, json::object{{"rabbitmq_name", part(overview, "product_name")},
-                                                     {"rabbitmq_version", part(overview, "rabbitmq_version")},
-                                                     {"erlang_version", part(overview, "erlang_version")}}}};
-  return out;
-}
-
-result<json::value> the_node(const command_context& context) {
-  const auto nodes = http_get_list(context.access, "/api/nodes");
-  if (!nodes) return nodes.error();
-  return nodes->empty() ? json::value{} : nodes->front();
-}
-
-}  // namespace
-
-json::array familiar_listeners(const json::value& overview) {
+json::array listeners_on(const json::value& overview, const std::string& node) {
   json::array out;
-  const auto& found = part(overview, "listeners");
-  if (!found.is_array()) return out;
-  for (const auto& each : found.get_array()) {
+  for (const auto& each : items_at(overview, "listeners")) {
+    if (text_at(each, "node") != node) continue;
     const auto protocol = text_at(each, "protocol");
     out.push_back(json::object{{"node", part(each, "node")},
                                {"port", part(each, "port")},
@@ -111,6 +80,46 @@ json::array familiar_listeners(const json::value& overview) {
                                {"purpose", purpose_of(protocol)}});
   }
   return out;
+}
+
+json::object cluster_status_of(const json::value& overview, const json::array& nodes) {
+  json::object out;
+  out["cluster_name"] = part(overview, "cluster_name");
+  for (const char* key : {"cluster_tags", "disk_nodes", "running_nodes", "alarms", "feature_flags"})
+    out[key].emplace_array();
+  for (const char* key : {"partitions", "listeners", "cpu_cores", "maintenance_status", "versions"})
+    out[key].emplace_object();
+  for (const auto& node : nodes) {
+    const auto name = text_at(node, "name");
+    out["disk_nodes"].get_array().push_back(part(node, "name"));
+    if (part(node, "running") == false) continue;
+    out["running_nodes"].get_array().push_back(part(node, "name"));
+    for (const auto& alarm : alarms_of(node)) out["alarms"].get_array().push_back(alarm);
+    out["listeners"].get_object()[name] = listeners_on(overview, name);
+    out["cpu_cores"].get_object()[name] = part(node, "processors");
+    out["maintenance_status"].get_object()[name] =
+        part(node, "being_drained") == true ? "under maintenance" : "not under maintenance";
+    out["versions"].get_object()[name] = json::object{{"rabbitmq_name", part(overview, "product_name")},
+                                                      {"rabbitmq_version", part(node, "rabbitmq_version")},
+                                                      {"erlang_version", part(node, "erlang_version")}};
+  }
+  return out;
+}
+
+// Gives the node that is asked, which need not be the first of its cluster.
+result<json::value> the_node(const command_context& context) {
+  const auto nodes = http_get_list(context.access, "/api/nodes");
+  if (!nodes) return nodes.error();
+  if (nodes->size() == 1) return nodes->front();
+  const auto overview = http_get_json(context.access, "/api/overview");
+  if (!overview) return overview.error();
+  return http_get_json(context.access, "/api/nodes/" + percent_encoded(text_at(*overview, "node")));
+}
+
+}  // namespace
+
+json::array familiar_listeners(const json::value& overview) {
+  return listeners_on(overview, text_at(overview, "node"));
 }
 
 result<json::value> familiar_memory(const command_context& context) {
@@ -125,12 +134,14 @@ result<json::value> familiar_memory(const command_context& context) {
 exit_code print_familiar_status(const command_context& context, bool is_of_cluster) {
   const auto overview = http_get_json(context.access, "/api/overview");
   if (!overview) return context.fail(overview.error());
-  const auto node = the_node(context);
-  if (!node) return context.fail(node.error());
   if (is_of_cluster) {
-    context.out << json::serialize(cluster_status_of(*overview, *node)) << '\n';
+    const auto nodes = http_get_list(context.access, "/api/nodes");
+    if (!nodes) return context.fail(nodes.error());
+    context.out << json::serialize(cluster_status_of(*overview, *nodes)) << '\n';
     return exit_code::ok;
   }
+  const auto node = the_node(context);
+  if (!node) return context.fail(node.error());
   const auto memory = familiar_memory(context);
   if (!memory) return context.fail(memory.error());
   const auto vhosts = http_get_list(context.access, "/api/vhosts?columns=name");

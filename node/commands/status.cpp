@@ -1,5 +1,6 @@
 // posthorn status: one node at a glance. Ends with 1 when the node says that it cannot do its work.
 #include "node/commands/answer_field.hpp"
+#include "node/commands/cluster_status.hpp"
 #include "node/commands/command.hpp"
 #include "node/commands/familiar_status.hpp"
 #include "node/commands/human_time.hpp"
@@ -64,15 +65,21 @@ std::string problems_text(const json::array& problems) {
   std::string out;
   for (const auto& one : problems) {
     const auto count = number_at(one, "count");
-    const auto vhost = text_at(one, "vhost");
+    const auto vhost = text_at(one, "vhost"), node = text_at(one, "node");
     const auto how_many = text_at(one, "code") == "dead_letters" ? " has " + with_thousands(count)
                           : count > 1 ? " and " + with_thousands(count - 1) + " more"
                                       : "";
     out += "\nproblem  " + text_at(one, "code") + ": " + printable(text_at(one, "path")) +
-           (vhost.empty() || vhost == "/" ? "" : " in " + printable(vhost)) + how_many + ": " +
+           (vhost.empty() || vhost == "/" ? "" : " in " + printable(vhost)) +
+           (node.empty() ? "" : " on " + printable(node)) + how_many + ": " +
            printable(text_at(one, "reason")) + "\n         " + printable(text_at(one, "remedy")) + '\n';
   }
   return out;
+}
+
+bool is_in_a_cluster(const command_context& context) {
+  const auto answer = http_get_json(context.access, "/api/cluster");
+  return answer && part(*answer, "clustered") == true;
 }
 
 exit_code status(const command_context& context) {
@@ -116,7 +123,8 @@ void add_status(CLI::App& app, command_context& context) {
   command->add_flag("--of-cluster", *is_of_cluster)->group("");
   command->callback([&context, formatter, is_of_cluster] {
     context.action = [&context, formatter, is_of_cluster] {
-      return *formatter == "json" ? print_familiar_status(context, *is_of_cluster) : status(context);
+      if (*formatter == "json") return print_familiar_status(context, *is_of_cluster);
+      return *is_of_cluster && is_in_a_cluster(context) ? print_cluster_status(context) : status(context);
     };
   });
 }

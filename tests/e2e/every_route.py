@@ -34,7 +34,8 @@ TEMPTING = (b'{"tags": "administrator", "password": "other", "configure": "x", "
 
 def routes():
     text = TABLE.read_text(encoding="utf-8")
-    found = [route(*each) for each in re.findall(r'\{"([A-Z*]+)",\s*"([^"]+)",\s*(\w+),\s*\w+(?:,\s*body_rule::(\w+))?\s*\}', text)]
+    found = [route(*each) for each in re.findall(r'\{"([A-Z*]+)",\s*"([^"]+)",\s*(\w+),\s*\w+(?:,\s*body_rule::(\w+))?'
+                                                 r'(?:,\s*answered::\w+)?\s*\}', text)]
     equal(len(found), len(re.findall(r'^\s*\{"', text, re.MULTILINE)), "lines of the table that were understood")
     require(len(found) > 150, "the table is not there")
     return [each._replace(method="PATCH") if each.method == "*" else each for each in found]

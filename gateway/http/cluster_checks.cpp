@@ -1,0 +1,86 @@
+// The health checks that concern a cluster: 200, or 503 with the reason.
+//
+//   node-is-quorum-critical                  this node's stop would end the majority, or a quorum queue or stream
+//   reached-target-cluster-size              a member does not run
+//   quorum-queues-without-elected-leaders/…  the home of a quorum queue is down: all-vhosts or vhost/V, then pattern/P or nothing
+#include "access/pattern.hpp"
+#include "gateway/http/handlers.hpp"
+#include "gateway/http/json_answer.hpp"
+#include "gateway/http/members.hpp"
+#include "gateway/http/query.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn::http {
+namespace {
+
+namespace json = boost::json;
+
+json::array queues_that(const call& asked, const std::function<bool(const queue_summary&)>& fits) {
+  json::array out;
+  const auto all = asked.node.broker.list_queues(
+      std::nullopt, {.is_seen = [&](std::string_view vhost) { return asked.may_see(vhost); }});
+  if (!all) return out;
+  for (const auto& queue : all->queues) {
+    if (!fits(queue)) continue;
+    out.push_back(
+        json::object{{"name", text_of(queue.name)},
+                     {"readable_name", text_of("queue '" + queue.name + "' in vhost '" + queue.vhost + "'")},
+                     {"virtual_host", text_of(queue.vhost)},
+                     {"type", text_of(queue.type)}});
+  }
+  return out;
+}
+
+response failed_for_queues(const char* reason, json::array queues) {
+  return json_response(json::object{{"status", "failed"}, {"reason", reason}, {"queues", std::move(queues)}},
+                       503);
+}
+
+bool do_all_members_run(const call& asked) {
+  const auto others = other_members(asked);
+  return std::all_of(others.begin(), others.end(), [](const auto& one) { return one.is_running; });
+}
+
+}  // namespace
+
+response check_quorum(const call& asked) {
+  if (auto own = check_service(asked); own.status != 200) return own;
+  if (other_members(asked).empty())
+    return json_response(json::object{{"status", "ok"}, {"reason", "single node cluster"}});
+  const auto name = asked.node.broker.node_name();
+  auto queues = queues_that(asked, [&](const queue_summary& queue) {
+    return queue.node == name && (queue.type == "quorum" || queue.type == "stream");
+  });
+  const auto cluster = asked.node.cluster->summary();
+  if (const auto* const self = cluster.find(name);
+      self != nullptr && self->votes && cluster.spare_voters() < 1)
+    return failed_for_queues("the cluster has no majority without this node", std::move(queues));
+  if (queues.empty()) return check_service(asked);
+  return failed_for_queues("this node has the only replica of quorum queues or streams", std::move(queues));
+}
+
+// Anybody may ask, so the answer names no node.
+response check_cluster_size(const call& asked) {
+  if (do_all_members_run(asked)) return check_service(asked);
+  return json_response(json::object{{"status", "failed"}, {"reason", "not all members of the cluster run"}},
+                       503);
+}
+
+response check_leaders(const call& asked) {
+  if (do_all_members_run(asked)) return check_service(asked);
+  constexpr std::size_t scope = 4;  // segments stand before "all-vhosts" or "vhost"
+  const auto path = path_segments(asked.request.path).value_or(std::vector<std::string>{});
+  const bool has_vhost = path.size() > scope + 1 && path[scope] == "vhost";
+  const auto wanted = pattern::compile(path.size() == scope + (has_vhost ? 4 : 3) ? path.back() : ".*");
+  if (!wanted) return error_response(wanted.error());
+  auto queues = queues_that(asked, [&](const queue_summary& queue) {
+    return queue.type == "quorum" && queue.state == "down" &&
+           (!has_vhost || queue.vhost == path[scope + 1]) && wanted->matches(queue.name);
+  });
+  if (queues.empty()) return check_service(asked);
+  return failed_for_queues("the only replica of some quorum queues is down", std::move(queues));
+}
+
+}  // namespace posthorn::http

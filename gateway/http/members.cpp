@@ -1,0 +1,188 @@
+//   GET    /api/cluster                        the members, their leader and their links
+//   DELETE /api/cluster/nodes/NAME?force=true  forgets a node that is gone for good
+#include "gateway/http/members.hpp"
+
+#include "gateway/http/handlers.hpp"
+#include "gateway/http/json_answer.hpp"
+#include "gateway/http/topology_order.hpp"
+#include "mailbox/readable_text.hpp"
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+namespace posthorn::http {
+namespace {
+
+namespace json = boost::json;
+
+template <class Visit>
+void each_declared_queue(const call& asked, const Visit& visit) {
+  for (const auto& where : topologies_of(asked)) {
+    where->for_each_queue([&](const queue_ptr& queue) {
+      if (!queue->of_actor) visit(where->vhost(), *queue);
+    });
+  }
+}
+
+json::object link_as_json(const link_summary& link) {
+  json::object out;
+  out["peer"] = text_of(link.peer);
+  out["connected"] = link.is_connected;
+  out["round_trip_us"] = link.round_trip.count();
+  out["bytes_sent"] = link.bytes_sent;
+  out["bytes_received"] = link.bytes_received;
+  out["bytes_unacknowledged"] = link.bytes_unacknowledged;
+  out["reconnects"] = link.reconnects;
+  return out;
+}
+
+json::object member_as_json(const member_summary& one, std::uint64_t queues) {
+  json::object out;
+  out["name"] = text_of(one.name);
+  out["number"] = one.number.value;
+  out["address"] = text_of(one.address);
+  out["incarnation"] = one.incarnation;
+  out["votes"] = one.votes;
+  out["keeps_queues"] = one.keeps_queues;
+  out["running"] = one.is_running;
+  out["answers"] = one.report != nullptr;
+  out["down_since"] = one.down_since == 0 ? json::value(nullptr) : json::value(one.down_since);
+  out["alarms"] = list_of(one.alarms);
+  out["queues"] = queues;
+  for (const char* unknown : {"version", "uptime", "schema_index", "connections", "outbox"})
+    out[unknown] = nullptr;
+  auto& links = out["links"].emplace_array();
+  if (!one.report) return out;
+  for (const auto& link : one.report->links) links.push_back(link_as_json(link));
+  out["version"] = text_of(one.report->totals.product_version);
+  out["uptime"] = one.report->totals.uptime_ms;
+  out["schema_index"] = one.report->schema_index;
+  out["connections"] = one.report->totals.connections;
+  out["outbox"] = one.report->outbox;
+  return out;
+}
+
+cluster_summary summary_of_node_alone(const call& asked) {
+  auto report = std::make_shared<const member_report>(member_report{asked.node.broker.overview(nullptr)});
+  cluster_summary out;
+  out.members.push_back(
+      {.name = report->totals.name, .votes = true, .is_self = true, .is_running = true, .report = report});
+  return out;
+}
+
+// Says which queues would go with the node; nothing: none would.
+std::optional<response> refusal_to_lose_queues(const call& asked, const member_summary& who) {
+  constexpr std::size_t named_max = 10;
+  std::vector<scoped_name> lost;
+  each_declared_queue(asked, [&](const std::string& vhost, const queue_definition& queue) {
+    if (home_of(queue.id) == who.number) lost.emplace_back(vhost, queue.name);
+  });
+  if (lost.empty()) return std::nullopt;
+  std::sort(lost.begin(), lost.end());
+  std::string names;
+  for (std::size_t i = 0; i < std::min(named_max, lost.size()); ++i) {
+    names += (i == 0 ? "" : ", ") + in_quotes(lost[i].second);
+    if (lost[i].first != "/") names += " in " + in_quotes(lost[i].first);
+  }
+  if (lost.size() > named_max) names += " and " + std::to_string(lost.size() - named_max) + " more";
+  return error_response(409, std::to_string(lost.size()) +
+                                 (lost.size() == 1 ? " queue lives" : " queues live") + " on " +
+                                 in_quotes(who.name) + " and would be deleted with all messages: " + names +
+                                 ". Start the node again, or forget it with --force (?force=true)");
+}
+
+}  // namespace
+
+std::vector<member_summary> other_members(const call& asked) {
+  const auto* const cluster = if_member(asked.node.cluster);
+  auto out = cluster == nullptr ? std::vector<member_summary>{} : cluster->summary().members;
+  std::erase_if(out, [](const member_summary& one) { return one.is_self; });
+  return out;
+}
+
+std::string cluster_name_of(const call& asked) {
+  auto given = asked.access->cluster_name();
+  return given.empty() ? asked.node.broker.oldest_node_name() : given;
+}
+
+std::string no_such_node(const call& asked, const std::string& name) {
+  std::string others;
+  for (const auto& one : other_members(asked))
+    others += (others.empty() ? ", in a cluster with " : ", ") + in_quotes(one.name);
+  return "there is no node '" + name + "': this one is '" + asked.node.broker.node_name() + "'" + others;
+}
+
+std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
+  std::vector<problem_summary> out;
+  if (const auto spare = cluster.spare_voters(); spare < 0) {
+    out.push_back({"no_majority", "cluster",
+                   "this node reaches no majority: nothing can be declared, bound or deleted",
+                   "start " + std::to_string(-spare) + " more of the voting nodes, or mend the network"});
+  }
+  for (const auto& one : cluster.members) {
+    if (one.is_self) continue;
+    if (!one.is_running) {
+      out.push_back({"node_down", one.name, "the node is down or cut off, and its queues cannot be used",
+                     "start it again; if it is gone for good, see `posthorn cluster forget --help`",
+                     one.down_since});
+    }
+    for (const auto& alarm : one.alarms) {
+      out.push_back({alarm,
+                     "/",
+                     "publishers wait: " + one.name + " is low on " + alarm,
+                     "posthorn cluster status",
+                     0,
+                     1,
+                     {},
+                     one.name});
+    }
+  }
+  return out;
+}
+
+response show_cluster(const call& asked) {
+  const auto* const cluster = if_member(asked.node.cluster);
+  const auto now = cluster == nullptr ? summary_of_node_alone(asked) : cluster->summary();
+  std::map<node_number, std::uint64_t> queues;
+  each_declared_queue(asked, [&](const std::string&, const queue_definition& queue) {
+    ++queues[cluster == nullptr ? node_number{} : home_of(queue.id)];
+  });
+  json::object out;
+  out["clustered"] = cluster != nullptr;
+  out["id"] = cluster == nullptr ? json::value(nullptr) : json::value(text_of(now.id));
+  out["name"] = text_of(cluster_name_of(asked));
+  out["leader"] = now.leader ? json::value(text_of(*now.leader)) : json::value(nullptr);
+  out["term"] = now.term;
+  out["majority"] = now.spare_voters() >= 0;
+  auto& nodes = out["nodes"].emplace_array();
+  for (const auto& one : now.members) nodes.push_back(member_as_json(one, queues[one.number]));
+  return json_response(out);
+}
+
+void forget_node(const call& asked, const responder& answer) {
+  auto* const cluster = if_member(asked.node.cluster);
+  if (cluster == nullptr) return answer(error_response(409, "this node is alone: it has no other to forget"));
+  const auto now = cluster->summary();
+  const auto* const who = now.find(asked["node"]);
+  if (who == nullptr) return answer(error_response(404, no_such_node(asked, asked["node"])));
+  if (who->is_running) {
+    return answer(
+        error_response(409, "the node " + in_quotes(who->name) +
+                                " runs: stop it first, or run `posthorn cluster leave` against it"));
+  }
+  if (now.spare_voters() < 0)
+    return answer(
+        error_response(503, "only a majority can forget a node: start more of the voting nodes first"));
+  if (auto no = has_flag(asked, "force") ? std::nullopt : refusal_to_lose_queues(asked, *who))
+    return answer(std::move(*no));
+  cluster->forget(who->number, [answer](const result<void>& outcome) {
+    if (outcome) return answer(done());
+    answer(error_response(outcome.error().code == errc::refused ? 409 : 503, outcome.error().text));
+  });
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,23 @@
+// The members of a cluster, for the handlers that speak of them.
+//
+// Threads   any.
+#pragma once
+
+#include "gateway/http/call.hpp"
+#include "gateway/http/cluster_view.hpp"
+
+#include <string>
+#include <vector>
+
+namespace posthorn::http {
+
+// The list is empty for a node alone.
+[[nodiscard]] std::vector<member_summary> other_members(const call& asked);
+// Gives the name that an operator has set, or else that of the oldest member.
+[[nodiscard]] std::string cluster_name_of(const call& asked);
+// Says that no node has this name, and which names there are.
+[[nodiscard]] std::string no_such_node(const call& asked, const std::string& name);
+// Lists a lost majority, the nodes that are down, and the alarms of other nodes.
+[[nodiscard]] std::vector<problem_summary> problems_of(const cluster_summary& cluster);
+
+}  // namespace posthorn::http

@@ -1,0 +1,243 @@
+#include "gateway/http/placement.hpp"
+
+#include "gateway/http/json_answer.hpp"
+#include "gateway/http/json_body.hpp"
+#include "gateway/http/members.hpp"
+#include "gateway/http/object_list.hpp"
+#include "gateway/http/query.hpp"
+#include "gateway/http/topology_order.hpp"
+#include "mailbox/readable_text.hpp"
+
+#include <boost/json/parse.hpp>
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <utility>
+
+namespace posthorn::http {
+namespace {
+
+namespace json = boost::json;
+
+// Keeps a copy of the call. What it returns runs the handler on the HTTP server's threads, and may be called on any.
+std::function<void(responder)> postponed(const route& line, const call& asked) {
+  return [&line, &node = asked.node, kept = std::make_shared<const request>(asked.request),
+          values = asked.values, who = asked.who, later = asked.later, samples = asked.samples,
+          imports = asked.imports](responder answer) {
+    (*later)([&line, &node, kept, values, who, later, samples, imports, answer = std::move(answer)] {
+      line.run({node, *kept, values, who, node.administration.access(), later, samples, imports}, answer);
+    });
+  };
+}
+
+void run_after_survey(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
+  cluster.survey([&cluster, run = postponed(line, asked), answer] {
+    std::vector<std::string> missing;
+    for (const auto& one : cluster.summary().members) {
+      if (one.report) continue;
+      missing.push_back("the node " + in_quotes(one.name) +
+                        (one.is_running ? " does not answer" : " is down"));
+    }
+    run([answer, missing = std::move(missing)](response told) {
+      add_warnings(told, missing);
+      answer(std::move(told));
+    });
+  });
+}
+
+// --- one node -----------------------------------------------------------------------------------------------------
+
+using found_home = std::optional<node_number>;
+
+found_home home_of_queue(const call& asked, const std::string& vhost, const std::string& name) {
+  const auto where = find_topology(asked, vhost);
+  const auto* const queue = where ? where->find_queue(name) : nullptr;
+  if (queue != nullptr && !(*queue)->of_actor) return home_of((*queue)->id);
+  return vhost == "/" ? asked.node.cluster->home_of_actor(name) : std::nullopt;
+}
+
+found_home home_of_exchange(const call& asked, const std::string& vhost, const std::string& name) {
+  const auto where = find_topology(asked, vhost);
+  const auto* const exchange = where ? where->find_exchange(name) : nullptr;
+  if (exchange == nullptr || !exchange->own_mailbox) return std::nullopt;
+  return home_of(exchange->own_mailbox->id);
+}
+
+// The path is that of an actor in the tree: "/vhosts/%2F/queues/orders", "/actors/order/7".
+found_home home_of_path(const call& asked, const std::string& path) {
+  const auto parts = path_segments(path).value_or(std::vector<std::string>{});
+  if (parts.size() == 3 && parts[0] == "actors")
+    return asked.node.cluster->home_of_actor(parts[1] + '/' + parts[2]);
+  if (parts.size() != 4 || parts[0] != "vhosts") return std::nullopt;
+  return (parts[2] == "queues" ? home_of_queue : home_of_exchange)(asked, parts[1], parts[3]);
+}
+
+std::optional<std::string> text_in_body(const call& asked, std::string_view key) {
+  const auto fields = json_body(asked.request);
+  return fields ? text_in(*fields, key) : std::nullopt;
+}
+
+// Nothing: the call names nothing that is there, which this node can say as well as any.
+found_home home_named_by(const call& asked) {
+  for (const auto* name : {asked.find("queue"), asked.find("stream")}) {
+    if (name != nullptr) return home_of_queue(asked, asked["vhost"], *name);
+  }
+  if (const auto* name = asked.find("exchange")) return home_of_exchange(asked, asked["vhost"], *name);
+  const auto& query = asked.request.query;
+  if (const auto path = parameter_in(query, "path")) return home_of_path(asked, *path);
+  // All actors of a kind have one home.
+  if (const auto prefix = parameter_in(query, "prefix"))
+    return asked.node.cluster->home_of_actor(*prefix + '0');
+  const auto name = asked.request.is_read() ? parameter_in(query, "name") : text_in_body(asked, "name");
+  return name ? asked.node.cluster->home_of_actor(*name) : std::nullopt;
+}
+
+void run_at(found_home home, const route& line, const call& asked, const responder& answer) {
+  auto& cluster = *asked.node.cluster;
+  if (!home || *home == cluster.self()) return line.run(asked, answer);
+  // The home may itself wait for a third node.
+  const auto within =
+      line.where == answered::home_or_here ? 2 * cluster_view::list_time : cluster_view::order_time;
+  cluster.pass(*home, {asked.who->name, asked.request}, within,
+               [answer, here = line.where == answered::home_or_here ? postponed(line, asked)
+                                                                    : nullptr](result<response> told) {
+                 if (told) return answer(std::move(*told));
+                 if (!here) return answer(error_response(503, told.error().text));
+                 here([answer, why = told.error().text](response own) {
+                   add_warnings(own, {why});
+                   answer(std::move(own));
+                 });
+               });
+}
+
+// RabbitMQ shows so little of a node that does not answer.
+json::object silent_node_as_json(const member_summary& one) {
+  json::object out;
+  out["name"] = text_of(one.name);
+  out["type"] = "disc";
+  out["running"] = false;
+  out["being_drained"] = false;
+  out["cluster_links"] = json::array{};
+  return out;
+}
+
+void run_at_named_node(const route& line, const call& asked, const responder& answer) {
+  const auto* const in_path = asked.find("node");
+  const auto name = in_path != nullptr ? std::optional{*in_path} : text_in_body(asked, "node");
+  if (!name) return line.run(asked, answer);
+  const auto now = asked.node.cluster->summary();
+  const auto* const who = now.find(*name);
+  if (who == nullptr)
+    return answer(error_response(in_path != nullptr ? 404 : 400, no_such_node(asked, *name)));
+  if (!who->is_running && line.pattern == "/api/nodes/{node}")
+    return answer(json_response(silent_node_as_json(*who)));
+  run_at(who->number, line, asked, answer);
+}
+
+// --- all nodes ----------------------------------------------------------------------------------------------------
+
+struct part_of_answer {
+  member_summary from;
+  result<response> told = response{};
+};
+
+// Entries with names stand in their order; of the bin, the newest comes first.
+bool is_listed_before(const json::object& a, const json::object& b) {
+  const auto time = [](const json::object& entry) {
+    const auto* const at = entry.if_contains("at");
+    return at != nullptr && at->is_int64() ? at->get_int64() : 0;
+  };
+  return time(a) != time(b) ? time(a) > time(b) : text_in(a, "name") < text_in(b, "name");
+}
+
+response joined_lists(const route& line, const std::string& query, const std::vector<part_of_answer>& parts) {
+  const bool is_of_nodes = line.pattern == "/api/nodes";
+  std::vector<json::object> entries;
+  std::vector<std::string> missing;
+  for (const auto& [from, told] : parts) {
+    if (from.is_self && told->status != 200) return *told;
+    boost::system::error_code failed;
+    auto list = told ? json::parse(told->body, failed) : json::value(nullptr);
+    if (!list.is_array()) {
+      missing.push_back(told ? "the node " + in_quotes(from.name) + " says " + told->body
+                             : told.error().text);
+      if (is_of_nodes) entries.push_back(silent_node_as_json(from));
+      continue;
+    }
+    for (auto& entry : list.get_array()) {
+      if (!entry.is_object()) continue;
+      entries.push_back(std::move(entry.get_object()));
+      if (!is_of_nodes) entries.back()["node"] = text_of(from.name);
+    }
+  }
+  std::stable_sort(entries.begin(), entries.end(), is_listed_before);
+  auto out = object_list(query, entries);
+  add_warnings(out, missing);
+  return out;
+}
+
+// A failure counts before a success, and both before a node that has no such thing.
+response weightiest_answer(const std::vector<part_of_answer>& parts) {
+  const auto weight = [](const response& one) { return one.status == 404 ? 0 : one.status < 400 ? 1 : 2; };
+  auto out = error_response(404, "nothing is here");
+  std::vector<std::string> missing;
+  std::string unanswered;
+  for (const auto& [from, told] : parts) {
+    if (told && weight(*told) >= weight(out)) out = *told;
+    if (told) continue;
+    missing.push_back(told.error().text);
+    if (from.is_running) unanswered = missing.back();
+  }
+  if (out.status == 404 && !unanswered.empty()) return error_response(503, unanswered);
+  add_warnings(out, missing);
+  return out;
+}
+
+void run_on_all(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
+  struct gathering {
+    std::vector<part_of_answer> parts;  // each is written once, by the thread that brings it
+    std::atomic<std::size_t> left{0};
+  };
+  const auto all = std::make_shared<gathering>();
+  for (auto& one : cluster.summary().members) all->parts.push_back({std::move(one)});
+  all->left = all->parts.size();
+  const bool is_list = line.where == answered::joined;
+  const auto conclude = [all, &line, is_list, query = asked.request.query, answer] {
+    answer(is_list ? joined_lists(line, query, all->parts) : weightiest_answer(all->parts));
+  };
+  // Lists are chosen from, sorted and paged when they are one.
+  auto whole = asked.request;
+  if (is_list) whole.query.clear();
+  for (auto& part : all->parts) {
+    const auto take = [all, &part, conclude, later = asked.later](result<response> told) {
+      part.told = std::move(told);
+      if (--all->left == 0) (*later)(conclude);
+    };
+    if (part.from.is_self) {
+      line.run({asked.node, whole, asked.values, asked.who, asked.access, asked.later, asked.samples,
+                asked.imports},
+               take);
+    } else {
+      cluster.pass(part.from.number, {asked.who->name, whole},
+                   whole.is_read() ? cluster_view::list_time : cluster_view::order_time, take);
+    }
+  }
+}
+
+}  // namespace
+
+void run_in_its_place(const route& line, const call& asked, const responder& answer) {
+  auto* const cluster = if_member(asked.node.cluster);
+  switch (cluster == nullptr ? answered::here : line.where) {
+    case answered::here: return line.run(asked, answer);
+    case answered::surveyed: return run_after_survey(*cluster, line, asked, answer);
+    case answered::home:
+    case answered::home_or_here: return run_at(home_named_by(asked), line, asked, answer);
+    case answered::named_node: return run_at_named_node(line, asked, answer);
+    case answered::everywhere:
+    case answered::joined: return run_on_all(*cluster, line, asked, answer);
+  }
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,251 @@
+#include "gateway/node_cluster.hpp"
+
+#include "actors/broker.hpp"
+#include "actors/durable/actor_registry.hpp"
+#include "gateway/amqp091/server.hpp"
+#include "gateway/peers/cluster_metrics.hpp"
+#include "gateway/peers/surveys.hpp"
+#include "gateway/peers/wire_values.hpp"
+
+#include <map>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+// Alarms, counts of connections, links and deadlines are looked at so often.
+constexpr std::chrono::milliseconds status_interval{100};
+// Live pages start a survey after so many milliseconds, and show no figures that are older than the second.
+constexpr std::int64_t survey_interval = 900, survey_age_max = 5000;
+
+}  // namespace
+
+// Other threads hold the desk and post to it; only work that the desk runs touches the rest.
+struct node_cluster::state {
+  state(broker& its_broker, cluster::cluster_node& its_part) : running{its_broker}, part{its_part} {}
+
+  void listen();
+  void tick();
+  void on_question(wire::Management::Reader asked, const peers::questions::reply& reply);
+  void on_doors_changed();
+  void end_questions();
+  void gather_clients(std::vector<client_report> own, std::function<void(std::vector<client_report>)> answer);
+  [[nodiscard]] http::member_report report_with(http::node_summary totals) const {
+    return {std::move(totals), part.schema_index(), part.outbox_count(), members.links()};
+  }
+
+  broker& running;
+  cluster::cluster_node& part;
+  const std::shared_ptr<peers::desk> desk = std::make_shared<peers::desk>();
+  peers::member_watch members{running, part};
+  peers::questions questions{part, desk,
+                             [this](wire::Management::Reader asked, const peers::questions::reply& reply) {
+                               on_question(asked, reply);
+                             }};
+  peers::surveys surveys{running, questions, members};
+  std::vector<door> doors;
+  std::multimap<node_number, std::function<void(const result<void>&)>> forgetting;
+  std::atomic<std::int64_t> survey_began_at{0}, survey_ended_at{0};
+};
+
+void node_cluster::state::listen() {
+  cluster::links::listener of_status, of_management;
+  of_status.on_frame = [this, at = desk](node_number from, cluster::frame what) {
+    at->post([this, from, kept = std::make_shared<cluster::frame>(std::move(what))] {
+      members.on_status(from, *kept);
+    });
+  };
+  of_status.on_up = [this, at = desk, &network = part.network()](node_number who) {
+    at->post([this, who, figures = network.figures()] {
+      members.on_links(figures);
+      members.on_up(who);
+    });
+  };
+  of_status.on_down = [this, at = desk](node_number who) {
+    at->post([this, who] {
+      surveys.on_down(who);
+      members.on_down(who);
+      questions.end_all(who, "went down before it answered");
+    });
+  };
+  of_management.on_frame = [this, at = desk](node_number from, cluster::frame what) {
+    at->post([this, from, kept = std::make_shared<cluster::frame>(std::move(what))] {
+      questions.on_frame(from, kept);
+    });
+  };
+  part.network().post([&network = part.network(), of_status, of_management] {
+    network.listen(cluster::topic::status, of_status);
+    network.listen(cluster::topic::management, of_management);
+  });
+}
+
+void node_cluster::state::tick() {
+  members.on_tick();
+  questions.end_overdue();
+  part.network().post([this, at = desk, &network = part.network()] {
+    at->post([this, figures = network.figures()] { members.on_links(figures); });
+  });
+  desk->after(status_interval, [this] { tick(); });
+}
+
+void node_cluster::state::on_question(wire::Management::Reader asked, const peers::questions::reply& reply) {
+  const auto fail = [&](const char* why) {
+    reply([why](auto root) { root.setFailure(cluster::as_data(why)); });
+  };
+  if (doors.empty()) return fail("is starting");
+  const auto& own = doors.back();
+  if (asked.isSurveySince())
+    return surveys.answer(report_with(own.status->overview(nullptr)), asked.getSurveySince(), reply);
+  if (asked.isCall()) {
+    http::passed_call passed;
+    peers::get(asked.getCall(), passed);
+    return own.calls(std::move(passed), [reply](http::response told) {
+      reply([told = std::move(told)](auto root) { peers::put(root.initResponse(), told); });
+    });
+  }
+  if (!asked.isListClients()) return fail("is of an older version, which does not know this question");
+  const auto tell = [reply](std::vector<client_report> all) {
+    reply(
+        [all = std::move(all)](auto root) { peers::put_all(root.initClients(peers::length_of(all)), all); });
+  };
+  if (own.amqp == nullptr) return tell({});
+  own.amqp->describe_clients(tell);
+}
+
+void node_cluster::state::on_doors_changed() {
+  const auto* const amqp = doors.empty() ? nullptr : doors.back().amqp;
+  members.count_with(amqp == nullptr ? nullptr : &amqp->limited_counts());
+}
+
+void node_cluster::state::end_questions() {
+  questions.end_all(std::nullopt, "is not waited for, because this door closes");
+  for (const auto& [who, done] : std::exchange(forgetting, {})) done(overloaded("this door closes"));
+}
+
+void node_cluster::state::gather_clients(std::vector<client_report> own,
+                                         std::function<void(std::vector<client_report>)> answer) {
+  const auto all = std::make_shared<std::vector<client_report>>(std::move(own));
+  const auto left = std::make_shared<std::size_t>(1);
+  const auto one_less = [all, left, answer = std::move(answer)] {
+    if (--*left == 0) answer(std::move(*all));
+  };
+  for (const auto& one : members.summary().members) {
+    if (one.is_self || !one.is_running) continue;
+    ++*left;
+    const auto take = [this, all, one_less, name = one.name](wire::Management::Reader root) {
+      std::vector<client_report> told;
+      peers::get_all(root.getClients(), told);
+      for (auto& client : told) {
+        client.node = name;
+        peers::complete_consumers(client, running);
+        all->push_back(std::move(client));
+      }
+      one_less();
+    };
+    questions.ask({one.number, list_time, [](auto root) { root.setListClients(); }, wire::Management::CLIENTS,
+                   take, [one_less](const error&) { one_less(); }});
+  }
+  one_less();
+}
+
+node_cluster::node_cluster() = default;
+node_cluster::~node_cluster() { detach(); }
+
+void node_cluster::attach(broker& running, cluster::cluster_node& part) {
+  state_ = std::make_unique<state>(running, part);
+  state_->desk->post([this] { state_->tick(); });
+  state_->listen();
+  is_member_ = true;
+}
+
+void node_cluster::open(door opened) {
+  if (!is_member_) return;
+  state_->desk->await([&] {
+    state_->doors.push_back(std::move(opened));
+    state_->on_doors_changed();
+  });
+}
+
+void node_cluster::close(const http::broker_view& status) {
+  if (!is_member_) return;
+  state_->desk->await([&] {
+    state_->end_questions();
+    std::erase_if(state_->doors, [&](const door& each) { return each.status == &status; });
+    state_->on_doors_changed();
+  });
+}
+
+void node_cluster::detach() {
+  if (!is_member_) return;
+  state_->desk->stop();
+  state_->end_questions();
+}
+
+node_number node_cluster::self() const noexcept { return state_->running.context().number; }
+http::cluster_summary node_cluster::summary() const { return state_->members.summary(); }
+std::vector<http::link_summary> node_cluster::own_links() const { return state_->members.links(); }
+std::string node_cluster::metrics() const {
+  return peers::cluster_metrics(summary(), state_->report_with({}));
+}
+
+std::optional<node_number> node_cluster::home_of_actor(const std::string& name) const {
+  return state_->running.context().actors->home_of_actor(name);
+}
+
+void node_cluster::survey(std::function<void()> done) {
+  state_->desk->post([&its = *state_, done = std::move(done)] {
+    its.surveys.start([&its, done] {
+      const auto& node = its.running.context();
+      auto totals = its.doors.empty() ? http::node_summary{} : its.doors.back().status->overview(nullptr);
+      its.members.on_report(node.number,
+                            std::make_shared<const http::member_report>(its.report_with(std::move(totals))));
+      its.survey_ended_at = node.now();
+      done();
+    });
+  });
+}
+
+bool node_cluster::keep_fresh() {
+  const auto now = state_->running.context().now();
+  if (now - state_->survey_began_at >= survey_interval) {
+    state_->survey_began_at = now;
+    survey([] {});
+  }
+  return now - state_->survey_ended_at < survey_age_max;
+}
+
+void node_cluster::pass(node_number to, http::passed_call what, std::chrono::milliseconds within,
+                        std::function<void(result<http::response>)> answer) {
+  state_->desk->post([this, to, what = std::move(what), within, answer = std::move(answer)] {
+    const auto take = [answer](wire::Management::Reader root) {
+      http::response told;
+      peers::get(root.getResponse(), told);
+      answer(std::move(told));
+    };
+    state_->questions.ask({to, within, [&what](auto root) { peers::put(root.initCall(), what); },
+                           wire::Management::RESPONSE, take, answer});
+  });
+}
+
+void node_cluster::add_clients(std::vector<client_report> own,
+                               std::function<void(std::vector<client_report>)> answer) {
+  state_->desk->post([this, own = std::move(own), answer = std::move(answer)]() mutable {
+    state_->gather_clients(std::move(own), std::move(answer));
+  });
+}
+
+void node_cluster::forget(node_number who, std::function<void(const result<void>&)> done) {
+  const auto on_outcome = [its = state_.get(), at = state_->desk, who](const result<void>& outcome) {
+    at->post([its, who, outcome] {
+      while (const auto waiting = its->forgetting.extract(who)) waiting.mapped()(outcome);
+    });
+  };
+  state_->desk->post([its = state_.get(), who, done = std::move(done), on_outcome] {
+    its->forgetting.emplace(who, done);
+    if (its->forgetting.count(who) > 1) return;
+    its->part.network().post(
+        [&group = its->part.group(), who, on_outcome] { group.remove(who, on_outcome); });
+  });
+}
+
+}  // namespace posthorn

@@ -1,0 +1,42 @@
+#include "gateway/peers/cluster_metrics.hpp"
+
+#include "actors/runtime/metrics_text.hpp"
+
+namespace posthorn::peers {
+
+std::string cluster_metrics(const http::cluster_summary& cluster, const http::member_report& own) {
+  metrics_text out;
+  const auto* const leader = cluster.leader ? cluster.find(*cluster.leader) : nullptr;
+  out.gauge("posthorn_cluster_members", "Nodes that belong to the cluster.", cluster.members.size());
+  out.begin("posthorn_cluster_member_up", "gauge", "1 while this node reaches the member.");
+  for (const auto& one : cluster.members) out.add(one.is_running ? 1 : 0, {{"member", one.name}});
+  out.gauge("posthorn_cluster_majority", "1 while this node reaches a majority of the voters.",
+            cluster.spare_voters() >= 0 ? 1 : 0);
+  out.gauge("posthorn_cluster_leader", "1 on the node that leads the schema.",
+            leader != nullptr && leader->is_self ? 1 : 0);
+  out.gauge("posthorn_cluster_term", "Grows with each election of the schema's leader.", cluster.term);
+  out.gauge("posthorn_cluster_schema_index", "How far this node has followed the schema's log.",
+            own.schema_index);
+  out.gauge("posthorn_cluster_outbox_messages",
+            "Messages that wait here for queues and actors of other nodes.", own.outbox);
+  using link = http::link_summary;
+  const auto of_links = [&](const char* name, const char* type, const char* help, auto field) {
+    out.begin(name, type, help);
+    for (const auto& one : own.links) out.add(one.*field, {{"peer", one.peer}});
+  };
+  of_links("posthorn_cluster_link_connected", "gauge", "1 while the link has its connections.",
+           &link::is_connected);
+  of_links("posthorn_cluster_link_sent_bytes_total", "counter", "Bytes sent to the peer.", &link::bytes_sent);
+  of_links("posthorn_cluster_link_received_bytes_total", "counter", "Bytes received from the peer.",
+           &link::bytes_received);
+  of_links("posthorn_cluster_link_unacknowledged_bytes", "gauge",
+           "Bytes that are kept until the peer has them.", &link::bytes_unacknowledged);
+  of_links("posthorn_cluster_link_reconnects_total", "counter", "Times that the link was cut and mended.",
+           &link::reconnects);
+  out.begin("posthorn_cluster_link_round_trip_seconds", "gauge", "Time to the peer and back.");
+  for (const auto& one : own.links)
+    out.add_fraction(std::chrono::duration<double>{one.round_trip}.count(), {{"peer", one.peer}});
+  return out.text();
+}
+
+}  // namespace posthorn::peers

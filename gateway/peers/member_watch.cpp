@@ -1,0 +1,196 @@
+#include "gateway/peers/member_watch.hpp"
+
+#include "actors/broker.hpp"
+#include "actors/node_events.hpp"
+#include "gateway/peers/wire_values.hpp"
+
+#include <algorithm>
+#include <iomanip>
+#include <sstream>
+#include <utility>
+
+namespace posthorn::peers {
+namespace {
+
+using named_counts = amqp091::connection_counts::counts;
+using count_list = capnp::List<wire::PeerStatus::Count>;
+
+void put_counts(count_list::Builder to, const named_counts& from) {
+  unsigned index = 0;
+  for (const auto& [name, count] : from) {
+    to[index].setName(cluster::as_data(name));
+    to[index++].setCount(count);
+  }
+}
+
+named_counts counts_in(count_list::Reader from) {
+  named_counts out;
+  for (const auto& one : from) out[cluster::text_of(one.getName())] = one.getCount();
+  return out;
+}
+
+void add_counts(named_counts& to, const named_counts& more) {
+  for (const auto& [name, count] : more) to[name] += count;
+}
+
+}  // namespace
+
+http::cluster_summary member_watch::summary() const {
+  const auto roster = part_.group().members();
+  std::ostringstream id;
+  id << std::hex << std::setw(16) << std::setfill('0') << roster->cluster.value;
+  http::cluster_summary out{id.str(), std::nullopt, roster->term, {}};
+  const status own{broker_.alarms().of(resource::memory).is_raised(),
+                   broker_.alarms().of(resource::disk).is_raised()};
+  const known_member unknown;
+  const std::lock_guard guard{mutex_};
+  for (const auto& one : roster->members) {
+    const auto found = known_.find(one.number);
+    const auto& its = found == known_.end() ? unknown : found->second;
+    const bool is_self = one.number == roster->self;
+    auto& shown = out.members.emplace_back(http::member_summary{one.number,
+                                                                one.name,
+                                                                one.address,
+                                                                one.incarnation,
+                                                                one.votes,
+                                                                one.keeps_queues,
+                                                                is_self,
+                                                                is_self || its.is_up,
+                                                                its.down_since,
+                                                                {},
+                                                                its.report});
+    if ((is_self ? own : its.told).memory_alarm) shown.alarms.emplace_back("memory");
+    if ((is_self ? own : its.told).disk_alarm) shown.alarms.emplace_back("disk");
+    if (roster->leader == one.number && shown.is_running) out.leader = one.name;
+  }
+  if (out.spare_voters() < 0) out.leader.reset();
+  return out;
+}
+
+std::vector<http::link_summary> member_watch::links() const {
+  const std::lock_guard guard{mutex_};
+  return links_;
+}
+
+void member_watch::on_up(node_number who) {
+  std::unique_lock lock{mutex_};
+  const auto before = std::exchange(known_[who], {.is_up = true});
+  lock.unlock();
+  if (before.down_since != 0) keep("node_up", who, "it is back");
+  tell(who);
+  watch_majority();
+}
+
+void member_watch::on_down(node_number who) {
+  {
+    const std::lock_guard guard{mutex_};
+    known_[who] = {.down_since = broker_.context().clock.date()};
+  }
+  keep("node_down", who, "it has stopped, or cannot be reached");
+  apply_statuses();
+  watch_majority();
+}
+
+void member_watch::on_status(node_number from, const cluster::frame& what) {
+  const auto read = cluster::read_frame<wire::PeerStatus>(what, [&](wire::PeerStatus::Reader root) {
+    status told{
+        root.getMemoryAlarm(),
+        root.getDiskAlarm(),
+        {counts_in(root.getVhosts()), counts_in(root.getConnections()), counts_in(root.getChannels())}};
+    const std::lock_guard guard{mutex_};
+    known_[from].told = std::move(told);
+  });
+  if (read) return apply_statuses();
+  auto& network = part_.network();
+  network.post([&network, from, why = read.error().text] { network.drop(from, why); });
+}
+
+void member_watch::on_links(const std::vector<cluster::link_figures>& all) {
+  const auto roster = part_.group().members();
+  const std::lock_guard guard{mutex_};
+  links_.clear();
+  for (const auto& member : roster->members) {
+    const auto its =
+        std::find_if(all.begin(), all.end(), [&](const auto& one) { return one.peer.store == member.store; });
+    if (its == all.end()) continue;
+    links_.push_back({member.name, member.address, its->is_connected, its->round_trip, its->bytes_sent,
+                      its->bytes_received, its->bytes_unacknowledged, its->reconnects});
+  }
+}
+
+void member_watch::on_report(node_number from, std::shared_ptr<const http::member_report> report) {
+  const std::lock_guard guard{mutex_};
+  known_[from].report = std::move(report);
+}
+
+void member_watch::count_with(amqp091::connection_counts* counts) {
+  if (counts_ != nullptr) counts_->set_elsewhere({});
+  counts_ = counts;
+  apply_statuses();
+}
+
+void member_watch::on_tick() {
+  const auto& alarms = broker_.alarms();
+  status now{alarms.of(resource::memory).is_raised(), alarms.of(resource::disk).is_raised()};
+  if (counts_ != nullptr) now.counts = counts_->own();
+  if (now == own_) return;
+  own_ = std::move(now);
+  for (const auto& [number, its] : known_) {
+    if (its.is_up) tell(number);
+  }
+}
+
+// One frame for each tick is few enough to be sent without room, since a node that takes none is down in seconds.
+void member_watch::tell(node_number whom) const {
+  auto made = std::make_shared<cluster::frame>(cluster::make_frame<wire::PeerStatus>([this](auto root) {
+    const auto& counts = own_.counts;
+    root.setMemoryAlarm(own_.memory_alarm);
+    root.setDiskAlarm(own_.disk_alarm);
+    put_counts(root.initVhosts(length_of(counts.vhosts)), counts.vhosts);
+    put_counts(root.initConnections(length_of(counts.connections)), counts.connections);
+    put_counts(root.initChannels(length_of(counts.channels)), counts.channels);
+  }));
+  auto& network = part_.network();
+  network.post([&network, whom, made = std::move(made)] {
+    network.send(whom, cluster::topic::status, std::move(*made));
+  });
+}
+
+void member_watch::apply_statuses() {
+  status all;
+  for (const auto& [number, its] : known_) {
+    all.memory_alarm |= its.told.memory_alarm;
+    all.disk_alarm |= its.told.disk_alarm;
+    add_counts(all.counts.vhosts, its.told.counts.vhosts);
+    add_counts(all.counts.connections, its.told.counts.connections);
+    add_counts(all.counts.channels, its.told.counts.channels);
+  }
+  if (counts_ != nullptr) counts_->set_elsewhere(std::move(all.counts));
+  for (const auto what : all_resources) {
+    const bool is_raised = what == resource::memory ? all.memory_alarm : all.disk_alarm;
+    if (!broker_.alarms().raised_elsewhere(what, is_raised)) continue;
+    const std::string name{to_string(what)};
+    broker_.context().log(node_context::severity::warning,
+                          is_raised ? "publishers wait: another node is low on " + name +
+                                          "; `posthorn cluster status` says which"
+                                    : "no other node is low on " + name + " any more");
+  }
+}
+
+void member_watch::keep(const char* kind, node_number who, const char* reason) const {
+  const auto roster = part_.group().members();
+  if (const auto* const member = roster->find(who))
+    keep_event(broker_.context(), kind, member->name, reason, member->name);
+}
+
+void member_watch::watch_majority() {
+  const bool has_majority = summary().spare_voters() >= 0;
+  if (had_majority_ && *had_majority_ != has_majority) {
+    keep_event(
+        broker_.context(), has_majority ? "majority_back" : "no_majority", "cluster",
+        has_majority ? "the schema can be changed again" : "nothing can be declared, bound or deleted");
+  }
+  if (had_majority_ || has_majority) had_majority_ = has_majority;
+}
+
+}  // namespace posthorn::peers
