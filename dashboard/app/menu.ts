@@ -22,6 +22,7 @@ export const entries: (Entry | null)[] = [
   { path: '/streams', name: 'Streams', key: 't', isSeen: all },
   { path: '/actors', name: 'Durable actors', key: 'd', isSeen: monitoring },
   null,
+  { path: '/cluster', name: 'Cluster', key: 'n', isSeen: monitoring },
   { path: '/access', name: 'Access', key: 'a', isSeen: () => isAdministrator.value },
   { path: '/policies', name: 'Policies', key: 'p', isSeen: all },
   { path: '/events', name: 'Events', key: 'v', isSeen: monitoring },

@@ -94,7 +94,10 @@ function Say() {
         <b>{text}.</b>
       </a>
       <span>
-        {rest} {into !== null && out !== null && `${rate(into)}/s in, ${rate(out)}/s out.`}
+        {rest}{' '}
+        {into !== null &&
+          out !== null &&
+          `${rate(into)}/s in, ${rate(out)}/s out${hello.value?.clustered ? ` on ${hello.value.node}` : ''}.`}
       </span>
     </p>
   );
@@ -129,7 +132,9 @@ function MenuLink({ entry, short }: { entry: Entry; short?: boolean }) {
 const aboutActors = ['given_up', 'failing', 'unable', 'handler_stuck', 'unknown_type', 'restarts_low'];
 function brokenActors(): number {
   const problems = health.value?.value.problems ?? [];
-  return problems.filter(one => aboutActors.includes(one.code)).reduce((sum, one) => sum + (one.count ?? 1), 0);
+  return problems
+    .filter(one => !one.node && aboutActors.includes(one.code))
+    .reduce((sum, one) => sum + (one.count ?? 1), 0);
 }
 
 function GoKey({ entry }: { entry: Entry }) {

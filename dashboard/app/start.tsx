@@ -6,6 +6,7 @@ import '../style/pages.css';
 import '../style/repair.css';
 import '../style/supervision.css';
 import '../style/following.css';
+import '../style/cluster.css';
 import 'uplot/dist/uPlot.min.css';
 import { effect, signal } from '@preact/signals';
 import { type ComponentType, render } from 'preact';
@@ -59,6 +60,7 @@ const Streams = later(() => tables().then(module => module.Streams));
 const StreamPage = later(() => tables().then(module => module.StreamPage));
 const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
+const Cluster = later(() => tables().then(module => module.Cluster));
 const Access = later(() => tables().then(module => module.AccessPage));
 const Policies = later(() => tables().then(module => module.Policies));
 const Events = later(() => tables().then(module => module.Events));
@@ -86,6 +88,8 @@ function Page() {
       return needs('administrator', 'Trace', Trace);
     case 'actors':
       return needs('monitoring', 'Durable actors', Actors);
+    case 'cluster':
+      return needs('monitoring', 'Cluster', Cluster);
     case 'access':
       return needs('administrator', 'Access', Access);
     case 'policies':

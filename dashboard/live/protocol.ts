@@ -22,6 +22,7 @@ export interface Want {
 export interface Hello {
   op: 'hello';
   node: string;
+  clustered: boolean;
   incarnation: number;
   started_at: number;
   version: string;
@@ -75,6 +76,8 @@ export interface Problem {
   path?: string;
   /** This is set if `path` is the name of a queue. */
   vhost?: string;
+  /** This is set if another node of the cluster has the problem. */
+  node?: string;
   reason: string;
   remedy?: string;
   count?: number;

@@ -8,6 +8,8 @@ export interface QueueRow {
   name: string;
   vhost: string;
   type: string;
+  node: string;
+  state: string;
   messages: number;
   messages_ready: number;
   messages_unacknowledged: number;
@@ -24,6 +26,8 @@ export const queueColumns = [
   'name',
   'vhost',
   'type',
+  'node',
+  'state',
   'messages',
   'messages_ready',
   'messages_unacknowledged',

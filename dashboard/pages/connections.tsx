@@ -11,6 +11,7 @@ import type { Rate } from '../live/queue';
 import { Open } from '../parts/act';
 import { figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
+import { nodeColumn, onNode } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
@@ -20,6 +21,7 @@ import { bytes, count, counted, duration, printable, rate, shortened } from '../
 
 interface Connection {
   name: string;
+  node: string;
   user: string;
   vhost: string;
   /** Empty: nothing keeps it from going faster. */
@@ -42,6 +44,7 @@ interface Connection {
 
 const fields = [
   'name',
+  'node',
   'user',
   'vhost',
   'waits_for',
@@ -139,7 +142,7 @@ export function Connections() {
       </div>
       <Table
         label="Connections"
-        columns={[columns[0]!, ...vhostColumn, ...columns.slice(1)]}
+        columns={[columns[0]!, ...vhostColumn, ...nodeColumn<Connection>(), ...columns.slice(1)]}
         list={list}
         keyOf={one => one.name}
         hrefOf={one => link('connections', one.name)}
@@ -211,8 +214,8 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
           <h1>{shortened(clientName(connection), 100)}</h1>
           <p class="muted">
             {connection.user} from {addressOf(connection)}
-            {connection.vhost === '/' ? '' : ` in ${shortened(connection.vhost, 40)}`}, since{' '}
-            <When at={connection.connected_at} />
+            {connection.vhost === '/' ? '' : ` in ${shortened(connection.vhost, 40)}`}
+            {onNode(connection.node)}, since <When at={connection.connected_at} />
             {connection.ssl ? `, ${connection.ssl_protocol || 'TLS'}` : ''}
           </p>
         </div>

@@ -7,6 +7,7 @@ import { health, healthError, samples } from '../live/health';
 import { usePath } from '../live/polled';
 import type { Problem } from '../live/protocol';
 import { rateNow, ratesOf, spanMs } from '../live/samples';
+import { hello } from '../live/socket';
 import { Act } from '../parts/act';
 import { actorName, headline, summary, tell } from '../parts/problem';
 import { Shape } from '../parts/shapes';
@@ -50,12 +51,17 @@ export function Overview() {
       {problems.length > 0 && (
         <ul class="problems">
           {problems.slice(0, shownMax).map(problem => (
-            <ProblemRow key={`${problem.code} ${problem.vhost} ${problem.path}`} problem={problem} />
+            <ProblemRow key={`${problem.node} ${problem.code} ${problem.vhost} ${problem.path}`} problem={problem} />
           ))}
         </ul>
       )}
       {problems.length > shownMax && (
         <p class="hint">And {counted(problems.length - shownMax, 'other')}, of less weight.</p>
+      )}
+      {hello.value?.clustered && (
+        <p class="hint">
+          The figures below are those of {hello.value.node}, one node of the <a href="/cluster">cluster</a>.
+        </p>
       )}
       <Charts />
       <Limits />
@@ -63,9 +69,11 @@ export function Overview() {
   );
 }
 
+const useThisNode = () => usePath<Node>(hello.value && apiPath('nodes', hello.value.node), 5000).answer.value.value;
+
 function About() {
   const totals = usePath<Totals>('/api/overview?columns=object_totals', 5000).answer.value.value?.object_totals;
-  const [node] = usePath<Node[]>('/api/nodes', 5000).answer.value.value ?? [];
+  const node = useThisNode();
   return (
     <p class="about">
       {totals && node && (
@@ -94,7 +102,7 @@ function ProblemRow({ problem }: { problem: Problem }) {
       <div class="acts">
         {(problem.code === 'memory' || problem.code === 'disk') && <EndDrill resource={problem.code} />}
         {problem.code === 'disk' && <EmptyBin />}
-        {problem.code === 'failing' && isAdministrator.value && problem.path?.startsWith('/actors/') && (
+        {problem.code === 'failing' && told.href && isAdministrator.value && problem.path?.startsWith('/actors/') && (
           <a class="button" href={`${told.href}&do=park`}>
             Park…
           </a>
@@ -210,7 +218,7 @@ function Charts() {
 }
 
 function Limits() {
-  const [node] = usePath<Node[]>('/api/nodes', 5000).answer.value.value ?? [];
+  const node = useThisNode();
   const now = health.value?.value;
   if (!now) return null;
   return (

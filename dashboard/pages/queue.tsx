@@ -3,12 +3,13 @@
 import { apiPath } from '../app/api';
 import { useOrder } from '../app/orders';
 import { address, link, names, setQuery } from '../app/router';
-import { isAdministrator, may } from '../app/session';
+import { isAdministrator, isMonitoring, may } from '../app/session';
 import { usePath } from '../live/polled';
 import type { Consumer, QueueDetail } from '../live/queue';
 import { settingsOf } from '../live/settings-of';
 import { Open } from '../parts/act';
 import { filterOf } from '../parts/filter';
+import { onNode } from '../parts/node';
 import { openSheet } from '../parts/sheet';
 import { Answer, Empty } from '../parts/states';
 import { bytes, count, counted, rate, shortened, trend } from '../parts/words';
@@ -24,7 +25,27 @@ type Part = (typeof parts)[number];
 export function Queue() {
   const [, vhost = '', name = ''] = names.value;
   const { answer } = usePath<QueueDetail>(apiPath('queues', vhost, name));
-  return <Answer of={answer.value}>{queue => <Shown queue={queue} />}</Answer>;
+  return (
+    <Answer of={answer.value}>
+      {queue => (queue.state === 'down' ? <Down queue={queue} /> : <Shown queue={queue} />)}
+    </Answer>
+  );
+}
+
+function Down({ queue }: { queue: QueueDetail }) {
+  return (
+    <>
+      <h1 class="name">{shortened(queue.name, 120)}</h1>
+      <Empty title={`Its node ${shortened(queue.node, 40)} is down`}>
+        <p>The queue lives there, and nobody can use it until that node is back.</p>
+        {isMonitoring.value && (
+          <a class="button" href="/cluster">
+            See the cluster
+          </a>
+        )}
+      </Empty>
+    </>
+  );
 }
 
 function Shown({ queue }: { queue: QueueDetail }) {
@@ -87,7 +108,7 @@ function about(queue: QueueDetail): string {
   ];
   const kind = kinds.filter(Boolean).join(' ');
   const consumers = queue.consumers === 0 ? 'no consumers' : counted(queue.consumers, 'consumer');
-  return `${kind[0]?.toUpperCase()}${kind.slice(1)}${queue.vhost === '/' ? '' : ` in ${shortened(queue.vhost, 40)}`}, ${consumers}`;
+  return `${kind[0]?.toUpperCase()}${kind.slice(1)}${queue.vhost === '/' ? '' : ` in ${shortened(queue.vhost, 40)}`}${onNode(queue.node)}, ${consumers}`;
 }
 
 function Actions({ queue }: { queue: QueueDetail }) {

@@ -6,6 +6,7 @@ import { useList } from '../live/lists';
 import { type QueueRow, queueColumns } from '../live/queue';
 import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
+import { NodeIsDown, nodeColumn } from '../parts/node';
 import { openSheet } from '../parts/sheet';
 import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
@@ -104,7 +105,7 @@ export function Queues() {
       </div>
       <Table
         label="Queues"
-        columns={[columns[0]!, ...vhostColumn, ...columns.slice(1)]}
+        columns={[columns[0]!, ...vhostColumn, ...nodeColumn<QueueRow>(), ...columns.slice(1)]}
         list={list}
         keyOf={keyOf}
         hrefOf={hrefOf}
@@ -114,17 +115,22 @@ export function Queues() {
         onClear={() => setQuery({ name: null })}
         phone={row => ({
           title: shortened(row.name, 36),
-          figure: count(row.messages),
-          detail: [
-            row.consumers === 0
-              ? row.messages > 0
-                ? 'nobody takes them'
-                : 'no consumers'
-              : counted(row.consumers, 'consumer'),
-            trend(row.messages_ready, row.messages_ready_details.rate),
-          ]
-            .filter(Boolean)
-            .join(', '),
+          figure: row.state !== 'down' && count(row.messages),
+          detail:
+            row.state === 'down' ? (
+              <NodeIsDown node={row.node} />
+            ) : (
+              [
+                row.consumers === 0
+                  ? row.messages > 0
+                    ? 'nobody takes them'
+                    : 'no consumers'
+                  : counted(row.consumers, 'consumer'),
+                trend(row.messages_ready, row.messages_ready_details.rate),
+              ]
+                .filter(Boolean)
+                .join(', ')
+            ),
         })}
         empty={
           <Empty title={`No queue${vhost === null ? '' : ` in ${vhost}`} yet`}>

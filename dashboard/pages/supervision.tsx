@@ -33,6 +33,7 @@ const figures: [Figure, string][] = [
 const endedGroups = computed(() =>
   JSON.stringify(
     (health.value?.value.problems ?? [])
+      .filter(one => !one.node)
       .filter(hasLeftTheTree)
       .map(({ path, reason, since }) => [
         path,

@@ -3,6 +3,7 @@
 export { AccessPage } from './access';
 export { Actors } from './actors';
 export { Bin } from './bin';
+export { Cluster } from './cluster';
 export { ConnectionPage, Connections } from './connections';
 export { Events } from './events';
 export { ExchangePage, Exchanges } from './exchanges';

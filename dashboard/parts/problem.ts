@@ -56,6 +56,17 @@ export const hasLeftTheTree = ({ code, reason }: Problem): boolean =>
   code === 'given_up' && reason.startsWith('the group has ended');
 
 export function tell(problem: Problem): ToldProblem {
+  const inCluster = { detail: printable(problem.reason), href: '/cluster', look: 'See the cluster', restart: null };
+  if (problem.code === 'no_majority') return { ...inCluster, title: 'The cluster has no majority' };
+  if (problem.code === 'node_down') return { ...inCluster, title: `${shortened(problem.path ?? '', 40)} is down` };
+  const told = tellOfNode(problem);
+  if (!problem.node || problem.vhost) return told;
+  // Only the other node's own dashboard has its tree of actors.
+  const href = told.href?.startsWith('/supervision') ? null : told.href;
+  return { ...told, title: `${told.title} on ${shortened(problem.node, 40)}`, href, restart: null };
+}
+
+function tellOfNode(problem: Problem): ToldProblem {
   const path = problem.path ?? '/';
   const many = (problem.count ?? 1) > 1;
   const seen = { href: supervisionOf(path), look: 'Look at it', restart: null };
@@ -148,8 +159,11 @@ export function summary(problems: Problem[]): string {
   const ended = sum('given_up', 'unable');
   const trying = sum('failing', 'handler_stuck', 'restarts_low');
   const piled = Math.max(sum('nobody_takes', 'stuck'), sum('filling'));
+  const down = sum('node_down');
   const parts = [
-    sum('journal') > 0 && 'The store cannot write',
+    sum('no_majority') > 0 && 'no majority',
+    down > 0 && `${counted(down, 'node')} ${down === 1 ? 'is' : 'are'} down`,
+    sum('journal') > 0 && 'the store cannot write',
     sum('memory', 'disk') > 0 && 'publishers have to wait',
     ended > 0 && `${counted(ended, 'actor')} ${ended === 1 ? 'is' : 'are'} given up`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'tries' : 'try'} again`,

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -67,6 +68,7 @@ export class TestNode {
     readonly amqpPort: number,
     readonly httpPort: number,
     private readonly program: string,
+    private readonly options: string[] = [],
   ) {}
 
   static async start(program = installed('posthornd')): Promise<TestNode> {
@@ -74,6 +76,35 @@ export class TestNode {
     const node = new TestNode(folder, await freePort(), await freePort(), program);
     await node.run();
     return node;
+  }
+
+  /** Starts mq1, mq2, … at once, and waits until each sees all. */
+  static async startCluster(count: number): Promise<TestNode[]> {
+    const addresses: string[] = [];
+    while (addresses.length < count) addresses.push(`127.0.0.1:${await freePort()}`);
+    const secret = randomUUID();
+    const nodes: TestNode[] = [];
+    for (const address of addresses) {
+      const folder = await mkdtemp(join(tmpdir(), 'posthorn-dashboard.'));
+      const file = join(folder, 'secret');
+      await writeFile(file, secret, { mode: 0o600 });
+      const options = ['--node-name', `mq${nodes.length + 1}`, '--cluster', address];
+      options.push('--cluster-nodes', addresses.join(), '--cluster-secret-file', file);
+      nodes.push(new TestNode(folder, await freePort(), await freePort(), installed('posthornd'), options));
+    }
+    try {
+      await Promise.all(nodes.map(one => one.run()));
+      for (const node of nodes) {
+        await until(
+          async () =>
+            (await node.ask<{ running: boolean }[]>('GET', 'nodes')).filter(one => one.running).length === count,
+        );
+      }
+    } catch (error) {
+      await Promise.all(nodes.map(one => one.end()));
+      throw error;
+    }
+    return nodes;
   }
 
   get address(): string {
@@ -86,7 +117,7 @@ export class TestNode {
 
   async run(): Promise<void> {
     const listen = ['--amqp', `127.0.0.1:${this.amqpPort}`, '--http', `127.0.0.1:${this.httpPort}`];
-    this.process = spawn(this.program, ['--data-dir', this.folder, ...listen], { stdio: 'ignore' });
+    this.process = spawn(this.program, ['--data-dir', this.folder, ...listen, ...this.options], { stdio: 'ignore' });
     await until(async () => (await fetch(`${this.address}/healthz`)).ok);
   }
 
