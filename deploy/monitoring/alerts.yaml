@@ -51,3 +51,17 @@ groups:
         annotations:
           summary: "One commit of a hundred takes longer than 0.2 s on {{ $labels.instance }}"
           description: "Confirms wait for commits: see what else uses this disk"
+      - alert: PosthornClusterMemberIsDown
+        expr: posthorn_cluster_member_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach {{ $labels.member }}, whose queues cannot be used"
+          description: "`posthorn cluster status` shows the nodes. One that starts again joins by itself"
+      - alert: PosthornClusterHasNoMajority
+        expr: posthorn_cluster_majority == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority: nothing can be declared, bound or deleted there"
+          description: "Start the other nodes, or mend the network between them"
