@@ -7,6 +7,7 @@
 #include "gateway/http/server.hpp"
 #include "gateway/node_administration.hpp"
 #include "gateway/node_clients.hpp"
+#include "gateway/node_cluster.hpp"
 #include "gateway/node_durable.hpp"
 #include "gateway/node_live.hpp"
 #include "gateway/node_mail.hpp"
@@ -26,7 +27,22 @@
 namespace posthorn {
 
 struct http_door::impl {
-  explicit impl(broker& running) : node{running.context()}, status{running.node_name()} {}
+  impl(broker& running, const amqp091::server* amqp, std::shared_ptr<node_cluster> others)
+      : node{running.context()}, peers{std::move(others)}, status{running.node_name()} {
+    status.attach(running, amqp, peers.get());
+    administration.attach(running);
+    messages.attach(running);
+    topology.attach(running);
+    clients.attach(amqp, peers.get());
+    mail.attach(running);
+    trace.attach(running);
+    durable.attach(running);
+    live.attach(running);
+    shown.trace = &trace;
+    shown.durable = &durable;
+    shown.streams = &streams;
+    shown.cluster = peers.get();
+  }
   ~impl() {
     clients.detach();
     durable.detach();
@@ -36,9 +52,21 @@ struct http_door::impl {
     work.reset();
     io.stop();
     if (thread.joinable()) thread.join();
+    if (peers) peers->close(status);
+    if (is_inner) peers->detach();
+  }
+
+  // Makes the management API, and lets it answer other nodes, too.
+  http::deferring_handler open(const amqp091::server* amqp) {
+    http::passed_handler passed;
+    auto management = http::make_management(shown, later, {}, &passed);
+    if (peers) peers->open({&status, amqp, passed});
+    return management;
   }
 
   node_context& node;
+  const std::shared_ptr<node_cluster> peers;  // null: the node is alone
+  bool is_inner = false;
   node_status status;
   node_administration administration;
   node_messages messages;
@@ -50,7 +78,10 @@ struct http_door::impl {
   node_streams streams;
   node_live live;
   http::dashboard_pages pages;
+  http::node_parts shown{status,    status,    status,   administration, administration,
+                         &messages, &topology, &clients, &mail,          &pages};
   boost::asio::io_context io{1};
+  const http::run_later later = [this](std::function<void()> run) { boost::asio::post(io, std::move(run)); };
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{io.get_executor()};
   std::unique_ptr<http::live_door> live_door;
   std::unique_ptr<http::server> server;
@@ -61,29 +92,13 @@ http_door::http_door(std::unique_ptr<impl> made) : impl_{std::move(made)} {}
 http_door::~http_door() = default;
 
 result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_door_settings& settings,
-                                                     const amqp091::server* amqp) {
-  auto made = std::make_unique<impl>(node);
-  made->status.attach(node, amqp);
-  made->administration.attach(node);
-  made->messages.attach(node);
-  made->topology.attach(node);
-  made->clients.attach(amqp);
-  made->mail.attach(node);
-  made->trace.attach(node);
-  made->durable.attach(node);
-  made->live.attach(node);
-  const auto later = [io = &made->io](std::function<void()> run) { boost::asio::post(*io, std::move(run)); };
-  http::node_parts shown{made->status,         made->status,    made->status,    made->administration,
-                         made->administration, &made->messages, &made->topology, &made->clients,
-                         &made->mail,          &made->pages};
-  shown.trace = &made->trace;
-  shown.durable = &made->durable;
-  shown.streams = &made->streams;
-  made->live_door = std::make_unique<http::live_door>(made->io, shown, made->live, made->pages.version());
-  shown.live = made->live_door.get();
-  auto server =
-      http::server::listen(made->io, settings.host, settings.port, http::make_management(shown, later), {},
-                           http::make_body_gate(shown, later));
+                                                     const amqp091::server* amqp, const http_door* inner) {
+  auto made = std::make_unique<impl>(node, amqp, inner == nullptr ? nullptr : inner->impl_->peers);
+  made->live_door =
+      std::make_unique<http::live_door>(made->io, made->shown, made->live, made->pages.version());
+  made->shown.live = made->live_door.get();
+  auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), {},
+                                     http::make_body_gate(made->shown, made->later));
   if (!server) return server.error();
   made->server = std::move(*server);
   const bool has_tls = settings.tls != net::tls_settings{};
@@ -99,6 +114,16 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
       return listening.error();
     }
   }
+  made->thread = std::thread{[io = &made->io] { io->run(); }};
+  return std::unique_ptr<http_door>{new http_door{std::move(made)}};
+}
+
+std::unique_ptr<http_door> http_door::for_other_nodes(broker& node, cluster::cluster_node& part) {
+  const auto others = std::make_shared<node_cluster>();
+  others->attach(node, part);
+  auto made = std::make_unique<impl>(node, nullptr, others);
+  made->is_inner = true;
+  made->open(nullptr);
   made->thread = std::thread{[io = &made->io] { io->run(); }};
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
 }

@@ -19,6 +19,9 @@ class broker;
 namespace amqp091 {
 class server;
 }
+namespace cluster {
+class cluster_node;
+}
 
 // The addresses and ports to listen on, and the certificate.
 struct http_door_settings {
@@ -31,10 +34,14 @@ struct http_door_settings {
 
 class http_door {
 public:
-  // `amqp` may be null. Errors: `refused` or `unreachable`; the text says why.
+  // `amqp` may be null. Errors: `refused` or `unreachable`; the text says why. In a cluster, `inner` is the door
+  // that `for_other_nodes` gave.
   [[nodiscard]] static result<std::unique_ptr<http_door>> listen(broker& node,
                                                                  const http_door_settings& settings,
-                                                                 const amqp091::server* amqp);
+                                                                 const amqp091::server* amqp,
+                                                                 const http_door* inner = nullptr);
+  // Makes a door without a port, through which the operators of the cluster's other nodes see this one. Called before `serve`.
+  [[nodiscard]] static std::unique_ptr<http_door> for_other_nodes(broker& node, cluster::cluster_node& part);
   // Answers nobody any more when it returns.
   ~http_door();
   http_door(const http_door&) = delete;

@@ -21,7 +21,7 @@ namespace posthorn {
 [[nodiscard]] inline result<std::unique_ptr<http_door>> listen_for_http(node& n,
                                                                         const http_door_settings& settings,
                                                                         const amqp_door* amqp = nullptr) {
-  return http_door::listen(n.broker(), settings, amqp);
+  return http_door::listen(n.broker(), settings, amqp, n.inner_door());
 }
 
 }  // namespace posthorn

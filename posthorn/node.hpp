@@ -19,6 +19,7 @@
 #include "actors/runtime/supervisor.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/cluster_node.hpp"
+#include "gateway/http_door.hpp"
 #include "posthorn/activity.hpp"
 #include "posthorn/answer.hpp"
 #include "posthorn/durable.hpp"
@@ -56,6 +57,7 @@ public:
 
   // Everything that was confirmed is on disk already.
   void stop() {
+    inner_door_.reset();
     own_.reset();
     if (others_) others_->stop();
     others_ = nullptr;
@@ -229,14 +231,18 @@ public:
   [[nodiscard]] posthorn::broker& broker() noexcept { return *broker_; }
   // The node's part in its cluster, which doors need, too. Null: it is alone.
   [[nodiscard]] cluster::cluster_node* cluster_part() noexcept { return part_.get(); }
+  // The operators of other nodes see this one through this door. Null: it is alone.
+  [[nodiscard]] const http_door* inner_door() const noexcept { return inner_door_.get(); }
 
 private:
   static result<std::unique_ptr<node>> start_with(std::shared_ptr<cluster::cluster_node> part,
                                                   broker_settings settings) {
     auto started = broker::start(std::move(settings));
     if (!started) return started.error();
+    auto inner = part ? http_door::for_other_nodes(**started, *part) : nullptr;
     if (part) part->serve(**started);
     std::unique_ptr<node> out{new node{std::move(part), std::move(*started)}};
+    out->inner_door_ = std::move(inner);
     out->broker_->context().log(node_context::severity::info,
                                 "node '" + out->broker_->node_name() + "' runs; messages that wait: " +
                                     std::to_string(out->broker_->message_count_at_start()));
@@ -256,6 +262,7 @@ private:
   cluster::remote_actors* others_;  // the same
   std::unique_ptr<client> client_;
   std::unique_ptr<plain_actors> own_;
+  std::unique_ptr<http_door> inner_door_;
 };
 
 }  // namespace posthorn

@@ -79,7 +79,7 @@ def test_every_node_tells_the_same_of_the_members(t):
 
 
 def test_figures_of_other_nodes_are_fresh_and_count_once(t):
-    mq1, mq2, mq3 = group = formed(t)
+    mq1, _, mq3 = group = formed(t)
     mq1.api("PUT", "queues/%2F/far", {"durable": True, "node": "mq2"}, 201)
     mq1.api("PUT", "queues/%2F/nowhere", {"node": "mq9"}, 400)
     declare_on(mq1, "near")
