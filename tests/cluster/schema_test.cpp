@@ -1,0 +1,285 @@
+#include "cluster/schema/schema.hpp"
+
+#include "cluster/schema/other_followers.hpp"
+#include "cluster/schema/schema_codec.hpp"
+#include "cluster/schema/topology_difference.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+
+#include <random>
+
+namespace posthorn::cluster::schema_test {
+namespace {
+
+constexpr node_number first{0}, second{1}, third{2};
+
+connection_id client_of(node_number node) { return {connections_of(node).value + 1}; }
+
+std::string argument(const char* name, const char* value) {
+  field_table table;
+  table.add(name, field_value::of_string(value));
+  std::string out;
+  encode_table(table, out);
+  return out.substr(4);
+}
+
+declare_queue a_queue(std::string name, bool durable = true, std::string arguments = {}) {
+  return {.name = std::move(name), .durable = durable, .arguments = std::move(arguments)};
+}
+declare_queue an_exclusive_queue(std::string name, node_number owner) {
+  return {.name = std::move(name), .exclusive = true, .arguments = {}, .by = client_of(owner)};
+}
+declare_exchange an_exchange(std::string name, bool durable = true, bool delays = false) {
+  return {.name = std::move(name),
+          .type = delays ? "x-delayed-message" : "fanout",
+          .durable = durable,
+          .arguments = delays ? argument("x-delayed-type", "fanout") : ""};
+}
+bind a_binding(std::string source, std::string queue) {
+  return {{}, destination_kind::queue, std::move(source), std::move(queue), {}, {}};
+}
+
+// Tells all that a topology has without the code under test.
+std::set<std::string> contents_of(const topology& where) {
+  std::set<std::string> out;
+  const auto add = [&](const std::string& name, auto... numbers) {
+    out.insert((name + ... + (" " + std::to_string(numbers))));
+  };
+  where.for_each_queue([&](const queue_ptr& q) {
+    add(q->name + q->arguments, q->id.value, q->durable, q->of_actor,
+        q->owner.value_or(connection_id{}).value);
+  });
+  where.for_each_exchange([&](const exchange_state& e) {
+    add(e.definition.name + e.definition.arguments, e.definition.id.value, e.definition.durable,
+        e.definition.auto_delete);
+  });
+  where.for_each_binding(
+      [&](const binding_definition& b) { add(b.source + ">" + b.destination, b.id.value, b.durable); });
+  return out;
+}
+
+// A founded schema of three nodes. Every change passes the codec.
+struct three_nodes {
+  explicit three_nodes(const topology& founder = topology{"/"}) {
+    for (const auto node : {first, second, third}) restart(node);
+    schema_image image;
+    for (const auto& record : records_for(put_vhost{"/", {}, {}, {}}))
+      image.records[record.name] = *record.text;
+    image.vhosts.emplace("/", shared_vhost{founder});
+    apply(image);
+  }
+
+  schema_effects apply(const schema_change& change, node_number from = first) {
+    return value.apply(++index, decode_change(encode_change(change)).value(), from);
+  }
+  schema_effects restart(node_number node) { return value.on_started(++index, node, true); }
+  schema_effects propose(topology_proposal what, node_number from = first) {
+    what.vhost = "/";
+    return apply(vhost_change{std::move(what), homes}, from);
+  }
+  command_outcome ask(const topology_command& command, node_number from = first) {
+    return propose({.commands = {command}}, from).outcomes.value().at(0);
+  }
+  [[nodiscard]] access_registry registry() const {
+    access_registry out;
+    for (const auto& [name, text] : value.image().records) REQUIRE(out.restore(name, text).has_value());
+    return out;
+  }
+  [[nodiscard]] std::vector<access_record> records_for(const access_command& command) const {
+    auto next = registry();
+    access_registry::touched touched;
+    REQUIRE(next.on(command, touched).has_value());
+    std::vector<access_record> out;
+    for (const auto& name : touched) out.push_back({name, next.record(name)});
+    return out;
+  }
+  schema_effects administrate(const access_command& command) {
+    return apply(access_change{records_for(command), value.image().access_version});
+  }
+  [[nodiscard]] const topology& where() const { return value.image().vhosts.at("/").where; }
+  [[nodiscard]] mailbox_id id_of(std::string_view queue) const {
+    const auto* found = where().find_queue(queue);
+    return found != nullptr ? (*found)->id : mailbox_id{};
+  }
+
+  schema value;
+  std::uint64_t index = 0;
+  std::vector<node_number> homes{first, second, third};
+};
+
+schema_effects random_entry(three_nodes& nodes, std::uint64_t seed) {
+  std::mt19937_64 chance{seed};
+  const auto either = [&] { return chance() % 2 == 0; };
+  const node_number from{chance() % 3};
+  const auto queue = "q" + std::to_string(chance() % 6), exchange = "e" + std::to_string(chance() % 4);
+  const auto ask = [&](const topology_command& command) {
+    return nodes.propose({.commands = {command}}, from);
+  };
+  auto binding = a_binding(exchange, queue);
+  auto declared = an_exchange(exchange, either(), either());
+  switch (chance() % 16) {
+    case 0: return nodes.restart(from);
+    case 1:
+      return nodes.value.on_removed(
+          ++nodes.index, from, either() ? std::optional{node_number{(from.value + 1) % 3}} : std::nullopt);
+    case 2: return nodes.propose({.released = {client_of(from)}});
+    case 3: return nodes.propose({.removals = {{nodes.id_of(queue), queue}}});
+    case 4: return ask(delete_exchange{exchange});
+    case 5: return ask(unbind{destination_kind::queue, exchange, queue, {}, {}});
+    case 6: return ask(an_exclusive_queue(queue, from));
+    case 7: return ask(a_queue(queue, either()));
+    case 8: return ask(a_queue(queue, true, argument("x-queue-leader-locator", "balanced")));
+    case 9: declared.auto_delete = true; return ask(declared);
+    case 10: return ask(declared);
+    case 11:
+      return ask(bind{{}, destination_kind::exchange, exchange, "e" + std::to_string(chance() % 4), {}, {}});
+    case 12:
+      binding.actor = std::make_shared<const queue_definition>(actor_placeholder(queue));
+      return ask(binding);
+    default: binding.by = client_of(from); return ask(binding);
+  }
+}
+
+}  // namespace
+
+TEST_CASE("the same entries give the same schema, whether a node follows, restores or compares", "[schema]") {
+  three_nodes steady, restored;
+  topology follower{"/"}, sleeper{"/"};
+  topology::changes made;
+  for (std::uint64_t seed = 1; seed <= 2000; ++seed) {
+    CAPTURE(seed);
+    auto effects = random_entry(steady, seed);
+    random_entry(restored, seed);
+    for (const auto& change : effects.topologies["/"]) follower.follow(change, made);
+    const auto truth = contents_of(steady.where());
+    REQUIRE(contents_of(follower) == truth);
+    if (seed % 13 != 0) continue;
+    REQUIRE(encode_schema(restored.value) == encode_schema(steady.value));
+    restored.value = decode_schema(encode_schema(restored.value)).value();
+    REQUIRE(contents_of(restored.where()) == truth);
+    for (const auto& change : difference(sleeper, steady.where())) {
+      if (const auto* removed = std::get_if<queue_removed>(&change))
+        REQUIRE(steady.id_of(removed->queue->name) != removed->queue->id);
+      sleeper.follow(change, made);
+    }
+    REQUIRE(contents_of(sleeper) == truth);
+    REQUIRE(difference(sleeper, steady.where()).empty());
+  }
+  CHECK(made.size() > 1000);
+}
+
+TEST_CASE("the founder keeps its ids, and a second founding changes nothing", "[schema]") {
+  topology alone{"/"};
+  alone.restore(queue_definition{{7}, "old", true, false, {}, {}, {}});
+  three_nodes nodes{alone};
+  nodes.apply(schema_image{});
+  CHECK(nodes.id_of("old") == mailbox_id{7});
+  CHECK_FALSE(schema{}.apply(1, vhost_change{}, first).outcomes.has_value());
+}
+
+TEST_CASE("a queue lives where it is declared, unless a locator or the node says otherwise", "[schema]") {
+  three_nodes nodes;
+  const auto home = [&](const declare_queue& command) {
+    REQUIRE(nodes.ask(command, second).has_changed);
+    return home_of(nodes.id_of(command.name));
+  };
+  CHECK(home(a_queue("near")) == second);
+  CHECK(home(a_queue("spread", true, argument("x-queue-leader-locator", "balanced"))) == first);
+  const boost::json::object rule{{"pattern", "^p"}, {"definition", {{"queue-leader-locator", "balanced"}}}};
+  nodes.administrate(
+      put_policy{policy_kind::ordinary, "/", policy_of(policy_kind::ordinary, "p", rule).value().value});
+  CHECK(home(a_queue("p1")) == third);
+  CHECK(home(an_exclusive_queue("p2", second)) == second);
+  auto pinned = a_queue("p3");
+  pinned.stays_here = true;
+  CHECK(home(pinned) == second);
+  nodes.homes = {node_number{9}, third};  // the first is no member
+  CHECK(home(an_exclusive_queue("far", second)) == third);
+}
+
+TEST_CASE("the schema keeps to a virtual host's limit and its type of queues", "[schema]") {
+  three_nodes nodes;
+  nodes.administrate(put_vhost{"/", {}, {}, "quorum"});
+  nodes.administrate(put_vhost_limit{"/", "max-queues", 1});
+  REQUIRE(nodes.ask(a_queue("one")).has_changed);
+  CHECK((*nodes.where().find_queue("one"))->arguments == argument("x-queue-type", "quorum"));
+  CHECK(nodes.ask(a_queue("two"), second).refused);
+}
+
+TEST_CASE("records that are built on an older version, or cannot be read, change nothing", "[schema]") {
+  three_nodes nodes;
+  const access_change late{nodes.records_for(put_user{"late", {}, {}}), nodes.value.image().access_version};
+  CHECK(nodes.administrate(put_user{"early", {}, {}}).outcomes->at(0).has_changed);
+  const auto before = nodes.value.image().records;
+  CHECK_FALSE(nodes.apply(late).outcomes->at(0).has_changed);
+  CHECK_FALSE(
+      nodes.apply(access_change{{{"uearly", {}}, {"ubad", "["}}, late.built_on + 1}).outcomes.has_value());
+  CHECK(nodes.value.image().records == before);
+}
+
+TEST_CASE("a virtual host is emptied when its record goes", "[schema]") {
+  three_nodes nodes;
+  nodes.ask(a_queue("q"));
+  CHECK(nodes.administrate(forget_vhost{"/"}).topologies.at("/").size() == 1);
+  CHECK(nodes.value.queue_count(first) == 0);
+  CHECK(nodes.ask(a_queue("q")).refused == being_deleted("/"));
+}
+
+TEST_CASE("a transient exchange outlives its node only while queues of nodes that still run are bound",
+          "[schema]") {
+  three_nodes nodes;
+  nodes.ask(a_queue("theirs"), second);
+  nodes.propose(
+      {.commands = {a_queue("mine"), an_exchange("lonely", false), an_exchange("used", false),
+                    a_binding("lonely", "mine"), a_binding("used", "mine"), a_binding("used", "theirs")}});
+  nodes.restart(third);
+  CHECK(nodes.where().binding_count() == 3);
+  nodes.restart(first);
+  CHECK(nodes.where().find_exchange("lonely") == nullptr);
+  CHECK(nodes.where().binding_count() == 2);
+  nodes.restart(second);
+  CHECK(nodes.where().find_exchange("used") == nullptr);
+  CHECK(nodes.where().queue_count() == 2);
+}
+
+TEST_CASE("a removed node's queues go, or begin anew on its successor", "[schema]") {
+  three_nodes nodes;
+  nodes.propose({.commands = {a_queue("kept"), a_queue("brief", false), an_exchange("later", true, true),
+                              a_binding("later", "kept")}},
+                third);
+  nodes.administrate(claim_kind{"account", third});
+  REQUIRE(nodes.registry().home_of_kind("account") == third);
+  SECTION("without a successor") {
+    nodes.value.on_removed(++nodes.index, third, {});
+    CHECK(nodes.where().queue_count() == 0);
+    CHECK(home_of(nodes.where().find_exchange("later")->definition.id) == first);
+  }
+  SECTION("with one") {
+    nodes.value.on_removed(++nodes.index, third, node_number{3});
+    CHECK(nodes.where().queue_count() == 1);
+    CHECK(home_of(nodes.id_of("kept")) == node_number{3});
+    CHECK(nodes.where().binding_count() == 1);
+  }
+  CHECK_FALSE(nodes.registry().home_of_kind("account"));
+}
+
+TEST_CASE("a snapshot of the schema that is cut short is refused", "[schema]") {
+  const auto bytes = encode_schema(three_nodes{}.value);
+  for (std::size_t size = 0; size < bytes.size(); size += 12)
+    CHECK_FALSE(decode_schema(bytes.substr(0, size)).has_value());
+}
+
+TEST_CASE("a node that lags is waited for once, and again when it has caught up", "[schema]") {
+  other_followers others;
+  others.on_up(second);
+  CHECK_FALSE(others.end_wait(5, {}));
+  CHECK(others.end_wait(5, other_followers::patience));
+  CHECK(others.end_wait(6, {}));
+  others.on_followed(second, 6);
+  CHECK(others.end_wait(6, {}));
+  CHECK_FALSE(others.end_wait(7, {}));
+  others.on_down(second);
+  CHECK(others.end_wait(7, {}));
+}
+
+}  // namespace posthorn::cluster::schema_test
