@@ -58,6 +58,7 @@ public:
                      "begin with an empty directory and import its definitions");
     }
     if (auto made = make_parts(node, recovered); !made) return made;
+    if (on_waiting) on_waiting();
     links_->start();
     is_running_ = true;
     if (auto joined = is_member_.get_future().get(); !joined) return joined;

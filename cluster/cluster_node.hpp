@@ -38,6 +38,9 @@ public:
   cluster_node(const cluster_node&) = delete;
   cluster_node& operator=(const cluster_node&) = delete;
 
+  // If set, it is called within the broker's start, when the store is read and the node begins to wait for the others.
+  std::function<void()> on_waiting;
+
   // Other nodes may use the broker from now on. Returns when it has the cluster's schema. A node that was a member before goes
   // on with what its store has if no majority answers in a few seconds.
   virtual void serve(broker& running) = 0;

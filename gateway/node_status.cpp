@@ -205,7 +205,10 @@ void node_status::forget_login_attempts() const {
 }
 
 std::optional<std::string> node_status::unhealthy_reason() const {
+  if (stage_ == stage::changing_cluster) return "the node starts anew, to join or leave a cluster";
   if (broker_ != nullptr) return std::nullopt;
+  if (stage_ == stage::waiting_for_cluster)
+    return "the node is starting: it waits for its cluster, and its log says for whom";
   const std::uint64_t read = read_, total = to_read_;
   std::string reason = "the node is starting: it reads its store";
   if (total != 0) reason += " (" + std::to_string(read) + " of " + std::to_string(total) + " records)";

@@ -39,6 +39,10 @@ public:
   // Where the node's doors are. Before `attach`.
   void tell_listeners(std::vector<http::listener_summary> all) { listeners_ = std::move(all); }
 
+  // The node serves nobody while it waits for its cluster, and from when it has agreed to join or leave one.
+  enum class stage : std::uint8_t { reading_store, waiting_for_cluster, changing_cluster };
+  void tell_stage(stage now) noexcept { stage_ = now; }
+
   // Tells how far the store is read, until there is a broker to attach.
   void reading(const recovery_progress& now) noexcept {
     read_ = now.read;
@@ -95,6 +99,7 @@ private:
   std::string settings_;                               // fixed before the first request
   std::atomic<broker*> broker_ = nullptr;              // null while the store is read
   std::atomic<std::uint64_t> read_ = 0, to_read_ = 0;  // records of messages
+  std::atomic<stage> stage_ = stage::reading_store;
 };
 
 }  // namespace posthorn

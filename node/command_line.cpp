@@ -136,6 +136,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_backup(app, context);
   add_bench(app, context);
   add_init(app, context);
+  add_cluster(app, context);
   add_declarations(app, context);
   add_durable(app, context);
   add_streams(app, context);

@@ -6,9 +6,26 @@
 #include "node/run.hpp"
 #include "node/standard_output.hpp"
 
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
 #include <iostream>
 
 namespace posthorn {
+namespace {
+
+// Returns only if it fails, and says why. The program's own path keeps the name of the process; the link serves when an
+// upgrade has replaced that file.
+std::string execute_anew(const char* const* argv) {
+  const std::filesystem::path link = "/proc/self/exe";
+  std::error_code ignored;
+  for (const auto& program : {std::filesystem::read_symlink(link, ignored), link})
+    ::execv(program.c_str(), const_cast<char* const*>(argv));
+  return "cannot execute itself anew: " + std::generic_category().message(errno) + "; start it again";
+}
+
+}  // namespace
 
 int run_daemon(int argc, const char* const* argv, const fault_plan& faults) {
   const auto print = [](const std::string& text) {
@@ -38,8 +55,9 @@ int run_daemon(int argc, const char* const* argv, const fault_plan& faults) {
     return to_int(exit_code::bad_config);
   }
   if (options->what == action::print_config) return print(print_config(*effective));
-  return run_node(
+  const auto code = run_node(
       effective->values, [sources] { return load_settings(sources); }, faults);
+  return code ? *code : fail(exit_code::unavailable, execute_anew(argv));
 }
 
 }  // namespace posthorn

@@ -65,7 +65,7 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
 namespace {
 
 // Few operators ever set these. The short help, which has to fit a screen, leaves them out.
-constexpr std::array<std::string_view, 16> rare_settings{"amqp.channel_max",
+constexpr std::array<std::string_view, 18> rare_settings{"amqp.channel_max",
                                                          "amqp.consumer_max",
                                                          "amqp.frame_max",
                                                          "amqp.handshake_timeout",
@@ -79,6 +79,8 @@ constexpr std::array<std::string_view, 16> rare_settings{"amqp.channel_max",
                                                          "access.default_vhost",
                                                          "access.definitions_at",
                                                          "access.password_hash",
+                                                         "cluster.down_after",
+                                                         "cluster.keeps_queues",
                                                          "threads.io",
                                                          "threads.actors"};
 

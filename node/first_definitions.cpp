@@ -43,11 +43,12 @@ result<void> make_first_user(const settings& chosen, http::administration& node)
 
 }  // namespace
 
-result<first_definitions> first_definitions::prepare(const settings& chosen) {
+result<first_definitions> first_definitions::prepare(const settings& chosen, bool has_changed_store) {
   const auto& directory = chosen.node_data_dir;
   auto mark = directory / "first-start";
   std::error_code ignored;
-  if (chosen.access_definitions && !std::filesystem::exists(directory / "data.mdb", ignored)) {
+  if (chosen.access_definitions && !has_changed_store &&
+      !std::filesystem::exists(directory / "data.mdb", ignored)) {
     if (auto written = write_private_file(mark, "access.definitions is not in the store yet\n"); !written) {
       return written.error();
     }

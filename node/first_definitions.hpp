@@ -16,8 +16,8 @@ namespace posthorn {
 
 class first_definitions {
 public:
-  // Before the store is opened.
-  [[nodiscard]] static result<first_definitions> prepare(const settings& chosen);
+  // Before the store is opened. The empty store of a node that joins a cluster makes no first start.
+  [[nodiscard]] static result<first_definitions> prepare(const settings& chosen, bool has_changed_store);
 
   // The file may have users in it: then guest is made only if it has none.
   [[nodiscard]] bool may_bring_users() const noexcept { return is_first_; }

@@ -59,6 +59,21 @@ broker_settings broker_settings_of(const settings& chosen) {
   return wanted;
 }
 
+std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
+  if (!chosen.cluster_listen) return std::nullopt;
+  cluster_settings wanted;
+  wanted.listen = to_string(*chosen.cluster_listen);
+  if (chosen.cluster_advertise) wanted.advertise = to_string(*chosen.cluster_advertise);
+  for (const auto& one : chosen.cluster_nodes) wanted.nodes.push_back(to_string(one));
+  wanted.secret_file = chosen.cluster_secret_file.value_or("");
+  wanted.certificate = chosen.cluster_certificate.value_or("");
+  wanted.key = chosen.cluster_key.value_or("");
+  wanted.ca = chosen.cluster_ca.value_or("");
+  wanted.down_after = chosen.cluster_down_after;
+  wanted.keeps_queues = chosen.cluster_keeps_queues;
+  return wanted;
+}
+
 amqp091::server_settings amqp_settings_of(const settings& chosen) {
   amqp091::server_settings wanted;
   wanted.version = product_version;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/broker.hpp"
+#include "cluster/settings.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/net/tls.hpp"
 #include "node/settings.hpp"
@@ -11,6 +12,9 @@ namespace posthorn {
 // The functions by which a part tells something are not set.
 [[nodiscard]] broker_settings broker_settings_of(const settings& chosen);
 [[nodiscard]] amqp091::server_settings amqp_settings_of(const settings& chosen);
+
+// Nothing: the node is alone.
+[[nodiscard]] std::optional<cluster_settings> cluster_settings_of(const settings& chosen);
 
 // The same for all doors. Without a certificate, it is equal to `tls_settings{}`.
 [[nodiscard]] net::tls_settings tls_settings_of(const settings& chosen);

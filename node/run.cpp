@@ -9,6 +9,7 @@
 #include "gateway/http/server.hpp"
 #include "gateway/node_administration.hpp"
 #include "gateway/node_clients.hpp"
+#include "gateway/node_cluster.hpp"
 #include "gateway/node_durable.hpp"
 #include "gateway/node_live.hpp"
 #include "gateway/node_mail.hpp"
@@ -17,18 +18,19 @@
 #include "gateway/node_streams.hpp"
 #include "gateway/node_topology.hpp"
 #include "gateway/node_trace.hpp"
-#include "gateway/version.hpp"
+#include "node/announcement.hpp"
 #include "node/exit_code.hpp"
 #include "node/first_definitions.hpp"
 #include "node/first_start.hpp"
 #include "node/log.hpp"
+#include "node/membership.hpp"
 #include "node/part_settings.hpp"
-#include "node/service_notifier.hpp"
+#include "node/start_failure.hpp"
+#include "node/start_watch.hpp"
 #include "persist/damage_guard.hpp"
 
 #include <malloc.h>
 #include <sys/resource.h>
-#include <unistd.h>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -52,11 +54,6 @@ using namespace std::chrono_literals;
 constexpr auto idle_interval = 1s;
 constexpr std::size_t idle_memory_max = std::size_t{8} << 20;
 
-// How often the log says how far a long start is, and for how long the service manager then waits for the next sign of life.
-constexpr auto start_watch_interval = 1s;
-constexpr auto start_log_interval = 5s;
-constexpr std::chrono::microseconds start_extension = 120s;
-
 // Stopping takes no longer: what is durable by then is durable, and nothing else was promised.
 constexpr auto stop_time = 4500ms;
 // How long clients may take to answer connection.close.
@@ -72,33 +69,12 @@ log_level to_level(node_context::severity severity) {
   return log_level::info;
 }
 
-exit_code exit_code_of(const error& failure) {
-  switch (failure.code) {
-    case errc::corrupted: return exit_code::data_damaged;
-    case errc::overloaded: return exit_code::no_room;
-    case errc::refused:
-    case errc::unreachable: break;
-  }
-  return exit_code::unavailable;
-}
-
-// The exit code for a port that cannot be listened on. `refused` means that this user may not have it.
-exit_code exit_code_of_port(const error& failure) {
-  return failure.code == errc::refused ? exit_code::no_permission : exit_code_of(failure);
-}
-
 // Each connection is a file. What the administrator allows is there to be used.
 void raise_file_limit() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
   limit.rlim_cur = limit.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &limit);
-}
-
-// Where clients on this machine find it: nobody can connect to "*".
-std::string address_to_use(const std::string& scheme, const listen_address& wanted, std::uint16_t port) {
-  const bool is_any = wanted.host == "*" || wanted.host == "0.0.0.0" || wanted.host == "::";
-  return scheme + "://" + to_string(listen_address{is_any ? "127.0.0.1" : wanted.host, port});
 }
 
 // Everything of one node that runs. Built from top to bottom, and taken down from bottom to top.
@@ -131,13 +107,11 @@ public:
     for (const auto& hint : settings_.hints) log_.write(log_level::info, hint);
     raise_file_limit();
     std::signal(SIGPIPE, SIG_IGN);
-    if (const auto code = prepare_data_directory(); code != exit_code::ok) return to_int(code);
+    if (const auto why = prepare_data_directory(settings_.node_data_dir))
+      return to_int(fail(why->code, why->text));
+    if (const auto settled = membership_.settle_store(); !settled)
+      return to_int(fail(exit_code_of(settled.error()), settled.error().text));
     // HTTP comes first: while the store is read, /healthz says so.
-    const auto later = [this](std::function<void()> run) {
-      asio::post(outside_, [this, r = std::move(run)] {
-        if (is_watching_) r();
-      });
-    };
     if (const auto& folder = settings_.http_dashboard_dir)
       pages_ = std::make_unique<http::dashboard_pages>(*folder);
     else
@@ -147,11 +121,13 @@ public:
     shown.trace = &trace_;
     shown.durable = &durable_;
     shown.streams = &streams_;
+    shown.cluster = &peers_;
+    shown.membership = &membership_;
     live_door_ = std::make_unique<http::live_door>(outside_, shown, live_, pages_->version());
     shown.live = live_door_.get();
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));
     const http::allowed_origins origins{settings_.http_allow_origins.sites};
-    const auto management = http::make_management(shown, later, origins);
+    const auto management = http::make_management(shown, later_, origins, &passed_);
     http::server_limits limits;
     limits.large_body_size_max = settings_.http_definitions_size_max.bytes;
     for (const auto& part : std::filesystem::path{settings_.http_path_prefix.text}.relative_path()) {
@@ -159,7 +135,7 @@ public:
     }
     auto http =
         http::server::listen(outside_, settings_.http_listen.host, settings_.http_listen.port, management,
-                             limits, http::make_body_gate(shown, later, origins),
+                             limits, http::make_body_gate(shown, later_, origins),
                              [this](const std::string& text) { log_.write(log_level::warning, text); });
     if (!http)
       return to_int(
@@ -168,17 +144,19 @@ public:
     if (const auto code = start_https(); code != exit_code::ok) return to_int(code);
     if (const auto code = start_metrics(management); code != exit_code::ok) return to_int(code);
     wait_for_signal();
+    start_.begin();
     outside_thread_ = std::thread{[this] { outside_.run(); }};
 
-    asio::post(outside_, [this] { watch_start(); });
     if (const auto code = start_broker(); code != exit_code::ok) return to_int(code);
+    if (membership_.is_removed()) return to_int(stop());
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
     asio::post(outside_, [this] { watch_idle_memory(); });
     stop_asked_.get_future().wait();
-    stop();
-    return to_int(exit_code::ok);
+    return to_int(stop());
   }
+
+  [[nodiscard]] bool starts_anew() const noexcept { return starts_anew_ && !is_signalled_; }
 
 private:
   exit_code fail(exit_code code, const std::string& text) {
@@ -187,33 +165,6 @@ private:
     else
       std::cerr << "posthornd: " << text << '\n';
     return code;
-  }
-
-  exit_code prepare_data_directory() {
-    const auto& directory = settings_.node_data_dir;
-    std::error_code failure;
-    std::filesystem::create_directories(directory, failure);
-    if (!failure && !std::filesystem::is_directory(directory, failure) && !failure) {
-      failure = std::make_error_code(std::errc::not_a_directory);
-    }
-    const bool is_forbidden =
-        failure == std::errc::permission_denied || failure == std::errc::operation_not_permitted;
-    if (failure) {
-      const bool is_full = failure == std::errc::no_space_on_device;
-      return fail(is_forbidden ? exit_code::no_permission
-                  : is_full    ? exit_code::no_room
-                               : exit_code::cannot_create,
-                  "cannot make the data directory " + directory.string() + ": " + failure.message() +
-                      "; choose another with --data-dir");
-    }
-    if (::access(directory.c_str(), R_OK | W_OK | X_OK) != 0) {
-      return fail(exit_code::no_permission,
-                  "the data directory " + directory.string() +
-                      " may not be read and written by this user: change its owner, or "
-                      "choose another with --data-dir");
-    }
-    if (const auto whose = foreign_store(directory)) return fail(exit_code::no_permission, *whose);
-    return exit_code::ok;
   }
 
   // A file that is not what it should be is a wrong setting, and no trouble with a port.
@@ -267,17 +218,19 @@ private:
     };
     wanted.on_progress = [this](const recovery_progress& now) {
       status_.reading(now);
-      read_ = now.read;
-      to_read_ = now.total;
-      ++steps_;
+      start_.on_progress(now.read, now.total);
     };
-    const auto first = first_definitions::prepare(settings_);
+    if (const auto prepared = membership_.prepare(wanted); !prepared)
+      return fail(exit_code::bad_config, prepared.error().text);
+    if (auto* const part = membership_.part()) part->on_waiting = [this] { on_waiting_for_cluster(); };
+    const auto first = first_definitions::prepare(settings_, membership_.has_changed_store());
     if (!first) return fail(exit_code::cannot_create, first.error().text);
     bool is_first_user_known = true;
     wanted.find_first_user = [&] {
       auto found = first_user_of(settings_);
       is_first_user_known = found.has_value();
       if (found && found->name == "guest" && first->may_bring_users()) found->name.clear();
+      if (found && membership_.has_changed_store()) found->name.clear();
       if (found && !found->name.empty())
         log_.write(log_level::info, "the node is new, and makes its first user", {{"user", found->name}});
       return found;
@@ -286,6 +239,7 @@ private:
     const damage_guard guard{"posthornd", settings_.node_data_dir};
     auto started = broker::start(std::move(wanted));
     if (!started) {
+      starts_anew_ = membership_.gives_up_joining(started.error().text);
       return fail(is_first_user_known ? exit_code_of(started.error()) : exit_code::bad_config,
                   started.error().text);
     }
@@ -296,11 +250,20 @@ private:
                {{"directory", settings_.node_data_dir.string()},
                 {"messages", std::to_string(broker_->message_count_at_start())},
                 {"milliseconds", std::to_string(took.count())}});
+    if (auto* const part = membership_.part()) peers_.attach(*broker_, *part);
+    membership_.serve(*broker_);
+    if (membership_.is_removed()) return exit_code::ok;
     node_administration loading;
     loading.attach(*broker_);
     if (const auto taken = first->load(loading); !taken)
       return fail(exit_code::bad_config, taken.error().text);
     return exit_code::ok;
+  }
+
+  void on_waiting_for_cluster() {
+    log_.write(log_level::info, "the node waits for its cluster");
+    status_.tell_stage(node_status::stage::waiting_for_cluster);
+    start_.on_waiting_for_cluster();
   }
 
   exit_code start_amqp() {
@@ -329,97 +292,22 @@ private:
   }
 
   void announce() {
-    tell_listeners();
-    status_.attach(*broker_, amqp_.get());
+    const open_doors doors{*amqp_, *http_, metrics_.get(), membership_.address()};
+    status_.tell_listeners(listeners_of(settings_, doors));
+    status_.attach(*broker_, amqp_.get(), &peers_);
     administration_.attach(*broker_);
     messages_.attach(*broker_);
     topology_.attach(*broker_);
-    clients_.attach(amqp_.get());
+    clients_.attach(amqp_.get(), &peers_);
     mail_.attach(*broker_);
     trace_.attach(*broker_);
     durable_.attach(*broker_);
     live_.attach(*broker_);
+    peers_.open({&status_, amqp_.get(), passed_});
     http_->use_tls(amqp_->tls());  // the same as on the port of AMQP, if the files changed meanwhile
     is_starting_ = false;
-    const auto http = address_to_use("http", settings_.http_listen, http_->endpoints().front().port());
-    const auto amqp = address_to_use("amqp", settings_.amqp_listen, amqp_->port());
-    log_.write(log_level::info, "the node is ready",
-               {{"node", settings_.node_name},
-                {"version", std::string{product_version}},
-                {"amqp", amqp},
-                {"http", http}});
-    std::string amqps;
-    if (settings_.amqp_tls_listen) {
-      amqps = address_to_use("amqps", *settings_.amqp_tls_listen, amqp_->tls_port());
-    }
-    std::string https;
-    if (settings_.http_tls_listen) {
-      https = address_to_use("https", *settings_.http_tls_listen, http_->tls_endpoints().front().port());
-    }
-    if (const auto certificate = amqp_->certificate()) {
-      log_.write(log_level::info, "the node speaks TLS",
-                 {{"certificate", certificate->first},
-                  {"amqps", amqps.empty() ? "on the port of AMQP" : amqps},
-                  {"https", https.empty() ? "on the port of HTTP" : https}});
-    }
-    if (settings_.format == log_format::text) {
-      std::cout << settings_.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
-                << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps) << "\n  HTTP   " << http
-                << " in a browser; /healthz, /metrics and /api for programs\n"
-                << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n') << "  Data   "
-                << std::filesystem::absolute(settings_.node_data_dir).lexically_normal().string()
-                << "\n  Config "
-                << (settings_.settings_file.empty() ? "built in; `posthorn init` writes a file to change it"
-                                                    : settings_.settings_file)
-                << '\n'
-                << std::flush;
-    }
-    // Behind all that watch_start has said.
-    std::promise<void> is_quiet;
-    asio::post(outside_, [this, &is_quiet] {
-      start_.cancel();
-      is_quiet.set_value();
-    });
-    is_quiet.get_future().wait();
-    notify("READY=1\nSTATUS=ready");
-  }
-
-  void tell_listeners() {
-    std::vector<http::listener_summary> all;
-    const auto add = [&](const char* protocol, const listen_address& at, std::uint16_t port) {
-      all.push_back({protocol, at.host == "*" ? "::" : at.host, port});
-    };
-    add("amqp", settings_.amqp_listen, amqp_->port());
-    if (settings_.amqp_tls_listen) add("amqp/ssl", *settings_.amqp_tls_listen, amqp_->tls_port());
-    add("http", settings_.http_listen, http_->endpoints().front().port());
-    if (metrics_ != nullptr) {
-      const auto at = metrics_->endpoints().front();
-      all.push_back({"http/prometheus", at.address().to_string(), at.port()});
-    }
-    if (settings_.http_tls_listen)
-      add("https", *settings_.http_tls_listen, http_->tls_endpoints().front().port());
-    status_.tell_listeners(std::move(all));
-  }
-
-  // A large store may take longer than a service manager waits for a start. It is told to wait on as long as the node gets on;
-  // one that hangs is ended.
-  void watch_start() {
-    start_.expires_after(start_watch_interval);
-    start_.async_wait([this](boost::system::error_code aborted) {
-      if (aborted || !is_starting_) return;
-      if (const std::uint64_t now = steps_; std::exchange(steps_seen_, now) != now) {
-        const std::uint64_t read = read_, total = std::max<std::uint64_t>(1, to_read_);
-        notify("EXTEND_TIMEOUT_USEC=" + std::to_string(start_extension.count()) +
-                   "\nSTATUS=reading the store: " + std::to_string(read * 100 / total) + " %",
-               notification::may_be_lost);
-        if (const auto at = std::chrono::steady_clock::now(); at >= next_start_log_) {
-          next_start_log_ = at + start_log_interval;
-          log_.write(log_level::info, "the store is being read",
-                     {{"records", std::to_string(read)}, {"of", std::to_string(total)}});
-        }
-      }
-      watch_start();
-    });
+    announce_ready(settings_, doors, log_);
+    start_.end();
   }
 
   // After a burst of messages, the allocator keeps free memory between blocks that are still in use. A node that carried no
@@ -435,11 +323,6 @@ private:
     });
   }
 
-  void notify(std::string_view state, notification how = notification::waits) {
-    if (const auto told = notify_service(state, how); !told)
-      log_.write(log_level::warning, told.error().text);
-  }
-
   void wait_for_signal() {
     signals_.async_wait([this](boost::system::error_code aborted, int signal) {
       if (aborted) return;
@@ -453,15 +336,24 @@ private:
 
   void on_stop_signal(int signal) {
     const std::string name = signal == SIGINT ? "SIGINT" : "SIGTERM";
-    if (is_stopping_) {
+    if (is_signalled_.exchange(true)) {
       log_.write(log_level::warning, name + " again: the node ends at once");
       std::_Exit(128 + signal);
     }
     log_.write(log_level::info, name + ": the node stops");
-    is_stopping_ = true;
-    stop_signal_ = name;
     // Nobody was promised anything yet, and the store is sound at every moment.
     if (is_starting_) std::_Exit(to_int(exit_code::ok));
+    ask_to_stop(name);
+  }
+
+  void on_change_of_cluster() {
+    status_.tell_stage(node_status::stage::changing_cluster);
+    ask_to_stop("a change of its cluster");
+  }
+
+  void ask_to_stop(const std::string& cause) {
+    if (std::exchange(is_stopping_, true)) return;
+    stop_cause_ = cause;
     deadline_.expires_after(stop_time);
     deadline_.async_wait([this](boost::system::error_code aborted) {
       if (aborted) return;
@@ -525,16 +417,21 @@ private:
                {{"certificate", amqp_->certificate()->first}});
   }
 
-  void stop() {
-    notify("STOPPING=1\nSTATUS=stopping");
+  exit_code stop() {
+    tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=starting anew");
     close_http();
-    amqp_->stop(client_timeout);
-    broker_->stop("by " + stop_signal_);
+    const auto has_changed = membership_.record_change();
+    if (amqp_ != nullptr) amqp_->stop(client_timeout);
+    broker_->stop("by " + stop_cause_);
     log_.write(log_level::info, "the node has stopped");
+    if (!has_changed) return fail(exit_code_of(has_changed.error()), has_changed.error().text);
+    starts_anew_ = *has_changed;
+    return exit_code::ok;
   }
 
   // After this no handler looks at the broker any more.
   void close_http() {
+    peers_.detach();
     clients_.detach();
     durable_.detach();
     messages_.stop();
@@ -569,28 +466,39 @@ private:
   // HTTP and signals: one thread, so that their handlers never meet.
   asio::io_context outside_{1};
   asio::signal_set signals_{outside_, SIGTERM, SIGINT, SIGHUP};
-  asio::steady_timer deadline_{outside_}, idle_{outside_}, start_{outside_};
+  asio::steady_timer deadline_{outside_}, idle_{outside_};
   bool is_watching_ = true;   // that thread's; what it is to do for the broker is done only as long
   std::uint64_t moved_ = 0;   // messages, when idle_ last fired
   bool is_stopping_ = false;  // that thread's
-  std::string stop_signal_ = "its program";  // is set before the stop is asked for
+  std::string stop_cause_ = "its program";  // is set before the stop is asked for
   std::atomic<bool> is_starting_ = true;
-  // How far the start is, and what watch_start has seen of it.
-  std::atomic<std::uint64_t> read_ = 0, to_read_ = 0, steps_ = 0;
-  std::uint64_t steps_seen_ = 0;
-  std::chrono::steady_clock::time_point next_start_log_{};
+  std::atomic<bool> is_signalled_ = false;
+  bool starts_anew_ = false;
+  start_watch start_{outside_, log_};
+  const http::run_later later_ = [this](std::function<void()> work) {
+    asio::post(outside_, [this, kept = std::move(work)] {
+      if (is_watching_) kept();
+    });
+  };
+  node_membership membership_{settings_, log_, later_, [this] { on_change_of_cluster(); }};
   std::promise<void> stop_asked_;
   std::unique_ptr<http::live_door> live_door_;
   std::unique_ptr<http::server> http_, metrics_;
   std::unique_ptr<broker> broker_;
   std::unique_ptr<amqp091::server> amqp_;
+  http::passed_handler passed_;  // answers the calls that other nodes pass on
+  node_cluster peers_;
   std::thread outside_thread_;
 };
 
 }  // namespace
 
-int run_node(const settings& chosen, const settings_reader& read_again, const fault_plan& faults) {
-  return running_node{chosen, read_again, faults}.run();
+std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,
+                            const fault_plan& faults) {
+  running_node node{chosen, read_again, faults};
+  const int code = node.run();
+  if (node.starts_anew()) return std::nullopt;
+  return code;
 }
 
 }  // namespace posthorn

@@ -32,7 +32,7 @@ bool ends_with_key(std::string_view name, std::string_view key) {
 std::string unknown_key(std::string_view name) {
   std::string text = "unknown key " + std::string{name};
   if (name.ends_with("cluster_name")) return text + ": the store keeps it: posthorn set_cluster_name NAME";
-  if (name.starts_with("cluster")) return text + ": a node is alone, for there are no clusters yet";
+  if (name.starts_with("cluster_formation")) return text + ": cluster.nodes lists the nodes of a cluster";
   if (const auto ours = name_for_rabbitmq_key(name); !ours.empty()) {
     return text + ": what RabbitMQ calls so is " + std::string{ours} + " here";
   }

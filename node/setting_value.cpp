@@ -298,52 +298,60 @@ bool read(const setting& row, const found_value& found, memory_limit& out) {
   return true;
 }
 
+template <class Enum, std::size_t N>
+bool read_named(const found_value& found, const std::array<std::pair<std::string_view, Enum>, N>& names,
+                Enum& out) {
+  const auto value = named(found, names);
+  if (value) out = *value;
+  return value.has_value();
+}
+
 bool read(const setting&, const found_value& found, certificate_check& out) {
-  const auto value = named(found, certificate_checks);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, certificate_checks, out);
 }
-
 bool read(const setting&, const found_value& found, login_source& out) {
-  const auto value = named(found, login_sources);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, login_sources, out);
 }
-
 bool read(const setting&, const found_value& found, log_level& out) {
-  const auto value = named(found, log_levels);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, log_levels, out);
 }
-
 bool read(const setting&, const found_value& found, log_format& out) {
-  const auto value = named(found, log_formats);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, log_formats, out);
 }
-
 bool read(const setting&, const found_value& found, password_hashing& out) {
-  const auto value = named(found, password_hashings);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, password_hashings, out);
 }
-
 bool read(const setting&, const found_value& found, definitions_time& out) {
-  const auto value = named(found, definitions_times);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, definitions_times, out);
 }
-
 bool read(const setting&, const found_value& found, product_name& out) {
-  const auto value = named(found, product_names);
-  if (value) out = *value;
-  return value.has_value();
+  return read_named(found, product_names, out);
+}
+bool read(const setting&, const found_value& found, prefetch_scope& out) {
+  return read_named(found, prefetch_scopes, out);
 }
 
-bool read(const setting&, const found_value& found, prefetch_scope& out) {
-  const auto value = named(found, prefetch_scopes);
-  if (value) out = *value;
-  return value.has_value();
+bool read(const setting&, const found_value& found, bool& out) {
+  constexpr std::array<std::pair<std::string_view, bool>, 2> truths{{{"true", true}, {"false", false}}};
+  const auto* typed = std::get_if<bool>(&found.value);
+  if (typed != nullptr) out = *typed;
+  return typed != nullptr || read_named(found, truths, out);
+}
+
+// The addresses come with commas between them, or as a list of TOML. One that is named twice counts once.
+bool read(const setting& row, const found_value& found, address_list& out) {
+  const auto* list = std::get_if<std::vector<std::string>>(&found.value);
+  if (list == nullptr && found.text() == nullptr) return false;
+  const auto words = list != nullptr ? *list : words_of(*found.text());
+  address_list all;
+  for (const auto& word : words) {
+    listen_address one;
+    if (word == "none" && words.size() == 1) break;
+    if (!read(row, value_from_text(word), one) || one.port == 0 || one.host == "*") return false;
+    if (std::find(all.begin(), all.end(), one) == all.end()) all.push_back(std::move(one));
+  }
+  out = std::move(all);
+  return true;
 }
 
 }  // namespace
@@ -384,6 +392,12 @@ std::string show(const std::optional<listen_address>& value) {
 std::string show(const metrics_address& value) {
   using enum metrics_address::where;
   return value.kind == elsewhere ? show(value.at) : toml_string(value.kind == nowhere ? "none" : "auto");
+}
+std::string show(bool value) { return value ? "true" : "false"; }
+std::string show(const address_list& value) {
+  std::string out;
+  for (const auto& one : value) out += (out.empty() ? "" : ", ") + to_string(one);
+  return toml_string(out.empty() ? "none" : out);
 }
 std::string show(const site_list& value) {
   std::string out;
@@ -497,6 +511,10 @@ std::string setting::expected() const {
           return R"("none", or HOST:PORT, such as "*:5671")";
         } else if constexpr (std::is_same_v<type, metrics_address>) {
           return R"("auto", "none", or HOST:PORT, such as "*:15692")";
+        } else if constexpr (std::is_same_v<type, address_list>) {
+          return R"("none", or HOST:PORT with commas between them, such as "mq1:25672, mq2:25672")";
+        } else if constexpr (std::is_same_v<type, bool>) {
+          return "true or false";
         } else if constexpr (std::is_same_v<type, site_list>) {
           return R"("none", "*", or sites with commas between them, such as "https://ops.example.org")";
         } else if constexpr (std::is_same_v<type, std::optional<std::filesystem::path>>) {

@@ -72,6 +72,14 @@ void settle_first_user(effective_settings& effective, setting_faults& wrong) {
   }
 }
 
+// A node that was meant for a cluster must not come up alone because one setting is missing.
+void check_cluster(const settings& values, setting_faults& wrong) {
+  if (!values.cluster_listen && (!values.cluster_nodes.empty() || values.cluster_advertise)) {
+    wrong.add(std::string{values.cluster_advertise ? "cluster.advertise" : "cluster.nodes"} +
+              " needs cluster.listen: say with --cluster HOST:PORT where other nodes connect to this one");
+  }
+}
+
 effective_settings defaults(const std::string& host_name) {
   effective_settings effective;
   effective.origins.resize(setting_table().size());
@@ -103,6 +111,7 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   apply_command_line(sources.command_line, effective, wrong);
   take_paths(sources.home, effective.values, wrong);
   settle_first_user(effective, wrong);
+  if (!wrong.any()) check_cluster(effective.values, wrong);
   for (std::size_t i = 0; i < setting_table().size(); ++i) {
     const auto& from = effective.origins[i];
     if (from.kind != origin_kind::rabbitmq) continue;

@@ -38,6 +38,9 @@ struct listen_address {
 // "HOST:PORT", with an IPv6 host in brackets.
 [[nodiscard]] std::string to_string(const listen_address& address);
 
+// The nodes that form a cluster.
+using address_list = std::vector<listen_address>;
+
 struct byte_size {
   std::uint64_t bytes = 0;
 
@@ -160,6 +163,12 @@ struct settings {
   definitions_time access_definitions_at = definitions_time::first_start;
   password_hashing access_password_hash = password_hashing::argon2id;
 
+  std::optional<listen_address> cluster_listen, cluster_advertise;
+  address_list cluster_nodes;
+  std::optional<std::filesystem::path> cluster_secret_file, cluster_certificate, cluster_key, cluster_ca;
+  std::chrono::milliseconds cluster_down_after{};
+  bool cluster_keeps_queues = true;
+
   std::uint64_t threads_io = 0;
   std::uint64_t threads_actors = 0;
 
@@ -178,7 +187,7 @@ using setting_member =
                  login_source settings::*, product_name settings::*, prefetch_scope settings::*,
                  object_name settings::*, std::optional<hidden_text> settings::*,
                  definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
-                 site_list settings::*>;
+                 site_list settings::*, address_list settings::*, bool settings::*>;
 
 // One row of the table.
 struct setting {

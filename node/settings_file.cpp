@@ -40,6 +40,11 @@ void flatten(const toml::table& from, const std::string& prefix, std::vector<fil
     if (const auto* text = node.as_string()) found.value = text->get();
     if (const auto* number = node.as_integer()) found.value = number->get();
     if (const auto* number = node.as_floating_point()) found.value = number->get();
+    if (const auto* truth = node.as_boolean()) found.value = truth->get();
+    if (const auto* list = node.as_array()) {
+      auto& texts = found.value.emplace<std::vector<std::string>>();
+      for (const auto& item : *list) texts.push_back(item.value_or(std::string{}));
+    }
     if (found.text() != nullptr) {
       found.shown = toml_string(*found.text());
     } else {

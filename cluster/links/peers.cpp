@@ -33,7 +33,11 @@ void peers::on_secure(connection& from) {
 void peers::on_hello(connection& from) {
   const auto& theirs = from.other();
   const auto store = theirs.node.store;
-  if (const auto matched = check_match(self_, theirs); !matched) return from.part(matched.error());
+  if (const auto matched = check_match(self_, theirs); !matched) {
+    if (auto* known = find(store); known != nullptr && known->who.process == theirs.process)
+      end(*known, severity::info, matched.error().text);
+    return from.part(matched.error());
+  }
   if (store == self_.node.store || store == store_id{}) return from.part(store);
   auto& known = peers_[store];
   if (known.who.process != theirs.process) {

@@ -31,6 +31,7 @@ class cluster_view;
 class dashboard_pages;
 class durable_view;
 class live_door;
+class membership_view;
 class stream_view;
 class trace_view;
 class running_imports;
@@ -52,6 +53,7 @@ struct node_parts {
   durable_view* durable = nullptr;         // null: there are no durable actors to be seen
   const stream_view* streams = nullptr;    // null: there are no streams to be seen
   cluster_view* cluster = nullptr;         // null: the node is alone
+  membership_view* membership = nullptr;   // null: the node cannot join or leave a cluster
 };
 
 // Runs something on the HTTP server's threads.

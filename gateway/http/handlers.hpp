@@ -80,6 +80,8 @@ response list_global_parameters(const call& asked);
 response show_global_parameter(const call& asked);
 void set_global_parameter(const call& asked, const responder& answer);
 void delete_global_parameter(const call& asked, const responder& answer);
+void join_cluster(const call& asked, const responder& answer);
+void leave_cluster(const call& asked, const responder& answer);
 void set_cluster_name(const call& asked, const responder& answer);
 
 // clients.cpp

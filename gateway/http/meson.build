@@ -10,6 +10,7 @@ http = static_library('http',
   'call.cpp', 'login.cpp', 'management.cpp', 'pages.cpp', 'policy_plan.cpp', 'route.cpp', 'routes.cpp', 'routing_plan.cpp', 'sign_in.cpp',
   'live_answer.cpp', 'live_client.cpp', 'live_door.cpp', 'live_pictures.cpp', 'live_tree.cpp', 'live_want.cpp',
   # one file for each resource
+  'membership.cpp',
   'actors.cpp', 'alarms.cpp', 'bindings.cpp', 'clients.cpp', 'definitions.cpp', 'definitions_import.cpp', 'delayed.cpp', 'exchanges.cpp', 'health.cpp',
   'limits.cpp', 'logins.cpp', 'mail.cpp', 'message_filter.cpp', 'messages.cpp', 'overview.cpp', 'parameters.cpp', 'permissions.cpp', 'policies.cpp', 'queues.cpp', 'replicas.cpp', 'users.cpp', 'vhosts.cpp',
   'client_totals.cpp', 'durable.cpp', 'given_values.cpp', 'streams.cpp', 'trace.cpp',

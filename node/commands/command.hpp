@@ -35,6 +35,7 @@ void add_top(CLI::App& app, command_context& context);
 void add_actors(CLI::App& app, command_context& context);
 void add_messages(CLI::App& app, command_context& context);
 void add_alarms(CLI::App& app, command_context& context);
+void add_cluster(CLI::App& app, command_context& context);
 void add_events(CLI::App& app, command_context& context);
 void add_declarations(CLI::App& app, command_context& context);
 // These three add verbs to the groups of `add_actors` and `add_declarations`, and are called after them.

@@ -1,0 +1,25 @@
+// How the management API makes this node join a cluster, or leave it.
+//
+// Threads   is called on the HTTP server's thread, and answers there.
+#pragma once
+
+#include "mailbox/result.hpp"
+
+#include <functional>
+#include <string>
+
+namespace posthorn::http {
+
+class membership_view {
+public:
+  // The answer names the folder in which the present store will lie. The node starts anew behind it.
+  using outcome = std::function<void(const result<std::string>&)>;
+
+  virtual ~membership_view() = default;
+
+  virtual void join(const std::string& address, outcome answer) = 0;
+  // `is_forced`: the node leaves although the cluster loses queues or actors with it.
+  virtual void leave(bool is_forced, outcome answer) = 0;
+};
+
+}  // namespace posthorn::http

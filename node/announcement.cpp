@@ -1,0 +1,74 @@
+#include "node/announcement.hpp"
+
+#include "gateway/version.hpp"
+
+#include <iostream>
+
+namespace posthorn {
+namespace {
+
+// Where clients on this machine find it: nobody can connect to "*".
+std::string address_to_use(const std::string& scheme, const listen_address& wanted, std::uint16_t port) {
+  const bool is_any = wanted.host == "*" || wanted.host == "0.0.0.0" || wanted.host == "::";
+  return scheme + "://" + to_string(listen_address{is_any ? "127.0.0.1" : wanted.host, port});
+}
+
+}  // namespace
+
+std::vector<http::listener_summary> listeners_of(const settings& chosen, const open_doors& doors) {
+  std::vector<http::listener_summary> all;
+  const auto add = [&](const char* protocol, const listen_address& at, std::uint16_t port) {
+    all.push_back({protocol, at.host == "*" ? "::" : at.host, port});
+  };
+  add("amqp", chosen.amqp_listen, doors.amqp.port());
+  if (chosen.amqp_tls_listen) add("amqp/ssl", *chosen.amqp_tls_listen, doors.amqp.tls_port());
+  add("http", chosen.http_listen, doors.management.endpoints().front().port());
+  if (doors.metrics != nullptr) {
+    const auto at = doors.metrics->endpoints().front();
+    all.push_back({"http/prometheus", at.address().to_string(), at.port()});
+  }
+  if (chosen.http_tls_listen)
+    add("https", *chosen.http_tls_listen, doors.management.tls_endpoints().front().port());
+  if (!doors.cluster.empty()) add("clustering", *chosen.cluster_listen, chosen.cluster_listen->port);
+  return all;
+}
+
+void announce_ready(const settings& chosen, const open_doors& doors, node_log& log) {
+  const auto http = address_to_use("http", chosen.http_listen, doors.management.endpoints().front().port());
+  const auto amqp = address_to_use("amqp", chosen.amqp_listen, doors.amqp.port());
+  log.write(log_level::info, "the node is ready",
+            {{"node", chosen.node_name},
+             {"version", std::string{product_version}},
+             {"amqp", amqp},
+             {"http", http}});
+  std::string amqps;
+  if (chosen.amqp_tls_listen) {
+    amqps = address_to_use("amqps", *chosen.amqp_tls_listen, doors.amqp.tls_port());
+  }
+  std::string https;
+  if (chosen.http_tls_listen) {
+    https = address_to_use("https", *chosen.http_tls_listen, doors.management.tls_endpoints().front().port());
+  }
+  if (const auto certificate = doors.amqp.certificate()) {
+    log.write(log_level::info, "the node speaks TLS",
+              {{"certificate", certificate->first},
+               {"amqps", amqps.empty() ? "on the port of AMQP" : amqps},
+               {"https", https.empty() ? "on the port of HTTP" : https}});
+  }
+  if (chosen.format == log_format::text) {
+    std::cout << chosen.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
+              << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps) << "\n  HTTP   " << http
+              << " in a browser; /healthz, /metrics and /api for programs\n"
+              << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')
+              << (doors.cluster.empty() ? std::string{}
+                                        : "  Nodes  " + doors.cluster + " for the others of its cluster\n")
+              << "  Data   " << std::filesystem::absolute(chosen.node_data_dir).lexically_normal().string()
+              << "\n  Config "
+              << (chosen.settings_file.empty() ? "built in; `posthorn init` writes a file to change it"
+                                               : chosen.settings_file)
+              << '\n'
+              << std::flush;
+  }
+}
+
+}  // namespace posthorn

@@ -1,0 +1,22 @@
+// A node that is ready tells where its doors are: in the log, on the terminal, and to the management API.
+#pragma once
+
+#include "gateway/amqp091/server.hpp"
+#include "gateway/http/broker_view.hpp"
+#include "gateway/http/server.hpp"
+#include "node/log.hpp"
+
+namespace posthorn {
+
+struct open_doors {
+  const amqp091::server& amqp;
+  const http::server& management;
+  const http::server* metrics = nullptr;  // null: they have no port of their own
+  std::string cluster{};                  // other nodes reach this one there; empty: it is alone
+};
+
+[[nodiscard]] std::vector<http::listener_summary> listeners_of(const settings& chosen,
+                                                               const open_doors& doors);
+void announce_ready(const settings& chosen, const open_doors& doors, node_log& log);
+
+}  // namespace posthorn

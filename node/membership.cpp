@@ -1,0 +1,207 @@
+#include "node/membership.hpp"
+
+#include "actors/durable/actor_registry.hpp"
+#include "actors/other_nodes.hpp"
+#include "cluster/links/probe.hpp"
+#include "mailbox/readable_text.hpp"
+#include "node/part_settings.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+namespace {
+
+// Names what lives on this node: "the queues 'a', 'b' and durable actors". Empty: there is nothing.
+std::string residents_of(const broker& running, bool durable_only) {
+  constexpr std::size_t named_max = 5;
+  const auto& node = running.context();
+  std::vector<std::string> names;
+  for (const auto& vhost : running.vhosts()) {
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+      if (!queue->of_actor && node.is_home(queue->id) && (!durable_only || (queue->durable && !queue->owner)))
+        names.push_back(queue->name);
+    });
+  }
+  std::sort(names.begin(), names.end());
+  std::string out;
+  for (std::size_t i = 0; i < std::min(named_max, names.size()); ++i)
+    out += (i != 0 ? ", " : names.size() == 1 ? "the queue " : "the queues ") + in_quotes(names[i]);
+  if (names.size() > named_max) out += " and " + std::to_string(names.size() - named_max) + " more";
+  if (const auto actors = node.store.actor_paths(actor_registry::path_of(""), "", 1);
+      !actors || !actors->empty())
+    out += out.empty() ? "durable actors" : ", and durable actors";
+  return out;
+}
+
+error change_under_way() {
+  return overloaded("the node is joining or leaving already: ask again in a moment");
+}
+
+}  // namespace
+
+node_membership::node_membership(const settings& chosen, node_log& log, http::run_later later,
+                                 std::function<void()> on_change)
+    : directory_{chosen.node_data_dir},
+      cluster_{cluster_settings_of(chosen)},
+      log_{log},
+      later_{std::move(later)},
+      on_change_{std::move(on_change)} {}
+
+node_membership::~node_membership() {
+  if (prober_.joinable()) prober_.join();
+}
+
+result<void> node_membership::settle_store() {
+  do {
+    const auto former = complete_store_change(directory_);
+    if (!former) return former.error();
+    if (*former) {
+      log_.write(log_level::warning,
+                 "the node goes on with another store; delete the former one when nobody needs it",
+                 {{"former", (*former)->string()}});
+    }
+    auto read = read_cluster_choice(directory_);
+    if (!read) return read.error();
+    choice_ = std::move(*read);
+  } while (!cluster_ && gives_up_joining("it was started without --cluster"));
+  return {};
+}
+
+bool node_membership::is_joining() const {
+  std::error_code failure;
+  return choice_ && !choice_->joins.empty() && !std::filesystem::exists(directory_ / member_file, failure) &&
+         !failure;
+}
+
+bool node_membership::gives_up_joining(const std::string& why) {
+  if (!is_joining()) return false;
+  const auto decided = decide_store_return(directory_);
+  log_.write(log_level::error,
+             "the node cannot join " + choice_->joins + ": " + why + "; " +
+                 (decided ? "it goes back to the store that it had" : decided.error().text));
+  return decided.has_value();
+}
+
+result<void> node_membership::prepare(broker_settings& wanted) {
+  if (!cluster_) return {};
+  if (auto checked = cluster::check_credentials(*cluster_); !checked) return checked;
+  if (choice_ && choice_->joins.empty()) {
+    log_.write(log_level::warning,
+               "the node has left its cluster and runs alone, whatever its settings say: `posthorn cluster "
+               "join HOST:PORT` "
+               "makes it a member again");
+    return {};
+  }
+  if (choice_) cluster_->nodes = {choice_->joins};
+  part_ = cluster::cluster_node::prepare(*cluster_, wanted, [this] { on_removed(); });
+  return {};
+}
+
+void node_membership::serve(broker& running) {
+  broker_ = &running;
+  if (part_ != nullptr) part_->serve(running);
+}
+
+std::string node_membership::address() const {
+  if (part_ == nullptr) return {};
+  const auto all = part_->group().members();
+  const auto* self = all->find(all->self);
+  return self != nullptr ? self->address : std::string{};
+}
+
+result<bool> node_membership::record_change() {
+  if (is_removed_) next_ = cluster_choice{};
+  if (!next_) return false;
+  if (const auto decided = decide_store_change(directory_, *next_, *broker_->access()); !decided)
+    return decided.error();
+  return true;
+}
+
+result<void> node_membership::may_join() const {
+  if (!cluster_)
+    return refused(
+        "this node has no cluster settings: start it with --cluster HOST:PORT and the cluster's "
+        "--cluster-secret-file");
+  if (part_ != nullptr && part_->group().members()->members.size() > 1)
+    return refused(
+        "this node is in a cluster with others: `posthorn cluster leave` takes it out of that one");
+  if (const auto own = residents_of(*broker_, false); !own.empty()) {
+    return refused(
+        "this node has " + own +
+        ", and a node joins with an empty store: delete what it has, or let the other nodes join this one");
+  }
+  return {};
+}
+
+void node_membership::join(const std::string& address, outcome answer) {
+  if (asked_ || next_) return answer(change_under_way());
+  if (const auto allowed = may_join(); !allowed) return answer(allowed.error());
+  asked_ = std::move(answer);
+  if (prober_.joinable()) prober_.join();  // It has given its answer.
+  prober_ = std::thread{[this, address] {
+    later_([this, address, found = cluster::probe(*cluster_, address)] { on_probed(address, found); });
+  }};
+}
+
+void node_membership::on_probed(const std::string& address, const result<cluster::node_identity>& found) {
+  const auto cannot = "cannot join " + one_line(address.substr(0, 300)) + ": ";
+  if (!found) return refuse({found.error().code, cannot + found.error().text});
+  if (part_ != nullptr && found->cluster == part_->group().members()->cluster)
+    return refuse(refused(cannot + "that is this node itself; name a node of the other cluster"));
+  if (found->name == broker_->node_name())
+    return refuse(refused(cannot + "it is called " + in_quotes(found->name) +
+                          ", too: give this node another --node-name"));
+  if (found->cluster == cluster::cluster_id{})
+    return refuse(overloaded(cannot + "it still waits for its own cluster: ask again when it is ready"));
+  // Clients and other nodes went on meanwhile.
+  if (const auto allowed = may_join(); !allowed) return refuse(allowed.error());
+  log_.write(log_level::info, "the node stops, to join the cluster of " + address);
+  change_to({address});
+}
+
+void node_membership::leave(bool is_forced, outcome answer) {
+  if (asked_ || next_) return answer(change_under_way());
+  if (part_ == nullptr) return answer(refused("this node is alone: there is no cluster to leave"));
+  if (const auto own = residents_of(*broker_, true); !is_forced && !own.empty()) {
+    return answer(refused(
+        "this node has " + own +
+        ", which would be gone with all messages: delete what it has, or leave with --force (?force=true)"));
+  }
+  if (!is_forced && part_->outbox_count() != 0) {
+    return answer(refused(
+        "messages wait on this node for other nodes, and would be gone: start those nodes, or leave with "
+        "--force (?force=true)"));
+  }
+  asked_ = std::move(answer);
+  part_->network().post([this] {
+    const auto all = part_->group().members();
+    if (all->members.size() == 1) return on_removed();
+    part_->group().remove(all->self, [this](const result<void>& done) {
+      if (done) return on_removed();
+      later_([this, why = done.error()] { refuse(why); });
+    });
+  });
+}
+
+// Runs on the cluster's thread.
+void node_membership::on_removed() {
+  if (is_removed_.exchange(true)) return;
+  log_.write(log_level::warning,
+             "the node is no member of its cluster any more: it closes its clients, and starts anew alone");
+  later_([this] { change_to({}); });
+}
+
+void node_membership::refuse(const error& why) {
+  if (const auto answer = std::exchange(asked_, nullptr)) answer(why);
+}
+
+void node_membership::change_to(cluster_choice next) {
+  next_ = std::move(next);
+  std::error_code ignored;
+  if (const auto answer = std::exchange(asked_, nullptr))
+    answer(
+        std::filesystem::absolute(place_for_former_store(directory_), ignored).lexically_normal().string());
+  on_change_();
+}
+
+}  // namespace posthorn

@@ -1,0 +1,71 @@
+// Whether this daemon belongs to a cluster, and how that changes. A node's number is fixed before its broker starts, so a node
+// that joins, leaves or was forgotten stops in order and starts anew with another store (node/store_change.hpp).
+//
+// Threads   the one that starts and stops the node, except for `join` and `leave`, which run on that of HTTP.
+#pragma once
+
+#include "actors/broker.hpp"
+#include "cluster/cluster_node.hpp"
+#include "gateway/http/call.hpp"
+#include "gateway/http/membership_view.hpp"
+#include "node/log.hpp"
+#include "node/store_change.hpp"
+
+#include <atomic>
+#include <thread>
+
+namespace posthorn {
+
+class node_membership final : public http::membership_view {
+public:
+  // `on_change` is called on HTTP's thread, and has the node stopped.
+  node_membership(const settings& chosen, node_log& log, http::run_later later,
+                  std::function<void()> on_change);
+  ~node_membership() override;
+
+  // Completes a change of the store that was decided, and reads what the last change chose.
+  result<void> settle_store();
+  // Makes the broker one of a cluster, if it is to be. An error is a wrong setting.
+  result<void> prepare(broker_settings& wanted);
+  // Null: the node is alone.
+  [[nodiscard]] cluster::cluster_node* part() const noexcept { return part_.get(); }
+  // Other nodes reach this one there. Empty: it is alone.
+  [[nodiscard]] std::string address() const;
+  // The store has its users from a cluster, so the node makes no first one.
+  [[nodiscard]] bool has_changed_store() const noexcept { return choice_.has_value(); }
+  // The broker could not start. If that was to complete a join, the old store is to come back, and this says so.
+  [[nodiscard]] bool gives_up_joining(const std::string& why);
+  // Waits for the cluster, if there is one.
+  void serve(broker& running);
+  [[nodiscard]] bool is_removed() const noexcept { return is_removed_; }
+  // Is called when HTTP has stopped, and before the broker does. True: the next start has another store.
+  result<bool> record_change();
+
+  void join(const std::string& address, outcome answer) override;
+  void leave(bool is_forced, outcome answer) override;
+
+private:
+  [[nodiscard]] bool is_joining() const;
+  [[nodiscard]] result<void> may_join() const;
+  void on_probed(const std::string& address, const result<cluster::node_identity>& found);
+  void on_removed();
+  void refuse(const error& why);
+  void change_to(cluster_choice next);
+
+  const std::filesystem::path directory_;
+  std::optional<cluster_settings> cluster_;
+  node_log& log_;
+  const http::run_later later_;
+  const std::function<void()> on_change_;
+  std::optional<cluster_choice> choice_;
+  std::shared_ptr<cluster::cluster_node> part_;
+  broker* broker_ = nullptr;  // is set before HTTP lets anybody in
+  std::atomic<bool> is_removed_ = false;
+
+  // These belong to HTTP's thread for as long as it serves.
+  outcome asked_;
+  std::optional<cluster_choice> next_;
+  std::thread prober_;
+};
+
+}  // namespace posthorn

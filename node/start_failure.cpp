@@ -1,0 +1,49 @@
+#include "node/start_failure.hpp"
+
+#include "node/first_start.hpp"
+
+#include <unistd.h>
+
+namespace posthorn {
+
+exit_code exit_code_of(const error& failure) {
+  switch (failure.code) {
+    case errc::corrupted: return exit_code::data_damaged;
+    case errc::overloaded: return exit_code::no_room;
+    case errc::refused:
+    case errc::unreachable: break;
+  }
+  return exit_code::unavailable;
+}
+
+exit_code exit_code_of_port(const error& failure) {
+  return failure.code == errc::refused ? exit_code::no_permission : exit_code_of(failure);
+}
+
+std::optional<start_failure> prepare_data_directory(const std::filesystem::path& directory) {
+  std::error_code failure;
+  std::filesystem::create_directories(directory, failure);
+  if (!failure && !std::filesystem::is_directory(directory, failure) && !failure) {
+    failure = std::make_error_code(std::errc::not_a_directory);
+  }
+  const bool is_forbidden =
+      failure == std::errc::permission_denied || failure == std::errc::operation_not_permitted;
+  if (failure) {
+    const bool is_full = failure == std::errc::no_space_on_device;
+    return start_failure{is_forbidden ? exit_code::no_permission
+                         : is_full    ? exit_code::no_room
+                                      : exit_code::cannot_create,
+                         "cannot make the data directory " + directory.string() + ": " + failure.message() +
+                             "; choose another with --data-dir"};
+  }
+  if (::access(directory.c_str(), R_OK | W_OK | X_OK) != 0) {
+    return start_failure{exit_code::no_permission,
+                         "the data directory " + directory.string() +
+                             " may not be read and written by this user: change its owner, or "
+                             "choose another with --data-dir"};
+  }
+  if (const auto whose = foreign_store(directory)) return start_failure{exit_code::no_permission, *whose};
+  return std::nullopt;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,45 @@
+// A node that joins or leaves a cluster goes on with another store. The old one is moved aside, and never deleted.
+//
+//   next-store/            holds what is to take the store's place. The change is decided when the folder gets this name.
+//   next-store/former/     takes the old store, file by file, and is then renamed:
+//   former-store-N/        is a data directory as the node left it.
+//   cluster-choice         says "alone" or "join HOST:PORT", and counts more than cluster.nodes.
+//
+// Each step is a rename, so the next start completes a change wherever a crash has cut it off.
+//
+// Threads   the one that starts and stops the node; it waits for the disk.
+#pragma once
+
+#include "access/access_registry.hpp"
+#include "mailbox/result.hpp"
+
+#include <filesystem>
+#include <optional>
+#include <string>
+
+namespace posthorn {
+
+struct cluster_choice {
+  static constexpr const char* file_name = "cluster-choice";
+
+  std::string joins{};  // is empty if the node has left
+};
+
+// Nothing: the node has never joined or left by a command.
+[[nodiscard]] result<std::optional<cluster_choice>> read_cluster_choice(
+    const std::filesystem::path& directory);
+
+// The next change moves the store to this folder.
+[[nodiscard]] std::filesystem::path place_for_former_store(const std::filesystem::path& directory);
+
+// A node that leaves takes the users and virtual hosts of `access` along. One that joins begins with nothing.
+[[nodiscard]] result<void> decide_store_change(const std::filesystem::path& directory,
+                                               const cluster_choice& choice, const access_registry& access);
+// Decides that the store which was last moved aside comes back.
+[[nodiscard]] result<void> decide_store_return(const std::filesystem::path& directory);
+
+// Carries out what was decided, while no store is open. Returns where it has moved a store, if it has.
+[[nodiscard]] result<std::optional<std::filesystem::path>> complete_store_change(
+    const std::filesystem::path& directory);
+
+}  // namespace posthorn
