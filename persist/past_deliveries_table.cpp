@@ -21,7 +21,9 @@ constexpr std::uint16_t is_out = 0x8000;
 // messages may share one, if more than 2^31 mailboxes or 2^32 messages lie between them: the record says which it is.
 constexpr std::uint64_t is_message = std::uint64_t{1} << 63;
 id_key key_of(mailbox_id mailbox, sequence at) noexcept {
-  return id_key{is_message | mailbox.value << 32 | (at.value & UINT32_MAX)};
+  // A node and the schema of its cluster both count from 1.
+  const std::uint64_t apart = source_of(mailbox) == id_source::schema ? 1U << 30 : 0;
+  return id_key{is_message | (mailbox.value ^ apart) << 32 | (at.value & UINT32_MAX)};
 }
 
 char* put(char* to, const past_deliveries::returned_message& m) noexcept {
