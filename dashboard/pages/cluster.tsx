@@ -2,6 +2,7 @@
 
 import { apiPath, ask } from '../app/api';
 import { isAdministrator } from '../app/session';
+import { isNarrow } from '../app/settings';
 import { type ClusterState, lagOf, type Member, troubleOf, verdictOf } from '../live/cluster';
 import { usePath } from '../live/polled';
 import { hello } from '../live/socket';
@@ -37,6 +38,9 @@ function Alone() {
 
 function Members({ cluster }: { cluster: ClusterState }) {
   const { kind, title, detail } = verdictOf(cluster);
+  // A phone shows two cards at a time, so those in trouble come first there.
+  const rank = (one: Member) => (isNarrow.value && troubleOf(one) ? 0 : 1);
+  const shown = [...cluster.nodes].sort((a, b) => rank(a) - rank(b));
   return (
     <div class="overview cluster">
       <h2 class="headline">
@@ -45,14 +49,14 @@ function Members({ cluster }: { cluster: ClusterState }) {
       </h2>
       <p class="about">{detail}</p>
       <ul class="members">
-        {cluster.nodes.map(one => (
+        {shown.map(one => (
           <Card key={one.number} member={one} cluster={cluster} />
         ))}
       </ul>
       <p class="hint">
-        Cluster {shortened(cluster.name)}, term {count(cluster.term)}. Every node has the schema: users, policies,
-        exchanges and bindings. A queue lives on one node; dead letters and other messages for it wait in the outbox of
-        theirs until it has them.
+        The cluster is called {shortened(cluster.name)}, and is in term {count(cluster.term)}. <b>Outbox</b> counts dead
+        letters and other messages that wait for another node. <b>Schema lag</b> counts the changes to queues,
+        exchanges, users and policies that a node has yet to follow.
       </p>
     </div>
   );
@@ -86,8 +90,8 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
       </p>
       <Strip
         figures={{
-          queues: count(member.queues),
-          connections: known(member.connections),
+          [member.queues === 1 ? 'queue' : 'queues']: count(member.queues),
+          [member.connections === 1 ? 'connection' : 'connections']: known(member.connections),
           outbox: known(member.outbox),
           'schema lag': known(lag),
         }}
@@ -156,7 +160,7 @@ function Forget({ member }: { member: Member }) {
   return (
     <Sheet
       title={`Forget ${name}`}
-      verb={member.queues > 0 ? `Forget it and ${queues}` : 'Forget it'}
+      verb={member.queues > 0 ? `Forget, delete ${queues}` : 'Forget it'}
       isDangerous
       typed={member.name}
       run={async () => {

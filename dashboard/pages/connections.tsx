@@ -11,7 +11,7 @@ import type { Rate } from '../live/queue';
 import { Open } from '../parts/act';
 import { figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
-import { nodeColumn, onNode } from '../parts/node';
+import { onNode, withNode } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
@@ -142,7 +142,7 @@ export function Connections() {
       </div>
       <Table
         label="Connections"
-        columns={[columns[0]!, ...vhostColumn, ...nodeColumn<Connection>(), ...columns.slice(1)]}
+        columns={[columns[0]!, ...vhostColumn, ...withNode(columns.slice(1))]}
         list={list}
         keyOf={one => one.name}
         hrefOf={one => link('connections', one.name)}

@@ -6,7 +6,7 @@ import { useList } from '../live/lists';
 import { type QueueRow, queueColumns } from '../live/queue';
 import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
-import { NodeIsDown, nodeColumn } from '../parts/node';
+import { NodeIsDown, withNode } from '../parts/node';
 import { openSheet } from '../parts/sheet';
 import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
@@ -105,7 +105,7 @@ export function Queues() {
       </div>
       <Table
         label="Queues"
-        columns={[columns[0]!, ...vhostColumn, ...nodeColumn<QueueRow>(), ...columns.slice(1)]}
+        columns={[columns[0]!, ...vhostColumn, ...withNode(columns.slice(1))]}
         list={list}
         keyOf={keyOf}
         hrefOf={hrefOf}

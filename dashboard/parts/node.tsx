@@ -15,8 +15,13 @@ export function NodeIsDown({ node }: { node: string }) {
   );
 }
 
-export function nodeColumn<Row extends { node: string; state?: string }>(): Column<Row>[] {
+/** Puts the column Node in front of these, which give way so much earlier on a narrow screen. */
+export function withNode<Row extends { node: string; state?: string }>(columns: Column<Row>[]): Column<Row>[] {
+  if (!hello.value?.clustered) return columns;
   const cell = (row: Row) =>
     row.state === 'down' ? <NodeIsDown node={row.node} /> : <span class="muted">{shortened(row.node, 30)}</span>;
-  return hello.value?.clustered ? [{ title: 'Node', sort: 'node', width: 'minmax(104px, 1fr)', cell }] : [];
+  return [
+    { title: 'Node', sort: 'node', width: 'minmax(104px, 1fr)', from: 720, cell },
+    ...columns.map(one => ({ ...one, from: one.from ? one.from + 120 : 0 })),
+  ];
 }

@@ -20,7 +20,7 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
   await page.getByRole('heading', { name: 'All 3 nodes run' }).waitFor();
   await page.getByText('The majority survives the loss of 1 node').waitFor();
   assert.equal(await page.getByText('leader', { exact: true }).count(), 1);
-  assert.match(await card.innerText(), /1\s+queues[\s\S]*mq[12][\s\S]*mq[12]/);
+  assert.match(await card.innerText(), /1\s+queue\b[\s\S]*mq[12][\s\S]*mq[12]/);
   assert.equal(await page.getByRole('button', { name: 'Forget…' }).count(), 0);
   await visit(page, '/queues');
   await page.getByRole('row', { name: /mq3 classic 2/ }).waitFor();
@@ -35,7 +35,7 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
 
   await card.getByRole('button', { name: 'Forget…' }).click();
   await page.getByRole('dialog').getByText(markup).waitFor();
-  const confirm = page.getByRole('button', { name: 'Forget it and 1 queue' });
+  const confirm = page.getByRole('button', { name: 'Forget, delete 1 queue' });
   assert.ok(await confirm.isDisabled());
   await page.getByRole('dialog').getByRole('textbox').fill('mq3');
   await confirm.click();
