@@ -294,7 +294,6 @@ private:
   void announce() {
     const open_doors doors{*amqp_, *http_, metrics_.get(), membership_.address()};
     status_.tell_listeners(listeners_of(settings_, doors));
-    status_.attach(*broker_, amqp_.get(), &peers_);
     administration_.attach(*broker_);
     messages_.attach(*broker_);
     topology_.attach(*broker_);
@@ -304,6 +303,7 @@ private:
     durable_.attach(*broker_);
     live_.attach(*broker_);
     peers_.open({&status_, amqp_.get(), passed_});
+    status_.attach(*broker_, amqp_.get(), &peers_);  // /healthz says "ok" from here on
     http_->use_tls(amqp_->tls());  // the same as on the port of AMQP, if the files changed meanwhile
     is_starting_ = false;
     announce_ready(settings_, doors, log_);

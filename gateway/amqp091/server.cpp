@@ -20,7 +20,16 @@ using boost::asio::ip::tcp;
 
 // The version of RabbitMQ whose behaviour docs/amqp.md compares with ours.
 
-std::string make_server_properties(const std::string& node_name, const server_settings& settings) {
+// A node alone gives its own name, and a cluster that of its oldest member.
+std::string name_of_cluster(const broker& node) {
+  const auto& context = node.context();
+  for (node_number older{}; context.others != nullptr && older < context.number; ++older.value) {
+    if (auto name = context.others->name_of(older); !name.empty()) return name;
+  }
+  return node.node_name();
+}
+
+std::string make_server_properties(const std::string& cluster_name, const server_settings& settings) {
   field_table capabilities;
   for (const auto* name : {"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
                            "consumer_cancel_notify", "connection.blocked", "consumer_priorities",
@@ -29,7 +38,7 @@ std::string make_server_properties(const std::string& node_name, const server_se
   }
   field_table properties;
   properties.add("capabilities", field_value::of_table(std::move(capabilities)));
-  properties.add("cluster_name", field_value::of_string(node_name));
+  properties.add("cluster_name", field_value::of_string(cluster_name));
   properties.add("copyright", field_value::of_string("Posthorn contributors"));
   properties.add("information", field_value::of_string("This is Posthorn " + settings.version +
                                                        ", which speaks as RabbitMQ " +
@@ -63,7 +72,7 @@ void serve(boost::asio::io_context& io, caf::actor_system& system) {
 
 struct server::impl {
   impl(broker& node, const server_settings& settings)
-      : context{node, settings, make_server_properties(node.node_name(), settings), {}, {}, {}, {}} {}
+      : context{node, settings, make_server_properties(name_of_cluster(node), settings), {}, {}, {}, {}} {}
 
   server_context context;
 

@@ -126,7 +126,7 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
   for (const auto& one : cluster.members) {
     if (one.is_self) continue;
     if (!one.is_running) {
-      out.push_back({"node_down", one.name, "the node is down or cut off, and its queues cannot be used",
+      out.push_back({"node_down", one.name, "it has stopped or is cut off, and its queues cannot be used",
                      "start it again; if it is gone for good, see `posthorn cluster forget --help`",
                      one.down_since});
     }

@@ -105,7 +105,7 @@ void questions::end_overdue() {
   for (const auto& [id, one] : open_) {
     if (one.until <= now) ended.push_back(id);
   }
-  for (const auto id : ended) fail(id, "does not answer in time; an order may still be carried out");
+  for (const auto id : ended) fail(id, "does not answer in time, though it may yet act");
 }
 
 }  // namespace posthorn::peers

@@ -40,11 +40,7 @@ def metric(node, series):
 
 
 def formed(t, count=3, **arguments):
-    """A node counts as running a moment before its doors are open."""
-    group = cluster(t, count, options=["--password-hash", "sha256"], **arguments)
-    for node in group:
-        poll("all nodes answer", lambda node=node: all(each["answers"] for each in node.api("GET", "cluster")["nodes"]))
-    return group
+    return cluster(t, count, options=["--password-hash", "sha256"], **arguments)
 
 
 def test_a_node_alone_says_so(t):
@@ -68,7 +64,8 @@ def test_every_node_tells_the_same_of_the_members(t):
     equal(sorted((each["name"], each["peer_port"]) for each in mq1.api("GET", "nodes/mq2")["cluster_links"]),
           [("mq1", mq1.cluster_port), ("mq3", mq3.cluster_port)])
     require("'mq3'" in mq1.api("GET", "nodes/mq9", status=404)["reason"], "a wrong name gets the right ones")
-    equal(len({node.api("GET", "cluster-name")["name"] for node in group}), 1)
+    equal(len({node.api("GET", "cluster-name")["name"] for node in group} |
+              {node.connect().start.server_properties["cluster_name"] for node in group}), 1)
     mq2.api("PUT", "cluster-name", {"name": "shop"}, 204)
     equal([node.api("GET", "overview")["cluster_name"] for node in group], ["shop"] * 3)
     equal({each["node"]: each["port"] for each in mq1.api("GET", "overview")["listeners"] if each["protocol"] == "amqp"},
