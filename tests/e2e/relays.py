@@ -20,18 +20,28 @@ from ports import free_port
 KINDS = ("reset", "mid-frame", "swallow", "stall")
 
 
+def inode_of(source_port, target_port):
+    """Asks the kernel for one socket on loopback, as sock_diag(7) says. The table of all sockets is too slow to read."""
+    netlink_sock_diag, by_family, is_request, anything = 4, 20, 1, 0xFFFFFFFF
+    loopback = socket.inet_aton("127.0.0.1")
+    request = (struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything)
+               + struct.pack(">HH16s16sIII", source_port, target_port, loopback, loopback, 0, anything, anything))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, netlink_sock_diag) as kernel:
+        kernel.send(struct.pack("=IHHII", 16 + len(request), by_family, is_request, 0, 0) + request)
+        answer = kernel.recv(4096)
+    return struct.unpack_from("=I", answer, 84)[0] if struct.unpack_from("=H", answer, 4)[0] == by_family else None
+
+
 def owner_of(source_port, target_port, nodes):
     """Finds the node that has made the connection between these ports."""
-    with open("/proc/net/tcp", encoding="ascii") as table:
-        names = {f"socket:[{row[9]}]" for row in map(str.split, table)
-                 if row[1].endswith(f":{source_port:04X}") and row[2].endswith(f":{target_port:04X}")}
+    name = f"socket:[{inode_of(source_port, target_port)}]"
     for node in nodes:
         if node.process is None:
             continue
         with contextlib.suppress(OSError):
             for number in os.listdir(f"/proc/{node.process.pid}/fd"):
                 with contextlib.suppress(OSError):
-                    if os.readlink(f"/proc/{node.process.pid}/fd/{number}") in names:
+                    if os.readlink(f"/proc/{node.process.pid}/fd/{number}") == name:
                         return node
     return None
 
