@@ -94,7 +94,7 @@ static_assert(BOOST_VERSION >= 108100);'
 check_foreign_system() {
   local -a missing=()
   local tool library
-  for tool in c++ meson ninja pkg-config cmake capnp capnpc-c++; do
+  for tool in cc c++ meson ninja pkg-config cmake capnp capnpc-c++; do
     command -v "$tool" >/dev/null || missing+=("$tool")
   done
   if command -v pkg-config >/dev/null; then

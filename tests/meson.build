@@ -40,11 +40,15 @@ foreach row : floors
         'cpp_pch': broker_pch,
       }
     endif
-    # The code under test is optimized. The tests are compiled in half the time without, but the models of mailbox/ would then
-    # run for minutes longer.
+    simulates_much = floor == 'cluster' and get_option('optimization') not in ['0', 'g'] and get_option('sanitize') == 'none'
+    if floor == 'cluster'
+      arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '1000' : '8')}
+    endif
+    # The code under test is optimized. The tests are compiled in half the time without, but the models of mailbox/ and the
+    # cluster's simulator would then run for minutes longer.
     test_program = executable(floor + '_test', sources.split('\n'),
       include_directories: root_inc,
-      override_options: ['optimization=' + (floor == 'mailbox' ? '1' : '0')],
+      override_options: ['optimization=' + (floor == 'mailbox' or simulates_much ? '1' : '0')],
       kwargs: arguments)
     unit_tests += test_program
     if 'concurrency' in row[3]
