@@ -1,5 +1,6 @@
 subdir('bank')
 subdir('chat')
+subdir('cluster')
 subdir('orders')
 subdir('prices')
 subdir('shop')

@@ -34,7 +34,7 @@ public:
 
 private:
   static constexpr std::chrono::seconds wait_max{30};
-  static constexpr std::size_t names_max = 1000;  // in one answer
+  static constexpr std::size_t names_max = 256;   // in one answer
   static constexpr std::size_t reads_max = 1000;  // that wait for the reader
 
   struct answer {

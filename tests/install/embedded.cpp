@@ -1,5 +1,5 @@
 // A program of somebody else's: it finds Posthorn with pkg-config alone, and has plain CAF actors with messages of their
-// own, and a durable one.
+// own, and a durable one. Then its node founds a cluster.
 //
 // usage: embedded [clash]    (clash: another part of it has taken a type id of the node's, and the node says so)
 #include <posthorn/node.hpp>
@@ -12,6 +12,8 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
+#include <random>
 #include <string_view>
 
 struct question {
@@ -56,6 +58,17 @@ posthorn::durable<note> notes() {
   });
 }
 
+// The library has all parts of a cluster, and the actor keeps its state in it.
+bool founds_a_cluster(const std::filesystem::path& directory) {
+  const auto secret = directory / "secret";
+  std::ofstream{secret} << std::random_device{}() << " is known to no other node\n";
+  std::filesystem::permissions(secret, std::filesystem::perms::owner_read);
+  const auto started =
+      posthorn::node::start({.data_directory = directory}, {.listen = "127.0.0.1:0", .secret_file = secret});
+  if (!started) std::fprintf(stderr, "%s\n", started.error().text.c_str());
+  return started && (*started)->add(notes()) && (*started)->state_of<note>("notes/first");
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -84,7 +97,8 @@ int main(int count, char** arguments) {
                                     [](note::Builder m) { m.setBody(kj::StringPtr("hello").asBytes()); });
     echoed = got && (*got)->get().getBody() == kj::StringPtr("hello").asBytes();
   }
+  const bool has_founded = founds_a_cluster(directory);
   std::filesystem::remove_all(directory);
   std::printf("%d %s\n", answer, echoed ? "hello" : "no answer");
-  return answer == 42 && echoed ? 0 : 1;
+  return answer == 42 && echoed && has_founded ? 0 : 1;
 }
