@@ -41,7 +41,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
     std::promise<result<void>> sent;
     std::size_t mailboxes = 1;  // that have not answered
     bool rejected = false;
-    std::string question{};  // that it asks, if it asks one
+    std::string question{};            // that it asks, if it asks one
+    std::vector<node_number> homes{};  // of those mailboxes that live on other nodes
   };
   struct asked {
     std::promise<result<envelope_ptr>> answered;
@@ -125,6 +126,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     entry.question = correlation;
     auto out = entry.sent.get_future();
     for (const auto& to : targets) {
+      if (to->remote_home) entry.homes.push_back(*to->remote_home);
       publish_batch batch{handle, id, {}};
       batch.messages.push_back({message, by, number});
       to->post(std::move(batch));
@@ -132,8 +134,21 @@ struct client::state : std::enable_shared_from_this<client::state> {
     return out;
   }
 
+  [[nodiscard]] error why_rejected(const pending& entry) const {
+    if (entry.homes.empty()) return overloaded("the mailbox is full and refused the message");
+    const auto& others = *node.context().others;
+    for (const auto home : entry.homes) {
+      if (others.is_up(home)) continue;
+      return {errc::unreachable,
+              "node '" + others.name_of(home) +
+                  "' is down, and may or may not have the message: send it again when it is back"};
+    }
+    return overloaded(
+        "a mailbox has not confirmed the message: it is full, its node's program has not added its kind yet, "
+        "or its node was down for a moment and may have the message");
+  }
+
   void on_settled(const settled& message) {
-    const auto refusal = overloaded("the mailbox is full and refused the message");
     const std::lock_guard guard{mutex};
     for (const auto& s : message.settlements) {
       for (auto n = s.first; n <= s.last; ++n) {
@@ -142,8 +157,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
         auto& entry = found->second;
         entry.rejected = entry.rejected || s.rejected;
         if (--entry.mailboxes != 0) continue;
-        if (entry.rejected && !entry.question.empty()) answer_locked(entry.question, refusal);
-        entry.sent.set_value(entry.rejected ? result<void>{refusal} : result<void>{});
+        if (entry.rejected && !entry.question.empty()) answer_locked(entry.question, why_rejected(entry));
+        entry.sent.set_value(entry.rejected ? result<void>{why_rejected(entry)} : result<void>{});
         sending.erase(found);
       }
     }
