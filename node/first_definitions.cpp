@@ -57,13 +57,18 @@ result<first_definitions> first_definitions::prepare(const settings& chosen, boo
   return first_definitions{chosen, std::move(mark), is_first};
 }
 
-result<void> first_definitions::load(http::administration& node) const {
+result<void> first_definitions::load(http::administration& node, node_log& log) const {
   const auto& file = settings_.access_definitions;
   if (file && (is_first_ || settings_.access_definitions_at == definitions_time::each_start)) {
     const auto octets = whole_input(file->string());
     if (!octets) return refused("access.definitions: " + octets.error().text);
     const auto taken = answer_of<import_report>(
         [&](auto answer) { http::import_file(node, *octets, std::nullopt, std::move(answer)); });
+    // A member that ended for lack of a majority would be missing from that majority.
+    if (!taken && !is_first_ && settings_.cluster_listen && taken.error().code != errc::refused) {
+      log.write(log_level::warning, "access.definitions is left out at this start: " + taken.error().text);
+      return {};
+    }
     if (!taken)
       return error{taken.error().code, "access.definitions: " + file->string() + ": " + taken.error().text};
   }

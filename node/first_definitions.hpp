@@ -8,6 +8,7 @@
 
 #include "gateway/http/administration.hpp"
 #include "mailbox/result.hpp"
+#include "node/log.hpp"
 #include "node/settings.hpp"
 
 #include <filesystem>
@@ -23,7 +24,7 @@ public:
   [[nodiscard]] bool may_bring_users() const noexcept { return is_first_; }
   // Once the store is open, and before there are clients. What was left out is in the log; an error is a file that cannot be
   // read, or is of no use as a whole.
-  [[nodiscard]] result<void> load(http::administration& node) const;
+  [[nodiscard]] result<void> load(http::administration& node, node_log& log) const;
 
 private:
   first_definitions(const settings& chosen, std::filesystem::path mark, bool is_first)

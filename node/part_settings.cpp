@@ -12,6 +12,16 @@ namespace posthorn {
 
 namespace {
 
+log_level to_level(node_context::severity severity) {
+  switch (severity) {
+    case node_context::severity::debug: return log_level::debug;
+    case node_context::severity::info: return log_level::info;
+    case node_context::severity::warning: return log_level::warning;
+    case node_context::severity::error: return log_level::error;
+  }
+  return log_level::info;
+}
+
 std::uint64_t bytes_of(const memory_limit& limit) {
   if (limit.fraction == 0) return limit.bytes;
   return static_cast<std::uint64_t>(static_cast<double>(memory_at_hand()) * limit.fraction);
@@ -39,8 +49,11 @@ net::tls_settings tls_settings_of(const settings& chosen) {
   return out;
 }
 
-broker_settings broker_settings_of(const settings& chosen) {
+broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   broker_settings wanted;
+  wanted.log = [&log](node_context::severity severity, const std::string& text) {
+    log.write(to_level(severity), text);
+  };
   wanted.node_name = chosen.node_name;
   wanted.data_directory = chosen.node_data_dir;
   wanted.map_size = chosen.store_map_size.value_or(byte_size{0}).bytes;

@@ -5,12 +5,13 @@
 #include "cluster/settings.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/net/tls.hpp"
+#include "node/log.hpp"
 #include "node/settings.hpp"
 
 namespace posthorn {
 
-// The functions by which a part tells something are not set.
-[[nodiscard]] broker_settings broker_settings_of(const settings& chosen);
+// The log outlives the broker. The other functions by which a part tells something are not set.
+[[nodiscard]] broker_settings broker_settings_of(const settings& chosen, node_log& log);
 [[nodiscard]] amqp091::server_settings amqp_settings_of(const settings& chosen);
 
 // Nothing: the node is alone.

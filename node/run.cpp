@@ -59,16 +59,6 @@ constexpr auto stop_time = 4500ms;
 // How long clients may take to answer connection.close.
 constexpr auto client_timeout = 1000ms;
 
-log_level to_level(node_context::severity severity) {
-  switch (severity) {
-    case node_context::severity::debug: return log_level::debug;
-    case node_context::severity::info: return log_level::info;
-    case node_context::severity::warning: return log_level::warning;
-    case node_context::severity::error: return log_level::error;
-  }
-  return log_level::info;
-}
-
 // Each connection is a file. What the administrator allows is there to be used.
 void raise_file_limit() {
   rlimit limit{};
@@ -99,6 +89,10 @@ public:
   ~running_node() {
     outside_.stop();
     if (outside_thread_.joinable()) outside_thread_.join();
+    // After a start that has failed, the links still run, and have to end before those who listen to them.
+    peers_.detach();
+    amqp_.reset();
+    if (broker_ != nullptr) broker_->stop();
   }
   running_node(const running_node&) = delete;
   running_node& operator=(const running_node&) = delete;
@@ -211,11 +205,8 @@ private:
   }
 
   exit_code start_broker() {
-    auto wanted = broker_settings_of(settings_);
+    auto wanted = broker_settings_of(settings_, log_);
     wanted.faults = faults_;
-    wanted.log = [this](node_context::severity severity, const std::string& text) {
-      log_.write(to_level(severity), text);
-    };
     wanted.on_progress = [this](const recovery_progress& now) {
       status_.reading(now);
       start_.on_progress(now.read, now.total);
@@ -255,7 +246,7 @@ private:
     if (membership_.is_removed()) return exit_code::ok;
     node_administration loading;
     loading.attach(*broker_);
-    if (const auto taken = first->load(loading); !taken)
+    if (const auto taken = first->load(loading, log_); !taken)
       return fail(exit_code::bad_config, taken.error().text);
     return exit_code::ok;
   }

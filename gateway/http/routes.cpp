@@ -32,7 +32,7 @@ constexpr route table[] = {
   {"DELETE", "/api/reset",                         administrators,       forget_samples,     answered::everywhere},
   {"DELETE", "/api/reset/{node}",                  administrators,       forget_samples,     answered::named_node},
   {"POST",   "/api/cluster/join",                  administrators,       join_cluster},
-  {"POST",   "/api/cluster/leave",                 administrators,       leave_cluster},
+  {"POST",   "/api/cluster/leave",                 administrators,       leave_cluster,      body_rule::none},
   {"POST",   "/api/login",                         anybody,              log_in_by_form},
   {"DELETE", "/api/login",                         anybody,              log_out},
   {"GET",    "/api/auth/hash_password/{password}", administrators,       hash_password},

@@ -84,7 +84,7 @@ constexpr auto by_their_names =
                                 {"list_parameters", "list_parameters --json-in-text"},
                                 {"list_global_parameters", "list_global_parameters --json-in-text"}});
 
-constexpr std::string_view no_cluster = "a node stands alone, for clusters are not there yet";
+constexpr std::string_view no_replicas = "every queue has one replica, which stays on its node";
 constexpr std::string_view no_stream_protocol =
     "streams are read and written over AMQP: list_connections, list_consumers";
 constexpr std::string_view no_plugins = "there are no plugins: a version has all that it can do";
@@ -95,22 +95,22 @@ constexpr auto advices = std::to_array<translation>(
      {"shutdown", "a node is stopped with its program: systemctl stop posthorn"},
      {"reset", "an empty node is one with another directory: posthornd --data-dir DIR"},
      {"force_reset", "an empty node is one with another directory: posthornd --data-dir DIR"},
-     {"join_cluster", no_cluster},
+     {"join_cluster", "a node joins by the --cluster address of a member: posthorn cluster join HOST:PORT"},
      {"rotate_logs", "the log goes to standard error: systemd's journal, or who else takes it, rotates it"},
      {"set_log_level", "posthornd --log-level says it; SIGHUP makes a node read its settings file again"},
      {"set_vm_memory_high_watermark",
       "the setting memory.high_watermark says it: posthornd --memory-high-watermark"},
      {"set_disk_free_limit", "the setting store.disk_free_min says it: posthornd --store-disk-free-min"},
-     {"grow", no_cluster},
-     {"shrink", no_cluster},
-     {"add_member", no_cluster},
-     {"delete_member", no_cluster},
-     {"transfer_leadership", no_cluster},
-     {"add_replica", no_cluster},
-     {"delete_replica", no_cluster},
-     {"drain", no_cluster},
-     {"revive", no_cluster},
-     {"await_online_quorum_plus_one", no_cluster},
+     {"grow", no_replicas},
+     {"shrink", no_replicas},
+     {"add_member", no_replicas},
+     {"delete_member", no_replicas},
+     {"transfer_leadership", no_replicas},
+     {"add_replica", no_replicas},
+     {"delete_replica", no_replicas},
+     {"drain", no_replicas},
+     {"revive", no_replicas},
+     {"await_online_quorum_plus_one", no_replicas},
      {"list_stream_connections", no_stream_protocol},
      {"list_stream_consumers", no_stream_protocol},
      {"list_stream_publishers", no_stream_protocol},

@@ -136,7 +136,7 @@ rabbitmqctl set_policy ha-all ^test$ '{"ha-mode":"all"}' | 0 | warning
 rabbitmqctl -s list_queues --online name policy | 0 | test\tha-all
 rabbitmqctl stop_app | 64 | systemctl stop
 rabbitmqctl reset | 64 | --data-dir
-rabbitmqctl join_cluster rabbit@node1 | 64 | clusters are not there yet
+rabbitmqctl join_cluster rabbit@node1 | 64 | posthorn cluster join HOST:PORT
 rabbitmqctl start_app | 64 | systemctl start
 rabbitmqadmin amqp publish routing_key=test content_type=text/plain | 0 | Message published
 rabbitmqadmin get queue=test | 0 | text/plain
@@ -177,7 +177,7 @@ rabbitmq-diagnostics check_if_any_deprecated_features_are_used | 0 | ok
 rabbitmq-diagnostics check_for_quorum_queues_without_an_elected_leader --across-all-vhosts .* | 0 | ok
 rabbitmq-diagnostics log_tail -N 5 | 64 | journalctl
 rabbitmq-queues peek bills 1 | 64 | posthorn messages list
-rabbitmq-queues grow rabbit@b all | 64 | clusters are not there yet
+rabbitmq-queues grow rabbit@b all | 64 | every queue has one replica
 rabbitmqadmin health_check local_alarms | 0 | ok
 rabbitmqadmin alarms raise disk | 0 |
 rabbitmq-diagnostics -q check_alarms | 69 | alarm
