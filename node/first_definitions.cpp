@@ -36,7 +36,10 @@ result<void> make_first_user(const settings& chosen, http::administration& node)
       put_permissions{first->name, first->vhost, {".*", ".*", ".*"}}};
   for (const auto& command : commands) {
     const auto done = answer_of<access_answer>([&](auto answer) { node.change(command, answer); });
-    if (!done) return done.error();
+    // Another node of a new cluster may have made the same user meanwhile.
+    const bool is_made =
+        std::holds_alternative<put_user>(command) && node.access()->users().find(first->name);
+    if (!done && !is_made) return done.error();
   }
   return {};
 }
