@@ -110,7 +110,7 @@ result<void> connection::decode(std::span<const std::byte> wire) {
     const auto size = tls_.read(wire, context_.plain);
     if (!size) return size.error();
     if (phase_ == phase::securing && tls_.is_secure()) {
-      phase_ = phase::greeting;
+      phase_ = phase::agreeing;
       context_.owner.on_secure(*this);
     }
     if (*size == 0) break;
@@ -123,7 +123,7 @@ result<void> connection::decode(std::span<const std::byte> wire) {
 
 result<void> connection::read_greetings(std::span<const std::byte> plain) {
   greetings_in_ += as_text(plain);
-  while (phase_ == phase::greeting) {
+  while (phase_ == phase::agreeing) {
     const auto message = take_greeting(greetings_in_);
     if (!message) return message.error();
     if (!*message) break;

@@ -1,7 +1,7 @@
 // One TCP connection to another node.
 //
-//   securing --TLS is complete--> greeting --carry--> carrying --close--> closed
-//   securing or greeting --part--> parting --the other side closes, or time is up--> closed
+//   securing --TLS is complete--> agreeing --carry--> carrying --close--> closed
+//   securing or agreeing --part--> parting --the other side closes, or time is up--> closed
 //
 // A connection that parts has said its last words and reads on, because a close with unread octets could destroy them.
 //
@@ -75,7 +75,7 @@ public:
   void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);
 
 private:
-  enum class phase : std::uint8_t { securing, greeting, parting, carrying, closed };
+  enum class phase : std::uint8_t { securing, agreeing, parting, carrying, closed };
 
   void wait_for_octets();
   void receive();
