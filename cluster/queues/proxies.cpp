@@ -19,6 +19,14 @@ void name_date(consume& request, const node_clock& clock) {
   request.reading = std::make_shared<const stream_reading>(std::move(reading));
 }
 
+// A connection notes in the port who has left and why, and the queue's home tells operators of that.
+void add_departure(queue_call& call, queue_port& proxy) {
+  const auto left = proxy.last_consumer.exchange(nullptr);
+  if (!left) return;
+  call.departed_who = left->who;
+  call.departed_why = left->why;
+}
+
 }  // namespace
 
 // --- to the queues ------------------------------------------------------------------------------------------------
@@ -46,6 +54,7 @@ void proxies::take(const port_ptr& to, Message& message) {
     sent.token = ++last_token_;
     if constexpr (std::is_same_v<Message, consume>) name_date(sent, way_.node.clock);
     auto& made = call(*to, message.from, std::move(sent));
+    if constexpr (std::is_same_v<Message, cancel_consumer>) add_departure(made, *to);
     if constexpr (requires { message.limit; }) {
       if (message.limit) {
         made.limit = {message.limit->number()};
@@ -92,7 +101,7 @@ void proxies::take(const port_ptr& to, answer_held& message) {
 
 void proxies::take(const port_ptr& to, release_holders& message) {
   for (const auto id : message.holders) holders_.forget(id);
-  call(*to, {}, std::move(message));
+  add_departure(call(*to, {}, std::move(message)), *to);
 }
 
 void proxies::forward(std::vector<proxied_message>& messages) {

@@ -34,12 +34,21 @@ void name_time(consume& request, const node_clock& clock) {
   request.reading = std::make_shared<const stream_reading>(std::move(reading));
 }
 
+// Forgets what has expired whenever the map has doubled.
+template <class Map>
+void sweep_expired(Map& all, std::size_t& swept_at) {
+  if (all.size() <= 2 * swept_at) return;
+  std::erase_if(all, [](const auto& one) { return one.second.expired(); });
+  swept_at = all.size();
+}
+
 }  // namespace
 
 void stand_ins::on(node_number from, queue_call& call, bool knows_all) {
   auto& speaker = stand_in_for(from, call.client);
   const auto limit = limit_of(from, call);
   const auto queue = way_.find(call.to);
+  if (queue) note_consumers(from, call, queue);
   std::visit(
       [&]<class Message>(Message& message) {
         if constexpr (requires { message.from; }) {
@@ -61,6 +70,19 @@ void stand_ins::on(node_number from, queue_call& call, bool knows_all) {
                       !is_deleted}(message);
       },
       call.what);
+}
+
+// The problem of a queue that nobody takes from names its last consumer.
+void stand_ins::note_consumers(node_number from, const queue_call& call,
+                               const std::shared_ptr<queue_port>& queue) {
+  if (!call.departed_who.empty()) {
+    queue->last_consumer = std::make_shared<const departed_consumer>(
+        departed_consumer{call.departed_who, call.departed_why, way_.node.now()});
+  }
+  if (!std::holds_alternative<consume>(call.what)) return;
+  auto& of = nodes_[from];
+  sweep_expired(of.consumed, of.consumed_swept_at);
+  of.consumed[queue->id] = queue;
 }
 
 stand_ins::stand_in& stand_ins::stand_in_for(node_number from, client_key key) {
@@ -94,10 +116,7 @@ void stand_ins::pass_on(node_number to, connection_id heard_by, client_news& new
 std::shared_ptr<channel_limit> stand_ins::limit_of(node_number from, const queue_call& call) {
   if (call.limit == limit_key{}) return nullptr;
   auto& of = nodes_[from];
-  if (of.limits.size() > 2 * of.limits_swept_at) {
-    std::erase_if(of.limits, [](const auto& one) { return one.second.expired(); });
-    of.limits_swept_at = of.limits.size();
-  }
+  sweep_expired(of.limits, of.limits_swept_at);
   auto& known = of.limits[call.limit];
   auto limit = known.lock();
   if (!limit) known = limit = std::make_shared<channel_limit>(call.limit_most);
@@ -117,6 +136,12 @@ void stand_ins::on(node_number from, const client_gone& gone) {
 }
 
 void stand_ins::on_down(node_number node) {
+  const auto left = std::make_shared<const departed_consumer>(
+      departed_consumer{"a client of node " + quoted_name(way_.node.others->name_of(node)),
+                        "that node went down", way_.node.now()});
+  for (const auto& [id, consumed] : nodes_[node].consumed) {
+    if (const auto queue = consumed.lock(); queue && queue->consumers != 0) queue->last_consumer = left;
+  }
   for (const auto& [key, one] : nodes_[node].clients) end(one);
   nodes_.erase(node);
 }

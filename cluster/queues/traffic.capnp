@@ -67,6 +67,8 @@ struct Traffic {
       }
       shareLimit @19 :List(UInt64);
     }
+    departedWho @20 :Data;  # a consumer has left, and operators are to know who and why
+    departedWhy @21 :Data;
   }
   struct Arrival {
     message @0 :UInt32;

@@ -32,6 +32,7 @@ struct queue_call {
   client_key client{};
   limit_key limit{};
   std::uint32_t limit_most = 0;
+  std::string departed_who{}, departed_why{};  // empty: no consumer leaves with this call
 };
 struct client_gone {
   client_key client{};

@@ -143,8 +143,13 @@ private:
     switch (r.which()) {
       case Item::CALL: {
         const auto call = r.getCall();
-        return queue_call{
-            get(call.getTo()), message_in(call), {call.getClient()}, {call.getLimit()}, call.getLimitMost()};
+        return queue_call{get(call.getTo()),
+                          message_in(call),
+                          {call.getClient()},
+                          {call.getLimit()},
+                          call.getLimitMost(),
+                          text_of(call.getDepartedWho()),
+                          text_of(call.getDepartedWhy())};
       }
       case Item::CLIENT_GONE: return client_gone{{r.getClientGone()}};
       case Item::LIMIT_ANSWERED:

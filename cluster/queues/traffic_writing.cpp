@@ -193,6 +193,10 @@ private:
     call.setClient(item.client.value);
     call.setLimit(item.limit.value);
     call.setLimitMost(item.limit_most);
+    if (!item.departed_who.empty()) {
+      call.setDepartedWho(as_data(item.departed_who));
+      call.setDepartedWhy(as_data(item.departed_why));
+    }
     std::visit(
         [&](const auto& m) {
           if constexpr (requires { m.token; }) call.setToken(m.token);

@@ -34,7 +34,7 @@ traffic one_of_each_item() {
            cancel_consumer{{}, 1, {2}}, fetch_message{{}, {}, 1, {2}, true}, release_holders{{{1}, {2}}},
            purge_queue{{}, 1}, await_erased{{}, 1}, inspect_queue{{}, 1}, delete_queue{{}, 1, true, false},
            share_limit{{}, 1, nullptr, {{2}}}}) {
-    out.items.emplace_back(queue_call{to, call, {1}, {2}, 3});
+    out.items.emplace_back(queue_call{to, call, {1}, {2}, 3, "who", "why"});
   }
   for (const auto& news : std::vector<decltype(client_news::what)>{
            deliver{{given}}, settled{{{{1}, 2, 3, true}}}, consumer_cancelled{{1}, true}, reply{1, done{}},
