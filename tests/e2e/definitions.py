@@ -161,7 +161,7 @@ def test_metrics_have_no_time_stamps_and_fit_their_format(t):
     node = t.node()
     with node.connect() as connection:
         connection.channel().queue("q", durable=True)
-    status, text = node.http_get("/metrics")
+    status, text = node.home.http_get("/metrics")
     equal(status, 200)
     samples = read_metrics(text)
     equal(samples["posthorn_queues", None], 1)

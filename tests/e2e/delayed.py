@@ -114,7 +114,7 @@ def test_list_and_cancel(t):
         equal([each["message_id"] for each in waiting(t, node, exchange, "--from", found[3]["id"])], ["m3", "m4"])
         shown = admin(t, node, "delayed", "list", exchange)
         require("m4" in shown.stdout and "after the year 9999" in shown.stdout, shown.stdout)
-        metrics = node.http_get("/metrics")[1]
+        metrics = node.home.http_get("/metrics")[1]
         require("posthorn_exchange_messages_delayed 5" in metrics, "they are counted")
         done = admin(t, node, "delayed", "cancel", exchange, found[0]["id"], found[2]["id"])
         equal((done.returncode, done.stdout), (0, "2 messages were cancelled\n"), done.stderr)

@@ -51,7 +51,8 @@ def test_the_comparison_can_fail(t):
 def management(t, program, *arguments):
     """One of the programs in ../differential/management, on a node that nobody has used; returns the number before its last line."""
     node = own_node(t)
-    lines = run(t, node, *arguments, "--http", str(node.http_port), program="management/" + program)
+    across = ["--across"] if t.suite.options.across and program != "round_trip.py" else []
+    lines = run(t, node, *arguments, *across, "--http", str(node.http_port), program="management/" + program)
     return int(lines[-1].split()[0])
 
 

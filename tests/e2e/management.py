@@ -134,7 +134,8 @@ def test_the_command_line_declares_and_deletes(t):
 def test_health_is_told_as_load_balancers_ask(t):
     node = t.node()
     api, nobody = door(node), door(node, "nobody:x")
-    equal(api.ask("GET", "health/checks/node-is-quorum-critical")["status"], "ok")
+    code, status = (200, "ok") if node.home is node else (503, "failed")  # A cluster of two needs both.
+    equal(api.ask("GET", "health/checks/node-is-quorum-critical", None, code)["status"], status)
     for path in ("health/checks/virtual-hosts", "healthchecks/node", "aliveness-test/%2F"):
         equal(api.ask("GET", path), {"status": "ok"}, path)
         nobody.ask("GET", path, None, 401)
@@ -185,8 +186,8 @@ def test_rates_and_counts_are_those_of_now(t):
         equal(api.ask("GET", "overview")["message_stats"]["drop_unroutable"], 1)
         channel.call("basic.get", queue="orders", no_ack=True)
         equal(api.ask("GET", "queues/%2F/orders")["message_stats"]["get_no_ack"], 1)
-    shown = api.ask("GET", "nodes")[0]
-    equal(api.ask("GET", "nodes/" + quote(shown["name"], safe=""))["os_pid"], str(node.process.pid))
+    equal({api.ask("GET", "nodes/" + quote(shown["name"], safe=""))["os_pid"] for shown in api.ask("GET", "nodes")},
+          {str(node.front.process.pid), str(node.home.process.pid)})
     api.ask("GET", "nodes/other", None, 404)
     api.ask("PUT", "cluster-name", {"name": "shop"}, 204)
     node.kill()
@@ -257,7 +258,7 @@ def test_parameters_and_lists_of_users(t):
     api.ask("PUT", "global-parameters/motto", {"value": 7}, 204)
     api.ask("PUT", "global-parameters/motto", {}, 400)
     equal({each["name"]: each["value"] for each in api.ask("GET", "global-parameters")},
-          {"motto": 7, "cluster_name": api.ask("GET", "overview")["node"]})
+          {"motto": 7, "cluster_name": api.ask("GET", "nodes")[0]["name"]})
     api.ask("PUT", "parameters/shovel/%2F/x", {"value": {}}, 400)
     api.ask("PUT", "vhost-limits/%2F/max-queues", {"value": 5}, 204)
     equal(api.ask("GET", "parameters/vhost-limits")[0]["value"], {"max-queues": 5})

@@ -14,7 +14,10 @@ from harness import equal, poll, require
 # These tests, named by their beginnings, do not run across. A test is never here because it fails.
 LEFT_OUT = {
     "they make clusters of their own": ["cluster_"],
-    "they are about the settings, the start or the output of one process": ["settings.", "commands.", "operating.", "start."],
+    "they are about the settings, the start or the output of one process": [
+        "settings.", "commands.", "operating.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
+    "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
+        "monitoring.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored."],
     "their node is a part of an example's program": ["bank.", "examples."],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "every_route.", "tls."],
@@ -40,7 +43,7 @@ class pair(harness.node):
         secret = write_secret(directory)
         self.home = member(binary, directory, "home", secret)
         self.front = member(binary, os.path.join(directory, "front"), None, secret, amqp_host=self.amqp_host)
-        self.home.listed = self.front.listed = [self.home.address, self.front.address]
+        self.front.listed = [self.home.address, self.front.address]  # The home has no list, so it is always the founder.
         self.front.log_path = self.log_path
 
     def spawn(self):
@@ -57,7 +60,7 @@ class pair(harness.node):
         self.spawn()
         self.home.wait_ready(timeout)
         self.front.wait_ready(timeout)
-        poll("the front reaches the home", lambda: all(each["running"] for each in self.members()), timeout, 0.005)
+        poll("the front reaches the home", lambda: all(each["running"] and each["votes"] for each in self.members()), timeout, 0.005)
         return time.monotonic() - self.started_at
 
     def members(self):

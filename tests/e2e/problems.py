@@ -158,7 +158,7 @@ def test_events_say_who_did_what_and_how_the_node_ended(t):
     equal(json.loads(command(t, node, "events", "--to", "2020-01-01 03:07", "--json")), [])
     command(t, node, "events", "--from", "noon", code=2)
     node.kill()
-    left = os.path.join(node.data_dir, "last-error.txt")
+    left = os.path.join(node.front.data_dir, "last-error.txt")
     with open(left, "w", encoding="utf-8") as file:
         file.write("cannot write to the store\n")
     node.start()

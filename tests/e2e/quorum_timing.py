@@ -10,7 +10,7 @@ def shown(node, queue):
 
 
 def metric(node, name):
-    for line in node.http_get("/metrics")[1].splitlines():
+    for line in node.home.http_get("/metrics")[1].splitlines():
         if line.startswith(name + " ") or line.startswith(name + "{"):
             return float(line.split()[1])
     return 0.0

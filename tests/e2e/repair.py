@@ -141,22 +141,23 @@ def test_the_bin_is_erased_after_a_day_by_hand_and_with_its_queue(t):
     equal(b.order("at-once", "empty", erase=True)["can_undo"], False)
     moved.change(sleep=23 * HOUR)
     equal(b.bin(), [("gone", "deleted", 10), ("old", "emptied", 10)])
-    require("posthorn_bin_messages 20\n" in node.http_get("/metrics")[1], "the metric counts them")
+    require("posthorn_bin_messages 20\n" in node.home.http_get("/metrics")[1], "the metric counts them")
     moved.change(sleep=2 * HOUR)
-    poll("the bin is erased", lambda: "posthorn_bin_messages 0\n" in node.http_get("/metrics")[1])
+    poll("the bin is erased", lambda: "posthorn_bin_messages 0\n" in node.home.http_get("/metrics")[1])
     node.terminate()
     equal(json.loads(t.posthorn("--json", "verify", node.data_dir).stdout)["messages"], 0)
 
 
 def test_the_bin_goes_first_when_the_disk_is_low(t):
-    b = bench(t.node(options=["--store-map-size", "64 MiB"]))
+    node = t.node(options=["--store-map-size", "64 MiB"])
+    b = bench(node)
     body = "x" * 100_000
     b.fill("q", [body] * 400)
     b.order("q", "empty")
     for _ in range(40):  # these fit only when the others are gone
         b.fill("q", [body] * 10)
     equal(b.bin(), [])
-    poll("an event says so", lambda: "the bin is erased" in json.dumps(b.api.ask("GET", "events")))
+    poll("an event says so", lambda: "the bin is erased" in json.dumps(door(node.home).ask("GET", "events")))
 
 
 def test_undoing_a_move_brings_the_originals_of_what_nobody_took(t):

@@ -114,13 +114,16 @@ def ended(sock, timeout=10):
     return out
 
 
+TWO_PORTS = {"POSTHORN_HTTP_METRICS_LISTEN": "none"}  # Else the node takes the usual port for metrics too, if that is free.
+
+
 def sockets(node):
     of = f"/proc/{node.process.pid}/fd"
     count = 0
     for each in os.listdir(of):
         with contextlib.suppress(FileNotFoundError):  # closed meanwhile
             count += os.readlink(f"{of}/{each}").startswith("socket:")
-    return count
+    return count - (0 if node.home is node else 3)  # A front listens for its home, and has two connections with it.
 
 
 def through_pika(port, context, **more):
@@ -474,7 +477,7 @@ def test_http_on_the_port_of_amqp(t):
 # --- who never gets to AMQP ----------------------------------------------------------------------------------------
 
 def test_garbage_is_answered_as_a_wrong_header(t):
-    node = t.node()
+    node = t.node(environment=TWO_PORTS)
     for octets in (b"XYZ", b"\0" * 8, b"SSH-2.0-x\r\n", b"\x80\x2e\x01\0\x02", b"GETx", b"\x16\x02\0", bytes(range(256)),
                    b"AMQP\0\0\x09\x00", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"):
         sock = socket.create_connection(("127.0.0.1", node.port), 10)
@@ -486,7 +489,8 @@ def test_garbage_is_answered_as_a_wrong_header(t):
 
 def test_slow_handshakes_end(t):
     root = authority(t.directory)
-    node = t.node(options=tls_options(root.issue("node"), "none", None, "--amqp-handshake-timeout", "700 ms",
+    node = t.node(environment=TWO_PORTS,
+                  options=tls_options(root.issue("node"), "none", None, "--amqp-handshake-timeout", "700 ms",
                                       "--amqp-proxy-trusted", "127.0.0.1"))
     tls = client_context(root)
     begins = [b"", b"A", b"AMQP\0\0", b"\x16", b"\x16\x03\x01\x02\0", b"P", b"PROXY TCP4 1.2.3.4", V2, V2 + b"\x21\x11\x0f\0" + bytes(99),
@@ -508,7 +512,8 @@ def test_slow_handshakes_end(t):
 
 def test_clients_that_vanish_in_the_handshake_leave_nothing(t):
     root = authority(t.directory)
-    node = t.node(options=tls_options(root.issue("node"), "none", None, "--amqp-proxy-trusted", "127.0.0.1"))
+    node = t.node(environment=TWO_PORTS,
+                  options=tls_options(root.issue("node"), "none", None, "--amqp-proxy-trusted", "127.0.0.1"))
     tls = client_context(root)
     for _ in range(3):
         over(tls_socket(node.port, tls)).open().drop()
@@ -576,16 +581,16 @@ def test_publishers_wait_while_memory_is_low(t):
     require(blocked is not None, "publishers were never told to wait")
     equal(blocked.reason, "low on memory")
     logged(node, "the memory is nearly used up: publishers wait")
-    require("posthorn_memory_alarm 1\n" in node.http_get("/metrics")[1], "no metric")
+    require("posthorn_memory_alarm 1\n" in node.home.http_get("/metrics")[1], "no metric")
     listed = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "alarms", "list")
     require("memory" in listed.stdout and "raised" in listed.stdout, listed.stdout + listed.stderr)
-    refused = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "alarms", "clear", "memory")
+    refused = t.posthorn("--url", f"http://127.0.0.1:{node.home.http_port}", "alarms", "clear", "memory")
     require(refused.returncode == 1 and "it goes when there is room again" in refused.stderr, refused.stderr)
     # Consumers go on, and make room.
     idle.call("queue.purge", queue=queue)
     publisher.wait(0, "connection.unblocked", timeout=30)
     logged(node, "there is memory again: publishers go on")
-    require("posthorn_memory_alarm 0\n" in node.http_get("/metrics")[1], "the metric stays")
+    require("posthorn_memory_alarm 0\n" in node.home.http_get("/metrics")[1], "the metric stays")
     channel.call("confirm.select")
     channel.publish("", queue, b"goes on")
     channel.wait("basic.ack")

@@ -19,6 +19,7 @@ import shape  # noqa: E402
 import story  # noqa: E402
 
 MENDED = "check: take what is no fault any more out of faults.json"
+ACROSS = "check: the broker is the front of two nodes; across.json says what that changes"
 RECORDED = os.path.join(HERE, "..", "recorded", "rabbitmq-4.3.6-management.jsonl.xz")
 
 
@@ -28,9 +29,9 @@ class known:
     `about` says which of them: "requests", "commands" or "definitions".
     """
 
-    def __init__(self, about):
+    def __init__(self, about, across=False):
         self.about, self.entries = about, []
-        for name, is_fault in (("intended.json", False), ("faults.json", True)):
+        for name, is_fault in [("intended.json", False), ("faults.json", True)] + ([("across.json", False)] if across else []):
             with open(os.path.join(HERE, name), encoding="utf-8") as file:
                 self.entries += [{**entry, "is_fault": is_fault} for entry in json.load(file)[about]]
         self.used = set()
@@ -178,7 +179,7 @@ def check(options):
     if [story.title(step) for step in steps] != [title for title, _ in rows]:
         print("the story is another than the recorded one: record it again")
         return 1
-    table = known("requests")
+    table = known("requests", options.across)
     with broker(options) as ports:
         answers = story.player(*ports, 10).play(steps)
     found = compare(rows, answers, table)
@@ -211,6 +212,7 @@ def main():
     parser.add_argument("--http", type=int, default=15672, help="the port of its management API (15672)")
     parser.add_argument("--file", default=RECORDED)
     parser.add_argument("--mended", action="store_true", help=MENDED)
+    parser.add_argument("--across", action="store_true", help=ACROSS)
     options = parser.parse_args()
     if options.command in ("check", "record") and not (options.port or options.posthornd):
         parser.error("--port or --posthornd is needed")

@@ -95,7 +95,7 @@ def check(options):
     if list(recorded) != list(dict.fromkeys(commands())):
         print("the commands are others than the recorded ones: record them again")
         return 1
-    table = api.known("commands")
+    table = api.known("commands", options.across)
     if options.admin:
         table.entries += api.known("real rabbitmqadmin").entries
     with api.broker(options) as (port, http):
@@ -119,6 +119,7 @@ def main():
     parser.add_argument("--admin", help="check: RabbitMQ's own rabbitmqadmin runs the lines that name it")
     parser.add_argument("--file", default=RECORDED)
     parser.add_argument("--mended", action="store_true", help=api.MENDED)
+    parser.add_argument("--across", action="store_true", help=api.ACROSS)
     options = parser.parse_args()
     return {"check": check, "record": record, "selftest": prove}[options.command](options)
 
