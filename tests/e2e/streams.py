@@ -288,7 +288,7 @@ def test_what_operators_see(t):
         stream = queue["stream"]
         equal((stream["first_offset"], stream["next_offset"], stream["reader_lags"]), (0, 500, [490]))
         require(3 < stream["segments"] < 20, f"{stream['segments']} segments")
-        metrics = node.home.http_get("/metrics")[1]
+        metrics = node.http_get("/metrics")[1]
         for line in ("posthorn_streams ", "posthorn_stream_segments ", "posthorn_stream_bytes ", "posthorn_stream_readers ",
                      "posthorn_stream_reader_lag_max "):
             require(any(each.startswith(line) for each in metrics.splitlines()), f"no {line}")
