@@ -17,7 +17,10 @@ result<std::string> awaited_answers::add(node_context& node, std::chrono::millis
     return overloaded(std::to_string(count_max) + " questions wait for their answers: ask again later");
   // An answer to a question of an earlier run must not be taken for this one.
   std::random_device entropy;
-  const auto name = "clients/http-" + std::to_string(std::uint64_t{entropy()} << 32U | entropy());
+  // In a cluster, the number in front says on which node the mailbox is.
+  const auto place = node.others == nullptr ? "" : std::to_string(connections_of(node.number).value) + '-';
+  const auto name =
+      "clients/" + place + "http-" + std::to_string(std::uint64_t{entropy()} << 32U | entropy());
   const auto tell = [weak = weak_from_this(), name](const envelope_ptr& message) {
     if (const auto alive = weak.lock()) alive->on_answer(name, message);
   };

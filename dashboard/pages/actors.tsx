@@ -5,6 +5,7 @@ import { isNarrow } from '../app/settings';
 import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
 import type { Failure } from '../live/protocol';
+import { hello } from '../live/socket';
 import { useWatched, watchRows } from '../live/stores';
 import { Open } from '../parts/act';
 import { figureColumn } from '../parts/figures';
@@ -68,9 +69,11 @@ export function Actors() {
     2000,
   ).answer.value;
   const list = useWhole({ ...found, value: found.value?.actors }, { sort, name: '', textOf: row => row.name });
-  const kinds = [
+  const ofCluster = usePath<Kind[]>(hello.value?.clustered ? '/api/actors/kinds' : null, 2000).answer.value.value;
+  const own = [
     ...(useWatched(() => watchRows<Kind>({ what: 'kinds' }), 'kinds').picture.value?.value.rows.values() ?? []),
   ];
+  const kinds = ofCluster ?? own;
   const failures = useWatched(() => watchRows<Failure>({ what: 'failures' }), 'failures').picture.value?.value.rows;
   const stateOf = (row: DurableActor) => <State actor={row} failure={failures?.get(actorPath(row.name))} />;
   const panel = chosen && <ActorPanel key={chosen} name={chosen} failure={failures?.get(actorPath(chosen))} />;
@@ -158,6 +161,13 @@ function Kinds({ all, prefix }: { all: Kind[]; prefix: string }) {
 }
 
 function NoActor({ prefix, kind }: { prefix: string; kind: Kind | undefined }) {
+  if (kind && hello.value?.clustered && !prefix.includes('/')) {
+    return (
+      <Empty title="Choose a kind">
+        <p>Without one, this lists only the actors that live on {hello.value.node}.</p>
+      </Empty>
+    );
+  }
   return prefix ? (
     <Empty title={`No actor’s name begins with “${shortened(prefix)}”`}>
       <button type="button" onClick={() => setQuery({ name: null, after: null })}>

@@ -8,6 +8,7 @@
 //
 // Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
 #include "access/json_text.hpp"
+#include "gateway/http/cluster_view.hpp"
 #include "gateway/http/durable_json.hpp"
 #include "gateway/http/given_values.hpp"
 #include "gateway/http/handlers.hpp"
@@ -109,6 +110,9 @@ response list_actor_kinds(const call& asked) {
   if (asked.node.durable == nullptr) return nothing_here(asked);
   json::array out;
   for (const auto& kind : asked.node.durable->list_kinds()) {
+    // Several programs of a cluster may know a kind, and only its home lists it.
+    const auto* const cluster = if_member(asked.node.cluster);
+    if (cluster != nullptr && cluster->home_of_actor(kind.name + "/0") != cluster->self()) continue;
     json::object forms;
     for (const auto& form : asked.node.durable->list_forms(kind.name))
       forms[form.type] = printed_value(form.json);

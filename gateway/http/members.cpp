@@ -146,7 +146,9 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
 
 response show_cluster(const call& asked) {
   const auto* const cluster = if_member(asked.node.cluster);
-  const auto now = cluster == nullptr ? summary_of_node_alone(asked) : cluster->summary();
+  auto now = cluster == nullptr ? summary_of_node_alone(asked) : cluster->summary();
+  std::sort(now.members.begin(), now.members.end(),
+            [](const auto& a, const auto& b) { return a.name < b.name; });
   std::map<node_number, std::uint64_t> queues;
   each_declared_queue(asked, [&](const std::string&, const queue_definition& queue) {
     ++queues[cluster == nullptr ? node_number{} : home_of(queue.id)];

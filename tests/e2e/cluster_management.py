@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from amqp_raw import closed
 from behaviours_stage import confirming
+from cluster_actors import programs
 from cluster_harness import cluster, member
 from harness import closes, equal, poll, require
 from live import looking
@@ -177,6 +178,20 @@ def test_streams_delays_actors_and_problems_of_another_node(t):
     fill(channel, "mortal", 1)
     poll("one problem", lambda: columns(mq1, "problems", "code", "path", "node") == [("dead_letters", "dead", "mq2")])
     equal([metric(node, 'posthorn_problems{code="dead_letters"}') for node in (mq1, mq2)], [0, 1])
+
+
+def test_durable_actors_of_a_program_are_reached_through_any_node(t):
+    home, twin, broker = programs(t, 2, brokers=1)
+    home.do("add sink")
+    twin.do("add sink")
+    for node in (broker, twin):
+        equal(columns(node, "actors/kinds", "name", "node"), [("sink", "mq1")])
+        require(node.api("POST", "actors/ask", {"name": "sink/a", "type": "Show"})["answered"], "the actor answers")
+        equal(node.api("GET", "actors/names?prefix=sink/"), ["sink/a"])
+        equal(node.api("GET", "actors/inside?name=sink/a")["name"], "sink/a")
+    home.end()
+    broker.wait_down(home)
+    equal(broker.api("GET", "actors/state?name=sink/a", status=503)["reason"], "the node 'mq1' is down")
 
 
 def test_an_alarm_anywhere_blocks_publishers_until_it_or_its_node_is_gone(t):
