@@ -231,6 +231,13 @@ def test_expiration_of_0_29(t):
     equal((message.body, message.properties["expiration"]), (b"at once", "0"), "0 is delivered where somebody waits")
 
 
+def test_the_largest_setting_lets_no_body_in_that_cannot_be_kept(t):
+    ask, size = asker(t, t.node(options=["--amqp-message-size-max", "512 MiB"])), 512 * 1024 * 1024
+    ask.channel.owner.send_raw(frame(1, 1, method_payload("basic.publish", routing_key="q")) + frame(2, 1, header_payload(size)))
+    equal(ask.judge(lambda: ask.channel.wait("nothing", timeout=5)),
+          refusal(406, f"message size {size} is larger than configured max size {size - 1}", PUBLISH))
+
+
 def test_size_30(t):
     ask = asker(t)
     queue, largest = own_queue(t, ask.channel), 16 * 1024 * 1024
