@@ -96,6 +96,27 @@ def test_outages_under_load_lose_nothing_that_was_confirmed(t):
     require({"refused", "cancelled"} <= busy.book.problems().keys(), "the rules for short cuts let these outages pass")
 
 
+def test_an_answer_from_before_an_outage_takes_nothing_and_commits_nothing(t):
+    front, home, _ = cluster(t, down_after=DOWN_AFTER)
+    declare("work", home, front)
+    plain, early, late = asker(t, front), asker(t, front), asker(t, front)
+    publish(open_channel(t, front), "work", b"1", b"2", b"3", delivery_mode=2)
+    stale = plain.channel.get("work").delivery_tag
+    for each in (early, late):
+        each.channel.call("tx.select")
+        each.channel.send("basic.ack", delivery_tag=each.channel.get("work").delivery_tag)
+    home.freeze()
+    answers = [early("tx.commit")]
+    home.restart()
+    front.wait_up(home)
+    answers.append(late("tx.commit"))
+    require(all("406" in each and "partial tx completion" in each for each in answers), f"{answers}")
+    equal(plain.channel.get("work").body, b"1")
+    plain.channel.send("basic.ack", delivery_tag=stale)
+    plain.channel.call("basic.recover", requeue=True)
+    equal(bodies(got(plain.channel, "work")), [b"1", b"2", b"3"])
+
+
 def test_what_the_clients_of_a_killed_node_held_comes_again(t):
     front, home, third = cluster(t, down_after=DOWN_AFTER)
     declare("work", home, front, third)

@@ -1,9 +1,12 @@
 """A store of each released format starts alone, then founds a cluster of three, and is whole through another node."""
 import json
 import shutil
+import subprocess
 
+from behaviours_stage import bodies, got, open_channel, publish
 from cluster_harness import cluster
-from harness import equal
+from flow import declare
+from harness import equal, require
 from stored import content, each_store
 
 
@@ -48,3 +51,18 @@ def test_what_a_killed_node_had_in_its_log_is_there_in_the_cluster(t):
         group, _ = around(t, name, directory)
         group.start()
         content.check_log(group[1])
+
+
+def test_the_backup_of_a_member_starts_alone_and_in_no_cluster(t):
+    one, two = cluster(t, 2)
+    for node in (one, two):
+        publish(open_channel(t, one), declare(node.name, node), b"kept", delivery_mode=2)
+    copy = cluster(t, 1, start=False, label="copy")[0]
+    made = t.posthorn("backup", two.data_dir, copy.data_dir)
+    equal(made.returncode, 0, made.stderr)
+    refused = subprocess.run(copy.command(), capture_output=True, text=True, timeout=30, check=False)
+    require(refused.returncode != 0 and "is a copy from a cluster" in refused.stderr, refused.stderr)
+    copy.is_clustered = False
+    copy.start()
+    channel = open_channel(t, copy)
+    equal([bodies(got(channel, node.name)) for node in (one, two)], [[], [b"kept"]])

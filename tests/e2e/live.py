@@ -221,7 +221,10 @@ def test_health_and_queues_follow_what_clients_do(t):
         equal((ready["set"]["c"]["ready"], ready["set"]["c"]["published"]), (5, 5))
         seen.want("health", 2)
         health = seen.hear_until("health", lambda m: m["id"] == 2 and "all" in m)["all"]
-        equal((health["published"], health["ready"], health["problems"]), (5, 5, []))
+        equal((health["published"], health["problems"]), (5, []))
+        at_home = looking(node.home)  # Health is each node's own.
+        at_home.want("health", 1)
+        equal(at_home.hear_until("health", lambda m: m["id"] == 1 and "all" in m)["all"]["ready"], 5)
         seen.want("connections", 3)
         clients = seen.hear_until("connections", lambda m: m["id"] == 3)
         equal([row["user"] for row in clients["all"].values()], ["guest"])

@@ -62,9 +62,10 @@ def test_messages_that_nobody_takes_or_answers(t):
     reason = found["nobody_takes", "left"]["reason"]
     require(re.match(r"3 messages wait; its last consumer, 'worker-7' of user 'guest' from 127.0.0.1:\d+, left \d+ s ago: "
                      "its connection was lost", reason), reason)
-    require("stuck: held: 2 messages wait behind 1 held by 1 consumer" in command(t, node, "status"), "status has it")
+    status, where = command(t, node, "status"), "" if node.home is node else " on home"
+    require(f"stuck: held{where}: 2 messages wait behind 1 held by 1 consumer" in status, status)
     require("held" in command(t, node, *found["stuck", "held"]["remedy"].split()[1:]), "the remedy names the consumers")
-    require('posthorn_problems{code="stuck"} 1' in str(node.http_get("/metrics", 30)), "the metric has it")
+    require('posthorn_problems{code="stuck"} 1' in str(node.home.http_get("/metrics", 30)), "the metric has it")
     slow.send("basic.ack", delivery_tag=1)
     slow.consume("left", no_ack=True)
     poll("both are over", lambda: not problems_of(node))
