@@ -8,5 +8,5 @@ cluster_actors = static_library('cluster_actors', 'actor_questions.cpp', 'actor_
   cluster_actors_capnp[1],
   include_directories: root_inc, dependencies: [actors_dep, caf_dep, boost_dep])
 cluster_actors_dep = declare_dependency(link_with: [cluster_actors, cluster_actors_schema],
-  sources: cluster_actors_capnp[1], include_directories: root_inc, dependencies: actors_dep)
+  include_directories: root_inc, dependencies: actors_dep)
 cluster_parts += cluster_actors_dep
