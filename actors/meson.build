@@ -21,7 +21,7 @@ actors = static_library('actors',
   'runtime/supervisor_state.cpp', 'runtime/supervisor_tree.cpp', 'runtime/type_ids.cpp',
   'access_proposer.cpp', 'queues/topology_proposer.cpp',
   'message_tracer.cpp', 'durable/schema_fields.cpp', 'durable/actor_homes.cpp',
-  'health_history.cpp', 'node_events.cpp', 'queue_problems.cpp',
+  'health_history.cpp', 'node_events.cpp', 'queue_problems.cpp', 'journal/local_journal.cpp',
   include_directories: root_inc, dependencies: [access_dep, persist_dep, caf_dep, boost_dep], cpp_pch: caf_pch)
 actors_dep = declare_dependency(link_with: [actors, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
   dependencies: [access_dep, persist_dep, caf_dep])

@@ -266,8 +266,7 @@ private:
     } else if (written.error().code == errc::overloaded) {
       node_.counters.commit_failures->inc();
       no_room_ = lacked_room_ = true;
-      // When there is no room, the events of the tree are the first to give way.
-      events_.clear();
+      put_off_events();
       commit_without_room(topologies, writes);
     } else {
       node_.on_fatal("cannot write to the store: " + written.error().text);
@@ -288,6 +287,14 @@ private:
     // A batch that found no room is tried again with whatever comes next, or in a while.
     if (has_more && !std::exchange(deferred_, true)) {
       self_->send(self_, tick{commit_tick});
+    }
+  }
+
+  // Events are the first to give way. Some of the node's own wait for room, since they tell what the low disk has cost.
+  void put_off_events() {
+    constexpr std::size_t put_off_max = 64;
+    for (auto& event : std::exchange(events_, {})) {
+      if (!event.path.starts_with('/') && put_off_.size() < put_off_max) put_off_.push_back(std::move(event));
     }
   }
 
@@ -514,6 +521,11 @@ private:
     (void)node_.store.has_room_for(0);  // the reserve is taken again
     erase_pending_later();
     set_disk_low(is_short_of_room() || std::exchange(lacked_room_, false));
+    if (!node_.disk_low && !put_off_.empty()) {
+      events_.insert(events_.begin(), put_off_.begin(), put_off_.end());
+      put_off_.clear();
+      commit(true);
+    }
     watch_log();
     if (node_.on_watch) node_.on_watch();
   }
@@ -553,7 +565,7 @@ private:
   std::vector<write_topology> topologies_;
   std::vector<write_access> accesses_;
   std::vector<access_record> access_records_;  // the records of `accesses_` in the commit of now
-  std::vector<tree_event> events_;
+  std::vector<tree_event> events_, put_off_;
   event_digest digest_;
   node_event_digest node_digest_;
   std::chrono::steady_clock::time_point shared_at_{}, begun_at_{};
@@ -577,24 +589,6 @@ private:
 committer_port::committer_port(node_context& node) : state{std::make_unique<committer_logic>(node)} {}
 committer_port::~committer_port() = default;
 void committer_port::post(committer_message message) { (void)in.post(std::move(message)); }
-
-// --- the journal ------------------------------------------------------------------------------------------------
-
-void local_journal::write(write_batch batch) { node_.to_committer(std::move(batch)); }
-
-batch_limits local_journal::batch_max() const noexcept {
-  constexpr batch_limits beside_others{1024, std::size_t{256} << 10};
-  return node_.is_store_shared.load(std::memory_order_relaxed) ? beside_others : batch_limits{};
-}
-
-result<std::vector<loaded_message>> local_journal::load(mailbox_id mailbox,
-                                                        const load_request& request) const {
-  return node_.store.load(mailbox, request);
-}
-
-result<recovered_mailbox> local_journal::survey(mailbox_id mailbox, recovered_mailbox empty) const {
-  return node_.store.survey(mailbox, std::move(empty));
-}
 
 child_definition committer_child(node_context& node) {
   child_definition child;
