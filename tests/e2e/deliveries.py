@@ -304,10 +304,10 @@ def test_headers_that_do_not_fit_a_clients_frames_are_told_once(t):
             channel = small.channel()
             message = channel.get("wide") if times == 2 else channel.consume("wide") and channel.deliveries(1)[0]
             equal(message.body, b"x", "who can read it has it")
-        poll("it is counted", lambda n=times: metric(node, "posthorn_deliveries_oversized_total") == n)
+        poll("it is counted", lambda n=times: metric(node.front, "posthorn_deliveries_oversized_total") == n)
     told = [line for line in node.log_tail(1000).splitlines() if "do not fit the frames" in line]
     equal(len(told), 1, "once, however often it is delivered")
     require("queue 'wide' in vhost '/'" in told[0] and "90" in told[0], told[0])
     with node.connect() as connection:
         equal(connection.channel().get("wide").body, b"x")
-    require(metric(node, "posthorn_deliveries_oversized_total") == 3, "who asks for large frames is not counted")
+    require(metric(node.front, "posthorn_deliveries_oversized_total") == 3, "who asks for large frames is not counted")

@@ -139,9 +139,9 @@ def press(t, seconds, label="node"):
         keep_short(t, node)
     publishing = flood(t, node, seconds)
     t.on_exit(publishing.kill)
-    poll("the load has begun", lambda: figure(node, "posthorn_messages_published_total") > 0, 60)
+    poll("the load has begun", lambda: figure(node.home, "posthorn_messages_published_total") > 0, 60)
     until = time.monotonic() + seconds
-    processes = (node.process.pid, publishing.pid, os.getpid())
+    processes = {node.front.process.pid, node.home.process.pid, publishing.pid, os.getpid()}
     before = processor_time(*processes)
     machine, disk = stalls(), load.disk_probe(node.directory)
     askers = [asker(node, n, until) for n in range(ASKERS)]
@@ -158,7 +158,7 @@ def press(t, seconds, label="node"):
     after = processor_time(*processes)
     foreign = (after[0] - before[0] - after[1] + before[1]) / (seconds * os.cpu_count())
     disk.finish(time.monotonic())
-    published = figure(node, "posthorn_messages_published_total")
+    published = figure(node.home, "posthorn_messages_published_total")
     publishing.kill()
     publishing.communicate()
     answers = sorted((answer for each in askers for answer in each.answers), reverse=True)
@@ -209,7 +209,7 @@ def test_transient_messages_are_bounded_too(t):
         most = max(most, node.rss_anon())
         return load.poll() is not None
     poll("the load is over", ended, 90, 0.05)
-    t.note(f"{figure(node, 'posthorn_messages_published_total')} messages of 10 kB; memory {most >> 20} MiB")
+    t.note(f"{figure(node.home, 'posthorn_messages_published_total')} messages of 10 kB; memory {most >> 20} MiB")
     require(most < 300 << 20, f"{most >> 20} MiB of its own")
 
 
