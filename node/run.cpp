@@ -222,7 +222,10 @@ private:
       is_first_user_known = found.has_value();
       if (found && found->name == "guest" && first->may_bring_users()) found->name.clear();
       if (found && membership_.has_changed_store()) found->name.clear();
-      if (found && !found->name.empty())
+      // A node that joins a cluster gets that one's users.
+      const bool joins =
+          membership_.part() != nullptr && membership_.part()->group().members()->self != node_number{};
+      if (found && !found->name.empty() && !joins)
         log_.write(log_level::info, "the node is new, and makes its first user", {{"user", found->name}});
       return found;
     };

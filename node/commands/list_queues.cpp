@@ -7,6 +7,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -42,6 +43,14 @@ constexpr std::array<std::pair<std::string_view, const char*>, 4> stream_columns
     {"reader_lag_max", "LAG"},
 }};
 
+bool has_several_homes(const json::array& queues) {
+  const auto home = [](const json::value& queue) {
+    return queue.is_object() ? cell(queue.get_object(), "node") : "";
+  };
+  return std::any_of(queues.begin(), queues.end(),
+                     [&](const json::value& one) { return home(one) != home(queues.front()); });
+}
+
 exit_code list_queues(const command_context& context, const std::string& vhost, bool with_policies,
                       bool streams) {
   const std::string path = vhost.empty() ? "/api/queues" : "/api/queues/" + percent_encoded(vhost);
@@ -56,6 +65,8 @@ exit_code list_queues(const command_context& context, const std::string& vhost, 
       {"VHOST", align::left},    {"NAME", align::left},   {"TYPE", align::left},
       {"DURABLE", align::left},  {"STATE", align::left},  {"READY", align::right},
       {"UNACKED", align::right}, {"TOTAL", align::right}, {"CONSUMERS", align::right}};
+  const bool names_nodes = has_several_homes(*answer);
+  if (names_nodes) columns.push_back({"NODE", align::left});
   if (with_policies) {
     for (const auto& [key, title] : further_columns) columns.push_back({title, align::left});
   }
@@ -78,6 +89,9 @@ exit_code list_queues(const command_context& context, const std::string& vhost, 
                                  cell(*queue, "messages_unacknowledged"),
                                  cell(*queue, "messages"),
                                  cell(*queue, "consumers")};
+    // Nobody knows the counts of a queue whose node is down.
+    if (cell(*queue, "state") == "down") std::fill(row.end() - 4, row.end(), "-");
+    if (names_nodes) row.push_back(cell(*queue, "node"));
     if (with_policies) {
       for (const auto& [key, title] : further_columns) row.push_back(cell(*queue, key.data()));
     }

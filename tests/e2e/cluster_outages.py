@@ -42,6 +42,7 @@ def home_goes_down(t, silence, end, back):
     publisher.publish("", "other", b"elsewhere", delivery_mode=2)
     equal(outcome(publisher, 2), ["nack", "ack"])
     equal(bodies(got(consumer, "other")), [b"elsewhere"])
+    equal(front.posthorn("list", "queues").stdout.splitlines()[1].split()[4:], ["down", "-", "-", "-", "-", home.name])
 
     back(group)
     poll("the queue is back", lambda: ask("queue.declare", queue="far", passive=True) == "ok", 30)
