@@ -128,6 +128,7 @@ def leave_in_log(node):
         for body in (b"acknowledged", *LEFT):
             if body == LEFT[-1]:  # its confirm comes behind the acknowledgement
                 channel.send("basic.ack", delivery_tag=channel.get("killed").delivery_tag)
+                channel.count("killed")  # In one chunk of input, the publish would reach the queue first.
             channel.publish("", "killed", body, delivery_mode=2)
             channel.confirm()
 
