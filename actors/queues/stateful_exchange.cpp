@@ -456,9 +456,9 @@ private:
       }
     }
     settle_tickets();
+    publish_counts();  // A client that is answered may ask the management API next.
     peers_.send(self_, fx_);
     fx_.clear();
-    publish_counts();
     arm(now);
   }
 

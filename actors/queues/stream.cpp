@@ -274,6 +274,8 @@ private:
   void run() {
     write();
     dispatch();
+    // A publisher that gets its confirm may ask the management API next.
+    if (!out_.settlements.empty()) publish_counts();
     send_out();
     arm_retention();
     publish_counts();
