@@ -34,8 +34,9 @@ using envelope_ptr = boost::intrusive_ptr<const envelope>;
 
 class alignas(8) envelope {
 public:
-  // The largest body that an envelope can carry, in bytes. Gateways refuse earlier, at their configured limit.
-  static constexpr std::size_t body_size_max = std::size_t{512} << 20;
+  // The largest body that an envelope can carry, in bytes, is the largest field of Cap'n Proto. Gateways refuse earlier, at their
+  // configured limit.
+  static constexpr std::size_t body_size_max = (std::size_t{512} << 20) - 1;
   // The longest exchange name and routing key (AMQP 0-9-1 short strings), and property list, in bytes.
   static constexpr std::size_t name_size_max = 255;
   static constexpr std::size_t properties_size_max = std::size_t{16} << 20;

@@ -98,9 +98,7 @@ amqp091::server_settings amqp_settings_of(const settings& chosen) {
   wanted.consumer_max = chosen.amqp_consumer_max;
   wanted.channel_prefetch = chosen.amqp_global_qos == prefetch_scope::channel;
   wanted.frame_max = static_cast<std::uint32_t>(chosen.amqp_frame_max);
-  // Cap'n Proto holds one octet less than the largest setting.
-  wanted.message_size_max =
-      std::min<std::uint64_t>(chosen.amqp_message_size_max.bytes, envelope::body_size_max - 1);
+  wanted.message_size_max = chosen.amqp_message_size_max.bytes;
   wanted.connection_max = chosen.amqp_connection_max;
   wanted.handshake_timeout = chosen.amqp_handshake_timeout;
   wanted.threads = static_cast<unsigned>(chosen.threads_io);

@@ -112,8 +112,7 @@ result<bool> frame_reader::read_part(std::span<const std::byte>& octets) {
              expect_next_envelope();
     case expecting::envelope_sizes:
       if (!fill_from(octets, &sizes_, sizeof sizes_, filled_)) return false;
-      // A field of Cap'n Proto holds one octet less than 512 MiB.
-      if (sizes_[0] > envelope_size_max || sizes_[1] >= envelope::body_size_max)
+      if (sizes_[0] > envelope_size_max || sizes_[1] > envelope::body_size_max)
         return corrupted("an envelope is too large");
       next_ = expecting::envelope;
       return true;

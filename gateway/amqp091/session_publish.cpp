@@ -118,11 +118,11 @@ bool session::on_content_header(channel& c, bytes payload) {
                                   " exceeds maximum allowed size " + std::to_string(body_size_most),
                               about);
   }
-  if (header.body_size > server_.settings.message_size_max) {
+  const auto size_max = std::min<std::uint64_t>(server_.settings.message_size_max, envelope::body_size_max);
+  if (header.body_size > size_max) {
     return refuse_channel(c.number, reply_code::precondition_failed,
                           "message size " + std::to_string(header.body_size) +
-                              " is larger than configured max size " +
-                              std::to_string(server_.settings.message_size_max),
+                              " is larger than configured max size " + std::to_string(size_max),
                           about);
   }
   const auto wrong = permissions_.fault_in(header.properties);

@@ -536,7 +536,7 @@ TEST_CASE("a kind that cannot be is refused with the reason", "[bad_use]") {
 TEST_CASE("what is too large is refused, or fails its turn", "[bad_use]") {
   a_place p;
   // So much that reads as zeros, and takes no memory.
-  constexpr std::size_t size = envelope::body_size_max + 8;
+  constexpr std::size_t size = std::size_t{512} << 20;
   void* zeros = ::mmap(nullptr, size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   REQUIRE(zeros != MAP_FAILED);
   const typed_message large{

@@ -302,7 +302,7 @@ TEST_CASE("150,000 envelopes a second each way cost two nodes less than half a c
 
 TEST_CASE("small frames pass while the largest envelope is under way", "[.][links-speed]") {
   linked_node one{{1}}, two{{2}};
-  const auto largest = envelope_of_size(envelope::body_size_max - 1);
+  const auto largest = envelope_of_size(envelope::body_size_max);
   one.dial({two.address()});
   REQUIRE(one.is_connected());
   one.run([&] { one.send(topic::queues, {largest}); });
@@ -318,7 +318,7 @@ TEST_CASE("small frames pass while the largest envelope is under way", "[.][link
   }
   std::cout << longest.count() << " ms at most for a small frame\n";
   CHECK(longest < 50ms);
-  CHECK(two.last.envelopes.at(0)->body().size() == envelope::body_size_max - 1);
+  CHECK(two.last.envelopes.at(0)->body().size() == envelope::body_size_max);
 }
 
 }  // namespace posthorn::cluster::link_tests
