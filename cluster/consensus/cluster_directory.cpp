@@ -155,14 +155,4 @@ node_identity identity_of(const cluster_directory& directory) {
   return {standing.name, {}, standing.store, standing.incarnation, standing.cluster};
 }
 
-bool is_of_a_cluster(const std::filesystem::path& data_directory) {
-  std::error_code ignored;
-  if (!std::filesystem::exists(data_directory / "cluster" / standing_file, ignored)) return false;
-  // A store that cannot say so is not taken for one that is alone.
-  const auto file = folder_on_disk(data_directory / "cluster")->read(standing_file);
-  if (!file) return true;
-  const auto standing = standing_in(*file);
-  return !standing || standing->cluster != cluster_id{};
-}
-
 }  // namespace posthorn::cluster

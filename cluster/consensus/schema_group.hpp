@@ -78,8 +78,6 @@ class cluster_directory;
     const std::filesystem::path& data_directory, const std::string& node_name);
 // The address is left empty.
 [[nodiscard]] node_identity identity_of(const cluster_directory& directory);
-// Whether the store of this data directory belongs to a cluster.
-[[nodiscard]] bool is_of_a_cluster(const std::filesystem::path& data_directory);
 
 class schema_group {
 public:

@@ -147,16 +147,16 @@ TEST_CASE("a directory on disk keeps its id and its log, counts starts, and is p
   const auto data = fs::temp_directory_path() / ("posthorn-log-" + std::to_string(draw_id()));
   fs::create_directory(data);
   const auto first = open_cluster_directory(data, "mq").value();
-  CHECK(!is_of_a_cluster(data));
+  CHECK(identity_of(*first).cluster == cluster_id{});
   auto standing = first->as_opened();
   standing.cluster = {9};
   CHECK(first->write(
       {standing, {entry_write(1), snapshot_write(1), entry_write(2, std::string(2'000'000, 'x'))}}));
-  CHECK(is_of_a_cluster(data));
   CHECK(folder_on_disk(data / "cluster")->overwrite("identity", 60, "torn"));
 
   const auto second = open_cluster_directory(data, "mq").value();
   CHECK(identity_of(*second).store == standing.store);
+  CHECK(identity_of(*second).cluster == standing.cluster);
   CHECK(identity_of(*second).incarnation == 2);
   CHECK(second->take({}).entries.at(0)->data.size() == 2'000'000);
   for (const auto& file : fs::directory_iterator{data / "cluster"})
