@@ -28,6 +28,7 @@
 #include "gateway/amqp091/methods.hpp"
 #include "gateway/amqp091/queue_traffic.hpp"
 #include "gateway/amqp091/requests.hpp"
+#include "gateway/amqp091/server_context.hpp"
 #include "gateway/amqp091/wire.hpp"
 #include "gateway/client_report.hpp"
 
