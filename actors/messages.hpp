@@ -86,6 +86,7 @@ struct queue_port;
 class vhost_port;
 class access_port;
 class channel_limit;
+class delivery_permit;
 struct outgoing;
 
 // A request carries a token of its asker's, and the answer carries it back. Answers are messages of their own rather
@@ -94,10 +95,18 @@ using request_token = std::uint64_t;
 
 // --- to a queue -------------------------------------------------------------------------------------------------
 
+// A node numbers all that its clients publish to a replicated mailbox, so that a publish which it sends again is taken once.
+// The numbers stand in the arrivals. Within an incarnation they only grow, and may skip.
+struct publish_count {
+  node_number node{};
+  std::uint64_t incarnation = 0;  // 0: the publishes are not counted
+  std::uint64_t heard = 0;        // the node sends no number up to this one again
+};
 struct publish_batch {
   connection_actor from;
   connection_id by{};
   std::vector<arrival> messages;
+  publish_count count{};
 };
 struct consume {
   connection_actor from;
@@ -202,6 +211,12 @@ struct repair {
   std::shared_ptr<repair_order> order;
 };
 
+// Clients of an earlier leader go on with this one: actors/queues/claims.hpp.
+struct claims;
+struct take_over {
+  std::shared_ptr<claims> of;  // null: nobody claims anything
+};
+
 // The answers of a journal to `write_batch`, one for each: header journal/journal.hpp.
 struct journal_written {};
 // This part of the batch was not written and will not be; the rest was, and what the batch had for others if `with_written`.
@@ -217,12 +232,13 @@ using queue_message =
     std::variant<publish_batch, answer_held, journal_written, journal_unwritten, journal_lead_lost, consume,
                  cancel_consumer, fetch_message, release_holders, purge_queue, await_erased, inspect_queue,
                  delete_queue, finish_queue, queue_removed_now, queue_not_removed, arrived, change_rules,
-                 ask_exchange, share_limit, repair>;
+                 ask_exchange, share_limit, repair, take_over>;
 
 // --- to a connection --------------------------------------------------------------------------------------------
 
 struct deliver {
   std::vector<delivery> deliveries;
+  std::shared_ptr<delivery_permit> permit{};  // null: their queue is not replicated
 };
 struct settled {
   std::vector<settlement> settlements;
@@ -245,6 +261,7 @@ struct fetched {
 struct reply {
   request_token token = 0;
   std::variant<done, refusal, queue_declared, queue_counts, messages_removed, fetched> what;
+  std::uint64_t first_offset = 0;  // a stream tells a new reader where it begins
 };
 // The consumer gets no more: its queue is gone, or it `took_too_long`, and what it did not answer in time went back [amqp 54].
 struct consumer_cancelled {
@@ -252,6 +269,7 @@ struct consumer_cancelled {
   bool took_too_long = false;
   bool is_lost =
       false;  // the queue's node is down: all that the consumer holds went back, and its answers count for nothing
+  bool may_return = false;  // the queue has a new port, at which its connection enters the consumer again
 };
 struct close_connection {
   std::string reason;

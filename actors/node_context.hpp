@@ -44,6 +44,7 @@ struct fault_plan {
   bool split_turn = false;    // state and acknowledgement in one transaction, what was sent in the next
   std::string crash_at{};     // one of `fault_points`: the process ends there
   unsigned crash_on = 1;      // 1: the first time that it comes there; 2: the second time, …
+  std::string in_cluster{};   // the name of a defect of replication: docs/testing.md
 };
 
 // A publish to a durable actor passes these points, and so does the turn that follows from it, in this order.
@@ -100,6 +101,7 @@ class simulation;
 class actor_registry;
 class committer_logic;
 class schema_log;
+class replication;
 
 // The committer's address, with the messages that wait for it (actors/runtime/worker.hpp).
 struct committer_port {
@@ -164,6 +166,7 @@ struct node_context {
   std::uint64_t incarnation = 0;
   schema_log* schema = nullptr;
   other_nodes* others = nullptr;
+  replication* groups = nullptr;
   // Whether the queue or exchange of this id lives here.
   [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
     return others == nullptr || home_of(id) == number;

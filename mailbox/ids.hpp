@@ -33,6 +33,9 @@ using binding_id = strong_id<struct binding_tag>;
 using node_number = strong_id<struct node_tag>;
 inline constexpr std::uint64_t node_number_max = 4095;
 
+// A Raft group of a cluster. The schema's has 0; for a mailbox, 0 says that it is not replicated.
+using group_id = strong_id<struct group_tag>;
+
 // Ids are unique in a cluster because each holds the number of a node: a mailbox that of its home, a connection or consumer
 // that of the node where the client is. A mailbox's id also says who counted it.
 enum class id_source : std::uint8_t {

@@ -32,6 +32,7 @@ struct consumer_spec {
   // Its work on a message may end the node: so each that failed before is noted when it goes out again, and what may have
   // ended the node is handed out one by one.
   bool may_end_node = false;
+  bool is_answered_by_proxy = false;  // its client does not acknowledge, and it is shown and counted so
 };
 
 // A message read back from the store.

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string>
 
 namespace posthorn {
 
@@ -47,6 +48,8 @@ struct recovered_mailbox {
   std::shared_ptr<const past_deliveries> deliveries{};
   std::uint64_t properties_size = 0;  // bytes of all properties with their flags
   sequence_set binned{};              // messages that lie in the bin, and are not counted here
+  // Only a replicated mailbox has these, by their keys: see `mailbox_record`.
+  std::map<std::string, std::string> records{};
 
   // Adds the next message, in order, to all of the above but `used`.
   void count_message(sequence at, const envelope& message, std::int64_t expires_at);

@@ -58,6 +58,7 @@ struct queue_definition {
   // The mailbox of a durable actor. It stands here only as long as something is bound to it, and is not stored: the
   // bindings to its name are, and the actor's state.
   bool of_actor = false;
+  group_id group{};  // the journal group that replicates it, for the rest of its life
 };
 using queue_ptr = std::shared_ptr<const queue_definition>;
 

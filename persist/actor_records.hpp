@@ -106,6 +106,13 @@ struct receipt {
   friend bool operator==(const receipt&, const receipt&) = default;
 };
 
+// A small value that belongs to a replicated mailbox, and is copied and erased with it. The store does not know what it means.
+struct mailbox_record {
+  mailbox_id of{};
+  std::string key;    // up to 64 octets
+  std::string value;  // empty: the record is erased
+};
+
 // These are written in one transaction with a mailbox's batch, whole or not at all. Writing it again changes nothing, as
 // long as nothing newer of the same actor was written in between. Forgotten actors are forgotten first, so that one turn
 // may replace an actor; then comes the rest, in the order of the fields.
@@ -121,6 +128,7 @@ struct atomic_writes {
   std::vector<bin_entry> binned{};  // parts of entries that come into the bin
   std::vector<bin_id> unbinned{};   // entries of the batch's mailbox that leave it
   std::vector<receipt> receipts{};
+  std::vector<mailbox_record> records{};
 };
 
 [[nodiscard]] result<void> check_actor_path(std::string_view path);

@@ -109,7 +109,7 @@ private:
     for (const auto& timer : *due) {
       if (moves.writes.timers.size() >= moved_at_once_max) break;
       const auto to = node_.actors->find(actor_registry::name_of(timer.path));
-      if (!to || !timer.message || !moves.add(*to, timer.message, node_.now())) {
+      if (!to || !timer.message || !moves.add(*node_.journal, *to, timer.message, node_.now())) {
         p.some_wait = true;
         continue;
       }

@@ -114,7 +114,7 @@ void raw_turn::deliver(const envelope_ptr& message, bool must_exist, std::string
       throw turn_error{"the mailbox of '" + std::string{to} +
                        "' is full and refuses messages: slow down, or raise its maximum length"};
     }
-    while (port && !p_.sent.add(*port, message, p_.when.now)) {
+    while (port && !p_.sent.add(*p_.node.journal, *port, message, p_.when.now)) {
       if (port->is_forwarding_port()) {
         throw turn_error{"an exchange leads to " + port->described +
                          ", whose kind this program does not have: add the kind, or unbind the actor"};

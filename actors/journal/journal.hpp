@@ -30,6 +30,8 @@ public:
   journal(const journal&) = delete;
   journal& operator=(const journal&) = delete;
 
+  // The node's own journal belongs to none.
+  [[nodiscard]] virtual group_id group() const noexcept { return {}; }
   // The answer comes to `batch.from`, if there is one, as a message.
   virtual void write(write_batch batch) = 0;
   // How much the next batch of a mailbox may hold, so that nobody waits long for another's.

@@ -1,6 +1,7 @@
 #include "actors/journal/outgoing.hpp"
 
 #include "actors/queues/vhost.hpp"
+#include "actors/replication.hpp"
 #include "mailbox/addressed_message.hpp"
 #include "mailbox/delayed.hpp"
 #include "mailbox/topology.hpp"
@@ -10,7 +11,11 @@
 
 namespace posthorn {
 
-bool outgoing::add(queue_port& to, const envelope_ptr& message, std::int64_t now) {
+bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now) {
+  if (!to.is_forwarding_port() && (from.group() != group_id{} || to.is_replicated())) [[unlikely]] {
+    const auto way = to.origin->node.groups->way_to(from, to, message);
+    return way.port && add_here(*way.port, way.message, now);
+  }
   if (to.shared_outbox) [[unlikely]]
     return add_here(*to.shared_outbox, with_address(to.origin->name, *message), now);
   return add_here(to, message, now);
@@ -56,6 +61,7 @@ void outgoing::append(outgoing&& later) {
   move_all(writes.binned, later.writes.binned);
   move_all(writes.unbinned, later.writes.unbinned);
   move_all(writes.receipts, later.writes.receipts);
+  move_all(writes.records, later.writes.records);
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);

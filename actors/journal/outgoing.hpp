@@ -50,10 +50,11 @@ struct outgoing {
     return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
            writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
-           writes.receipts.empty();
+           writes.receipts.empty() && writes.records.empty();
   }
-  // False: the mailbox is closed. `now` in milliseconds since 1970.
-  [[nodiscard]] bool add(queue_port& to, const envelope_ptr& message, std::int64_t now);
+  // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
+  // for a mailbox of another journal goes into an outbox.
+  [[nodiscard]] bool add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now);
   // The message passed these exchanges, which have a recent history: they hear of it when it is durable.
   void note_passage(const std::shared_ptr<vhost_port>& vhost, std::span<const std::string_view> exchanges,
                     const envelope_ptr& message);

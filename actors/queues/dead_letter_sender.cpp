@@ -118,7 +118,8 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   node_.tracer.on_dead_letter(port_.origin->name, dead, **copy);
   next.note_passage(vhost, histories, *copy);
   bool all_added = true;
-  for (const auto& target : targets) all_added = next.add(*target, *copy, now) && all_added;
+  for (const auto& target : targets)
+    all_added = next.add(port_.origin->journal, *target, *copy, now) && all_added;
   return all_added || !all_or_none;
 }
 

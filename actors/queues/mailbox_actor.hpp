@@ -75,6 +75,7 @@ protected:
   void handle(publish_batch& message);
   void handle(arrived& message);
   void handle(ask_exchange&) {}
+  void handle(take_over&) {}
   void handle(repair& message);
   void handle(change_rules&);
   void handle(await_erased& request);

@@ -2,6 +2,7 @@
 
 #include "actors/queues/removed_queue.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/replication.hpp"
 #include "actors/runtime/run_here.hpp"
 #include "actors/runtime/supervisor.hpp"
 
@@ -63,6 +64,11 @@ void queue_port::post(queue_message message) {
   }
   const bool unreachable = elsewhere && !elsewhere(message);
   if (!elsewhere || unreachable) std::visit(removed_queue{described, unreachable}, message);
+}
+
+std::optional<node_number> queue_port::home() const {
+  if (!is_proxy()) return origin->node.number;
+  return is_replicated() ? origin->node.groups->leader_of(group) : remote_home;
 }
 
 // Several threads may come here with the first messages: one of them tells the supervisor.

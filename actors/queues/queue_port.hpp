@@ -143,6 +143,15 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   [[nodiscard]] bool is_proxy() const noexcept { return remote_home.has_value(); }
   std::shared_ptr<queue_port> shared_outbox;  // the proxy of a durable actor has no outbox of its own
 
+  // A replicated mailbox has a proxy port on every node, which stays, and whose `remote_home` is only where it began. Its
+  // leader also has a *led port* with the actor behind it, which ends with the lead (actors/replication.hpp).
+  group_id group{};
+  [[nodiscard]] bool is_replicated() const noexcept { return group != group_id{}; }
+  std::atomic<std::shared_ptr<queue_port>> led;  // a proxy port has this while its node leads
+  std::shared_ptr<journal> lead;                 // a led port keeps the journal of its origin alive
+  // The node on which the mailbox's actor runs now. Nothing: its group has no leader that this node knows.
+  [[nodiscard]] std::optional<node_number> home() const;
+
   std::string path;  // of the durable actor whose mailbox this is; empty: it is a queue or an exchange
   // A message that comes when the durable actor has fallen asleep goes this way, to whoever has its name then. False, and the
   // message is left as it was: this program has no such kind of actors. Null for a queue.

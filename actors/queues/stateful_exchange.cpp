@@ -210,7 +210,7 @@ private:
   void send_on(const envelope_ptr& message, const std::vector<std::shared_ptr<queue_port>>& targets,
                std::int64_t now) {
     // One that closes meanwhile goes with what it has.
-    for (const auto& to : targets) (void)outgoing_.add(*to, message, now);
+    for (const auto& to : targets) (void)outgoing_.add(*node_.journal, *to, message, now);
     if (targets.empty()) node_.counters.unroutable->inc();
     waiting_.demand_batch();
   }
@@ -418,6 +418,7 @@ private:
   }
 
   // An exchange is replicated by no journal yet, and what it remembers cannot be read back while the node runs.
+  void handle(take_over&) {}
   void handle(journal_lead_lost&) { node_.on_fatal("another node leads " + port_.described); }
 
   void send_batch(journal_batch batch) {

@@ -256,6 +256,7 @@ private:
   }
 
   // Whoever published or reads here is told nothing: the stream's next leader answers.
+  void handle(take_over&) {}
   void handle(journal_lead_lost&) {
     out_.clear();
     writer_.on_lead_lost();

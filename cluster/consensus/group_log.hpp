@@ -10,8 +10,6 @@
 
 namespace posthorn::cluster {
 
-using group_id = strong_id<struct group_tag>;
-
 struct replica {
   store_id store{};
   bool votes = false;

@@ -41,7 +41,9 @@ enum class topic : std::uint8_t {
   queues = 3,
   actors = 4,
   management = 5,
-  history = 6
+  history = 6,
+  failover = 7,
+  parcels = 8
 };
 
 // The state of the way to one other node, for operators.

@@ -94,7 +94,7 @@ std::size_t courier::take_for_queue(const parcel& come, outgoing& into) const {
   const auto room = room_in(*queue, come.letters);
   const auto now = way_.node.now();
   std::size_t count = 0;
-  while (count < room && into.add(*queue, come.letters[count].message, now)) ++count;
+  while (count < room && into.add(*way_.node.journal, *queue, come.letters[count].message, now)) ++count;
   return count;
 }
 
@@ -105,7 +105,8 @@ std::size_t courier::take_for_actors(const parcel& come, outgoing& into) const {
   std::size_t count = 0;
   for (const auto& letter : come.letters) {
     const auto actor = way_.find({id_of_actor(letter.actor), {}, letter.actor});
-    if (actor ? !into.add(*actor, letter.message, now) : !is_name_of_client(letter.actor)) break;
+    if (actor ? !into.add(*way_.node.journal, *actor, letter.message, now) : !is_name_of_client(letter.actor))
+      break;
     ++count;
   }
   return count;

@@ -1,0 +1,22 @@
+// A journal group as the schema has it. Who its replicas are by now is in the group's own log.
+#pragma once
+
+#include "cluster/links/links.hpp"
+
+#include <vector>
+
+namespace posthorn::cluster {
+
+struct group_definition {
+  group_id id{};
+  node_number home{};  // it leads at first
+  // The group has so many voters, or the largest odd number that the members which keep queues allow. 0: as many as these allow.
+  unsigned size = 3;
+  std::vector<store_id> founders{};  // the first voters, and the home's store first
+  // The group begins with mailboxes that its only founder had alone, so every other replica begins with a copy.
+  bool adopts = false;
+
+  friend bool operator==(const group_definition&, const group_definition&) = default;
+};
+
+}  // namespace posthorn::cluster

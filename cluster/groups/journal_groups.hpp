@@ -1,0 +1,81 @@
+// The journal groups of one node: elections, leases, replicas, copies and the log. It does not know what a change means.
+//
+// A *lead* begins when an entry of the leader's own is committed and everything before it is carried out. Its *epoch* is that
+// entry's index, so a later lead has a higher one.
+//
+// Threads   the cluster's, unless a function says otherwise. Listeners are never called from within a call of this interface.
+#pragma once
+
+#include "cluster/consensus/schema_group.hpp"
+#include "cluster/groups/group_definition.hpp"
+#include "cluster/groups/replica_store.hpp"
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace posthorn::cluster {
+
+// A group as this node sees it, for operators.
+struct group_figures {
+  struct replica_figures {
+    node_number node{};
+    bool votes = false;
+    // Only the leader knows these.
+    bool answers = false, gets_copy = false;
+    std::uint64_t lag = 0;  // entries
+  };
+  group_id id{};
+  std::optional<node_number> leader;
+  std::uint64_t term = 0, committed = 0, stored = 0;
+  std::vector<replica_figures> replicas;
+};
+
+class journal_groups {
+public:
+  struct listener {
+    std::function<void(group_id, std::uint64_t epoch)> on_begun{};
+    // The lead has a lease, for the first time or a longer one. Every lease of earlier leads is over by then.
+    std::function<void(group_id)> on_lease{};
+    // The oldest submitted change is committed and carried out.
+    std::function<void(group_id)> on_committed{};
+    // `can_submit` may have become true.
+    std::function<void(group_id)> on_room{};
+    // Changes that were not answered may still be committed. When the lead is handed over, this comes before the lease goes back.
+    std::function<void(group_id)> on_ended{};
+  };
+
+  journal_groups() = default;
+  virtual ~journal_groups() = default;
+  journal_groups(const journal_groups&) = delete;
+  journal_groups& operator=(const journal_groups&) = delete;
+
+  // There may be several listeners, from before `serve`. They are told in this order; any of their functions may be empty.
+  virtual void listen(listener told) = 0;
+  // The broker runs: the groups begin to work.
+  virtual void serve() = 0;
+  // These are all groups of the cluster by now. The founder of one that adopts waits until its store has index 1.
+  virtual void define(std::vector<group_definition> all) = 0;
+
+  [[nodiscard]] virtual bool can_submit(group_id group) const = 0;
+  // A change may have any size.
+  virtual void submit(group_id group, std::string change) = 0;
+  // Until this time of `links::now`, no other lead has a lease. It is 0 without a lead, and before its first lease.
+  [[nodiscard]] virtual std::chrono::milliseconds lease_end(group_id group) const = 0;
+  // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not.
+  virtual void hand_over(group_id group, std::optional<node_number> to,
+                         std::function<void(const result<void>&)> done) = 0;
+
+  // False: its process is gone, or nothing has come from it for the time of an election.
+  [[nodiscard]] virtual bool hears(node_number other) const = 0;
+  // The following also work on a node that has no replica of the group.
+  [[nodiscard]] virtual bool hears_majority(group_id group) const = 0;
+  // Any thread may call these two.
+  [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
+  [[nodiscard]] virtual std::vector<group_figures> figures() const = 0;
+};
+
+}  // namespace posthorn::cluster
