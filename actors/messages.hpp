@@ -379,7 +379,12 @@ struct record_event {
   std::string group;  // events that share it, and are the same, count as one: header event_digest.hpp
 };
 
+// The replicas of journal groups are written by this, between two commits: cluster/store.
+struct write_replicas {
+  std::function<void()> work;
+};
+
 using committer_message =
-    std::variant<write_batch, write_topology, write_access, record_event, finish_committer>;
+    std::variant<write_batch, write_topology, write_access, record_event, write_replicas, finish_committer>;
 
 }  // namespace posthorn

@@ -160,6 +160,53 @@ result<void> actor_tables::write(write_transaction& txn, const atomic_writes& wr
     if (s.forget) continue;
     if (auto r = put_state(txn, s.now); !r) return r;
   }
+  if (auto r = write_timers_and_events(txn, writes); !r) return r;
+  for (const auto& u : writes.uses) {
+    if (auto r = put_use(txn, u); !r) return r;
+  }
+  return {};
+}
+
+result<void> actor_tables::overwrite(write_transaction& txn, const atomic_writes& writes) const {
+  for (const auto& s : writes.states) {
+    if (!s.forget) continue;
+    if (auto r = erase(txn, s.now.path); !r) return r;
+  }
+  for (const auto& s : writes.states) {
+    if (s.forget) continue;
+    const auto holder = path_of(txn.handle(), s.now.mailbox);
+    if (!holder) return holder.error();
+    if (*holder != s.now.path) {
+      if (auto r = *holder ? erase_state(txn, **holder) : result<void>{}; !r) return r;
+      if (auto r = erase_state(txn, s.now.path); !r) return r;
+    }
+    if (auto r = put_state(txn, s.now); !r) return r;
+  }
+  for (const auto& u : writes.uses) {
+    if (auto r = put_use(txn, u); !r && r.error().code != errc::refused) return r;
+  }
+  return write_timers_and_events(txn, writes);
+}
+
+result<void> actor_tables::erase(write_transaction& txn, std::string_view path, std::uint64_t first,
+                                 std::uint64_t last) const {
+  if (first == 0) {
+    if (auto r = erase_state(txn, path); !r) return r;
+    if (auto r = cancel_timers(txn, path); !r) return r;
+  }
+  return prune_events(txn, path, last, first);
+}
+
+result<void> actor_tables::erase_state(write_transaction& txn, std::string_view path) const {
+  const auto present = state_of(txn.handle(), path);
+  if (!present) return present.error();
+  if (!*present) return {};
+  if (auto r = txn.erase(actors_, id_key{(*present)->mailbox.value}); !r) return r;
+  return txn.erase(state_, as_key(path));
+}
+
+result<void> actor_tables::write_timers_and_events(write_transaction& txn,
+                                                   const atomic_writes& writes) const {
   for (const auto& t : writes.timers) {
     const auto done = t.cancel ? cancel_timer(txn, t.timer.path, t.timer.name) : set_timer(txn, t.timer);
     if (!done) return done;
@@ -169,9 +216,6 @@ result<void> actor_tables::write(write_transaction& txn, const atomic_writes& wr
   }
   for (const auto& [path, last] : writes.prune_events) {
     if (auto r = prune_events(txn, path, last); !r) return r;
-  }
-  for (const auto& u : writes.uses) {
-    if (auto r = put_use(txn, u); !r) return r;
   }
   return {};
 }
@@ -286,12 +330,12 @@ result<void> actor_tables::append_event(write_transaction& txn, const actor_even
   return put_plain(txn, history_, as_key(actor_keys::event(event.path, event.number)), event.bytes);
 }
 
-result<void> actor_tables::prune_events(write_transaction& txn, std::string_view path,
-                                        std::uint64_t last) const {
+result<void> actor_tables::prune_events(write_transaction& txn, std::string_view path, std::uint64_t last,
+                                        std::uint64_t first) const {
   const auto end = actor_keys::event(path, last);
   auto c = cursor::open(txn.handle(), history_);
   if (!c) return c.error();
-  auto item = c->seek(as_key(actor_keys::event(path, 0)));
+  auto item = c->seek(as_key(actor_keys::event(path, first)));
   // The keys up to the last one are all of this path: they begin with it and its zero octet.
   for (; item && *item && as_text((*item)->key) <= end; item = c->next()) {
     if (auto r = c->erase(); !r) return r;
@@ -321,10 +365,11 @@ result<std::optional<std::string>> actor_tables::path_of(MDB_txn* txn, mailbox_i
   return std::optional{std::move((*owner)->path)};
 }
 
-result<mailbox_id> actor_tables::last_mailbox(MDB_txn* txn) const {
+result<mailbox_id> actor_tables::last_mailbox(MDB_txn* txn, mailbox_id end) const {
   auto c = cursor::open(txn, actors_);
   if (!c) return c.error();
-  const auto item = c->last();
+  auto item = c->seek(id_key{end.value});
+  if (item) item = *item ? c->previous() : c->last();
   if (!item) return item.error();
   if (!*item) return mailbox_id{};
   if ((*item)->key.size() != number_size) return corrupted("the mailbox of an actor has an odd size");

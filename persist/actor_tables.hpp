@@ -53,10 +53,15 @@ public:
 
   // Writes everything but the transfers, and erases no messages of forgotten actors. `writes` was checked.
   result<void> write(write_transaction& txn, const atomic_writes& writes) const;
+  // Does the same for a replica, whose tables may be newer than `writes`: nothing is refused, and the last write counts.
+  result<void> overwrite(write_transaction& txn, const atomic_writes& writes) const;
+  // Erases the actor's events from `first` to `last`. If `first` is 0, its state and its timers go, too.
+  result<void> erase(write_transaction& txn, std::string_view path, std::uint64_t first = 0,
+                     std::uint64_t last = UINT64_MAX) const;
 
   [[nodiscard]] result<std::optional<std::string>> path_of(MDB_txn* txn, mailbox_id mailbox) const;
-  // The last mailbox that belongs to an actor; 0: none does.
-  [[nodiscard]] result<mailbox_id> last_mailbox(MDB_txn* txn) const;
+  // The last mailbox below `end` that belongs to an actor; 0: none does.
+  [[nodiscard]] result<mailbox_id> last_mailbox(MDB_txn* txn, mailbox_id end = {UINT64_MAX}) const;
   // `used` comes from the table `actors` if that knows a later one.
   [[nodiscard]] result<std::optional<actor_state>> state_of(MDB_txn* txn, std::string_view path) const;
   // Lists in order the paths of actors with a state that begin with `prefix`, and are behind `after`.
@@ -82,7 +87,10 @@ private:
   result<void> cancel_timer(write_transaction& txn, std::string_view path, std::string_view name) const;
   result<void> cancel_timers(write_transaction& txn, std::string_view path) const;
   result<void> append_event(write_transaction& txn, const actor_event& event) const;
-  result<void> prune_events(write_transaction& txn, std::string_view path, std::uint64_t last) const;
+  result<void> prune_events(write_transaction& txn, std::string_view path, std::uint64_t last,
+                            std::uint64_t first = 0) const;
+  result<void> write_timers_and_events(write_transaction& txn, const atomic_writes& writes) const;
+  result<void> erase_state(write_transaction& txn, std::string_view path) const;
 
   table_id actors_ = 0, state_ = 0, timers_ = 0, timer_names_ = 0, history_ = 0;
 };

@@ -75,13 +75,26 @@ bin_entry bin_entry_of(wire::BinRecord::Reader fields) {
 
 }  // namespace
 
+std::string encode_bin_part(const bin_entry& part) {
+  capnp::MallocMessageBuilder message;
+  fill_bin_record(message.initRoot<wire::BinRecord>(), part);
+  const auto words = capnp::messageToFlatArray(message);
+  return {words.asChars().begin(), words.asChars().size()};
+}
+
+result<bin_entry> decode_bin_part(std::span<const std::byte> bytes) {
+  auto out = read_flat<wire::BinRecord>(bytes, "an entry of the bin", bin_entry_of);
+  if (!out) return out;
+  if (out->why > bin_reason::deleted) return corrupted("an entry has an unknown reason");
+  return out;
+}
+
 result<bin_entry> read_bin_record(const cursor::item& item) {
   if (item.key.size() != bin_key_size) return corrupted("a key has an odd size");
   const auto bytes = read_plain_record(item.value, seed_of_key(item.key));
   if (!bytes) return bytes.error();
-  auto out = read_flat<wire::BinRecord>(*bytes, "an entry of the bin", bin_entry_of);
+  auto out = decode_bin_part(*bytes);
   if (!out) return out;
-  if (out->why > bin_reason::deleted) return corrupted("an entry has an unknown reason");
   out->mailbox = {id_key::read(item.key)};
   out->id = {id_key::read(item.key.subspan(8))};
   return out;
@@ -112,6 +125,20 @@ result<void> bin_table::erase(write_transaction& txn, mailbox_id mailbox, std::o
 }
 
 result<std::vector<bin_entry>> bin_table::read(MDB_txn* txn, std::optional<mailbox_id> mailbox) const {
+  auto parts = read_parts(txn, mailbox);
+  if (!parts) return parts;
+  std::vector<bin_entry> out;
+  for (auto& part : *parts) {
+    if (!out.empty() && out.back().mailbox == part.mailbox && out.back().id == part.id) {
+      out.back().add(part);
+    } else {
+      out.push_back(std::move(part));
+    }
+  }
+  return out;
+}
+
+result<std::vector<bin_entry>> bin_table::read_parts(MDB_txn* txn, std::optional<mailbox_id> mailbox) const {
   std::vector<bin_entry> out;
   auto c = cursor::open(txn, table_);
   if (!c) return c.error();
@@ -120,11 +147,7 @@ result<std::vector<bin_entry>> bin_table::read(MDB_txn* txn, std::optional<mailb
   for (; item && *item && as_text((*item)->key).starts_with(begin); item = c->next()) {
     auto part = read_bin_record(**item);
     if (!part) return corrupted("in table bin: " + part.error().text);
-    if (!out.empty() && out.back().id == part->id) {
-      out.back().add(*part);
-    } else {
-      out.push_back(std::move(*part));
-    }
+    out.push_back(std::move(*part));
   }
   if (!item) return item.error();
   return out;

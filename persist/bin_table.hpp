@@ -22,10 +22,17 @@ public:
   // Reads the entries of one mailbox, or of all, in the order of their mailboxes.
   [[nodiscard]] result<std::vector<bin_entry>> read(MDB_txn* txn,
                                                     std::optional<mailbox_id> mailbox = {}) const;
+  // Reads the same records, and leaves the parts of each entry apart.
+  [[nodiscard]] result<std::vector<bin_entry>> read_parts(MDB_txn* txn,
+                                                          std::optional<mailbox_id> mailbox) const;
 
 private:
   table_id table_ = 0;
 };
+
+// A part travels between nodes as the content of its record, which has neither its mailbox nor its id.
+[[nodiscard]] std::string encode_bin_part(const bin_entry& part);
+[[nodiscard]] result<bin_entry> decode_bin_part(std::span<const std::byte> bytes);
 
 // Reads one record, or says what is wrong with it.
 [[nodiscard]] result<bin_entry> read_bin_record(const cursor::item& item);

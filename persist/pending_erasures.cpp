@@ -86,6 +86,19 @@ result<void> pending_erasures::add_mailbox(write_transaction& txn, mailbox_id ma
   return add(txn, mailbox, {{0}, last_sequence});
 }
 
+result<void> pending_erasures::free_place(write_transaction& txn, cursor& messages, mailbox_id mailbox,
+                                          sequence at) {
+  if (!covers(mailbox, at)) return {};
+  const auto [key, last] = *std::prev(messages_.upper_bound({mailbox, at}));
+  if (auto r = posthorn::erase_messages(messages, mailbox, {at, at}, SIZE_MAX); !r) return r.error();
+  if (auto r = txn.erase(table_, message_key{mailbox, key.second}); !r) return r;
+  change(key, std::nullopt);
+  if (key.second < at) {
+    if (auto r = add(txn, mailbox, {key.second, {at.value - 1}}); !r) return r;
+  }
+  return at < last ? add(txn, mailbox, {{at.value + 1}, last}) : result<void>{};
+}
+
 void pending_erasures::add_exchange(mailbox_id exchange) { exchanges_added_.insert(exchange); }
 
 result<void> pending_erasures::erase_slice(write_transaction& txn, const store_tables& tables,

@@ -48,6 +48,8 @@ public:
   // Each of these is part of the transaction, and is taken back if that does not commit.
   result<void> add(write_transaction& txn, mailbox_id mailbox, sequence_range range);
   result<void> add_mailbox(write_transaction& txn, mailbox_id mailbox);
+  // Erases one message of a range at once, and takes it out of the range, so that its place can be written again.
+  result<void> free_place(write_transaction& txn, cursor& messages, mailbox_id mailbox, sequence at);
   void add_exchange(mailbox_id exchange);
   // Erases up to `count_max` records of the tables.
   result<void> erase_slice(write_transaction& txn, const store_tables& tables, std::size_t count_max);

@@ -34,17 +34,6 @@ map_range map_of(const store_settings& settings) {
   return {least, std::max(open_end, 4 * least)};
 }
 
-// Octets in pages of all tables, as the transaction leaves them.
-std::uint64_t size_of_tables(MDB_txn* txn) noexcept {
-  std::uint64_t size = 0;
-  constexpr table_id first = 1;  // 0 are the free pages
-  MDB_stat stat{};
-  for (auto table = first; mdb_stat(txn, table, &stat) == MDB_SUCCESS; ++table) {
-    size += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
-  }
-  return size;
-}
-
 }  // namespace
 
 result<std::unique_ptr<store>> store::open(const store_settings& settings) {

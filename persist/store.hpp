@@ -41,6 +41,7 @@ namespace posthorn {
 
 struct recovery_remains;
 class commit_writer;
+class replicas;
 
 struct store_settings {
   std::filesystem::path directory;
@@ -132,6 +133,9 @@ public:
   // a restart counts, too. Takes as long as reading all of its messages. `empty` may ask for segments or keys.
   [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty = {}) const;
 
+  // The mailboxes of journal groups: persist/replicas.hpp.
+  [[nodiscard]] posthorn::replicas& replicas() const noexcept { return *replicas_; }
+
   // Nothing if the actor was never committed, or was forgotten. `refused`: this cannot be a path.
   [[nodiscard]] result<std::optional<actor_state>> read_state(std::string_view path) const;
   // The paths of actors that have a state and begin with `prefix`, in order and behind `after`; up to `count_max`.
@@ -169,6 +173,8 @@ public:
   void forget_dead_readers() const noexcept;
 
 private:
+  friend class replica_writer;
+
   // The limits of one transaction, beside what it is given to write.
   struct commit_limits {
     std::optional<std::uint64_t> growth_max{};  // octets that the store may grow by; none: any number
@@ -215,6 +221,7 @@ private:
   store_room room_;
   store_tables tables_;
   pending_erasures erasures_;
+  std::shared_ptr<posthorn::replicas> replicas_;
 
   commit_log log_;
   std::uint64_t next_epoch_ = 0;  // the store has it when the log is taken over

@@ -24,6 +24,16 @@ result<void> raise_version(write_transaction& txn, table_id meta) {
 
 }  // namespace
 
+std::uint64_t size_of_tables(MDB_txn* txn) noexcept {
+  std::uint64_t size = 0;
+  constexpr table_id first = 1;  // 0 are the free pages
+  MDB_stat stat{};
+  for (auto table = first; mdb_stat(txn, table, &stat) == MDB_SUCCESS; ++table) {
+    size += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
+  }
+  return size;
+}
+
 result<void> put_store_version(write_transaction& txn, table_id meta) {
   return txn.put(meta, as_key("version"), version_bytes());
 }
@@ -31,7 +41,9 @@ result<void> put_store_version(write_transaction& txn, table_id meta) {
 result<void> store_tables::open(write_transaction& txn) {
   for (const auto& [name, id] :
        {std::pair{"meta", &meta}, std::pair{"exchanges", &exchanges}, std::pair{"queues", &queues},
-        std::pair{"bindings", &bindings}, std::pair{"messages", &messages}}) {
+        std::pair{"bindings", &bindings}, std::pair{"messages", &messages}, std::pair{"groups", &groups},
+        std::pair{"group_members", &group_members}, std::pair{"replicas", &replicas},
+        std::pair{"replica_notes", &replica_notes}}) {
     if (auto r = check_lmdb(mdb_dbi_open(txn.handle(), name, MDB_CREATE, id), "opening a table"); !r)
       return r;
   }

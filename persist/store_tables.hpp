@@ -19,10 +19,11 @@ namespace posthorn {
 
 // The version that this code writes. A store of a newer one is refused and left untouched. One of an older version is
 // raised to this one when it is opened.
-inline constexpr std::uint32_t store_version = 8;
+inline constexpr std::uint32_t store_version = 9;
 
 struct store_tables {
   table_id meta = 0, exchanges = 0, queues = 0, bindings = 0, messages = 0;
+  table_id groups = 0, group_members = 0, replicas = 0, replica_notes = 0;  // persist/replica_tables.hpp
   actor_tables actors;
   tree_event_table events;
   access_table access;
@@ -34,6 +35,9 @@ struct store_tables {
   // Makes the tables that are missing, and raises the version of the store. The handles live on if the transaction commits.
   result<void> open(write_transaction& txn);
 };
+
+// Counts the octets in the pages of all tables, as the transaction leaves them.
+[[nodiscard]] std::uint64_t size_of_tables(MDB_txn* txn) noexcept;
 
 // Writes the version of a store into its table `meta`.
 result<void> put_store_version(write_transaction& txn, table_id meta);

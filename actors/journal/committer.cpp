@@ -126,6 +126,10 @@ private:
     if (std::exchange(recording_, true)) return;
     self_->delayed_send(self_, record_delay, tick{record_tick});
   }
+  void handle(write_replicas& message) {
+    message.work();
+    erase_pending_later();
+  }
   void handle(finish_committer&) { finishing_ = true; }
 
   // All that waits for this actor: its shell hands over so many at a time, and a small batch behind them would wait for

@@ -9,6 +9,7 @@
 //                                             that found no room there
 //           write_topology  from a vhost   -> topology_written
 //           write_access    from the access registry -> access_written
+//           write_replicas  from the cluster: it is run at once
 //           finish_committer from its supervisor: commits everything that came before, then ends
 //           record_event    from the broker: an event of the tree, kept in the store with the next commit
 // Stops     the process when the store cannot be trusted any more.
