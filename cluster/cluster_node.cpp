@@ -4,10 +4,11 @@
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/actors/remote_actors.hpp"
-#include "cluster/links/tcp_links.hpp"
+#include "cluster/consensus/schema_replica.hpp"
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "cluster/surroundings.hpp"
 #include "persist/file_system.hpp"
 
 #include <algorithm>
@@ -40,11 +41,13 @@ result<void> mark_as_member(const std::filesystem::path& file) {
 
 class running_member final : public cluster_node, public other_nodes {
 public:
-  running_member(cluster_settings cluster, const broker_settings& settings, std::function<void()> on_removed)
+  running_member(cluster_settings cluster, const broker_settings& settings, std::function<void()> on_removed,
+                 std::shared_ptr<surroundings> around)
       : settings_{std::move(cluster)},
         name_{settings.node_name},
         directory_{settings.data_directory},
-        on_removed_{std::move(on_removed)} {}
+        on_removed_{std::move(on_removed)},
+        around_{std::move(around)} {}
 
   result<void> join(node_context& node, const recovered_store& recovered) override {
     log_ = [log = node.log](severity how, const std::string& text) {
@@ -61,32 +64,23 @@ public:
     if (on_waiting) on_waiting();
     links_->start();
     is_running_ = true;
-    if (auto joined = is_member_.get_future().get(); !joined) return joined;
+    if (auto joined = around_->await(is_member_.get_future()); !joined) return joined;
     node.number = group_->members()->self;
     node.incarnation = links_->self().incarnation;
     node.schema = &schema_->for_actors();
     return was_member_ ? result<void>{} : mark_as_member(directory_ / member_file);
   }
 
-  void serve(broker& running) override {
-    auto current = is_current_.get_future();
+  void begin_serving(broker& running, std::function<void()> on_ready) override {
     actors_ = remote_actors::start(*links_, *group_, running);
-    links_->post([this, &running] {
+    links_->post([this, &running, told = std::move(on_ready)] {
+      on_ready_ = told;
       queues_->attach(running);
       schema_->attach(running, [this] { end_waiting(); });
       links_->serve();
+      if (is_removed_) end_waiting();
+      if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
     });
-    while (current.wait_for(majority_wait_max) != std::future_status::ready) {
-      if (!was_member_) continue;
-      return log_(severity::warning,
-                  "no majority of the cluster answers: the node serves the queues that it can reach, and "
-                  "refuses changes of "
-                  "the schema until more nodes run");
-    }
-    // Its first clients shall find the queues of every node that runs.
-    auto met = has_met_.get_future();
-    links_->post([this] { await_sessions(links_->now() + std::chrono::seconds{1}); });
-    met.wait();
   }
 
   void stop() override {
@@ -120,26 +114,25 @@ public:
 
 private:
   result<void> make_parts(node_context& node, const recovered_store& recovered) {
-    auto directory = open_cluster_directory(directory_, name_);
+    auto directory = around_->open_directory(directory_, name_);
     if (!directory) return directory.error();
-    auto opened = tcp_links::open(settings_, identity_of(**directory), log_);
+    auto opened = around_->open_links(settings_, identity_of(**directory), log_);
     if (!opened) return opened.error();
     links_ = std::move(*opened);
     schema_ = shared_schema::make(*links_, log_);
     queues_ = std::make_unique<remote_queues>(node, *links_, *schema_);
-    auto group =
-        schema_group::start({.network = *links_,
+    const auto writer = around_->start_writer(*directory, *links_, log_, node.on_fatal);
+    schema_group::parts with{.network = *links_,
                              .machine = *schema_,
-                             .directory = std::move(*directory),
+                             .directory = *directory,
                              .self = links_->self(),
                              .settings = settings_,
                              .has_content = has_content(node, recovered),
                              .log = log_,
                              .on_member = [this](const result<void>& how) { is_member_.set_value(how); },
                              .on_removed = [this] { on_removed(); },
-                             .on_fatal = node.on_fatal});
-    if (!group) return group.error();
-    group_ = std::move(*group);
+                             .on_fatal = node.on_fatal};
+    group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_);
     return {};
   }
@@ -147,11 +140,21 @@ private:
   // The following run on the cluster's thread.
 
   void on_removed() {
+    is_removed_ = true;
     if (on_removed_) on_removed_();
     end_waiting();
   }
   void end_waiting() {
-    if (!std::exchange(has_waited_, true)) is_current_.set_value();
+    if (!on_ready_ || std::exchange(has_waited_, true)) return;
+    // Its first clients shall find the queues of every node that runs.
+    links_->post([this] { await_sessions(links_->now() + std::chrono::seconds{1}); });
+  }
+  void go_on_without_majority() {
+    if (std::exchange(has_waited_, true)) return;
+    log_(severity::warning,
+         "no majority of the cluster answers: the node serves the queues that it can reach, and refuses "
+         "changes of the schema until more nodes run");
+    on_ready_();
   }
 
   // A member with which there is a session is up in a moment, unless it still reads its store.
@@ -162,7 +165,7 @@ private:
       return !is_up(one.number) && std::any_of(sessions.begin(), sessions.end(),
                                                [&](const auto& s) { return s.peer.store == one.store; });
     });
-    if (!some_come || links_->now() >= deadline) return has_met_.set_value();
+    if (!some_come || links_->now() >= deadline) return on_ready_();
     links_->after(std::chrono::milliseconds{2}, [this, deadline] { await_sessions(deadline); });
   }
 
@@ -170,11 +173,12 @@ private:
   const std::string name_;
   const std::filesystem::path directory_;
   const std::function<void()> on_removed_;
+  const std::shared_ptr<surroundings> around_;
   logger log_;
   bool was_member_ = false, is_running_ = false;  // belong to the thread that starts and stops the broker
-  bool has_waited_ = false;                       // belongs to the cluster's thread
+  bool has_waited_ = false, is_removed_ = false;  // belong to the cluster's thread
   std::promise<result<void>> is_member_;
-  std::promise<void> is_current_, has_met_;
+  std::function<void()> on_ready_;
 
   std::unique_ptr<tcp_links> links_;
   std::unique_ptr<shared_schema> schema_;
@@ -186,10 +190,20 @@ private:
 }  // namespace
 
 std::shared_ptr<cluster_node> cluster_node::prepare(cluster_settings cluster, broker_settings& settings,
-                                                    std::function<void()> on_removed) {
-  auto made = std::make_shared<running_member>(std::move(cluster), settings, std::move(on_removed));
+                                                    std::function<void()> on_removed,
+                                                    std::shared_ptr<surroundings> around) {
+  if (!around) around = std::make_shared<surroundings>();
+  auto made = std::make_shared<running_member>(std::move(cluster), settings, std::move(on_removed),
+                                               std::move(around));
   settings.others = made;
   return made;
+}
+
+void cluster_node::serve(broker& running) {
+  const auto ready = std::make_shared<std::promise<void>>();
+  const auto is_ready = ready->get_future();
+  begin_serving(running, [ready] { ready->set_value(); });
+  is_ready.wait();
 }
 
 }  // namespace posthorn::cluster

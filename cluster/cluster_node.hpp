@@ -27,12 +27,15 @@ struct broker_settings;
 namespace cluster {
 
 class remote_actors;
+class surroundings;
 
 class cluster_node {
 public:
-  // `on_removed` is called on the cluster's thread when the node has left or was forgotten.
+  // `on_removed` is called on the cluster's thread when the node has left or was forgotten. Only a simulator
+  // gives `around`.
   static std::shared_ptr<cluster_node> prepare(cluster_settings cluster, broker_settings& settings,
-                                               std::function<void()> on_removed = {});
+                                               std::function<void()> on_removed = {},
+                                               std::shared_ptr<surroundings> around = {});
   cluster_node() = default;
   virtual ~cluster_node() = default;
   cluster_node(const cluster_node&) = delete;
@@ -43,7 +46,9 @@ public:
 
   // Other nodes may use the broker from now on. Returns when it has the cluster's schema. A node that was a member before goes
   // on with what its store has if no majority answers in a few seconds.
-  virtual void serve(broker& running) = 0;
+  void serve(broker& running);
+  // Does the same without waiting: `on_ready` is called on the cluster's thread.
+  virtual void begin_serving(broker& running, std::function<void()> on_ready) = 0;
 
   // The following may be used once the broker has started.
   [[nodiscard]] virtual links& network() noexcept = 0;

@@ -3,4 +3,9 @@ cluster_parts = []
 foreach part : ['links', 'consensus', 'schema', 'actors', 'queues']
   subdir(part)
 endforeach
+
+# This one puts them together.
+cluster_node = static_library('cluster_node', 'cluster_node.cpp', 'surroundings.cpp', include_directories: root_inc,
+  dependencies: [actors_dep, boost_dep] + cluster_parts)
+cluster_parts += declare_dependency(link_with: cluster_node)
 cluster_dep = declare_dependency(dependencies: cluster_parts + [actors_dep])

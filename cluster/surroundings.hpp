@@ -1,0 +1,34 @@
+// All that a member of a cluster takes from its machine: the network, the log's disk, chance, and a way to wait. This class is
+// the real machine. The simulator of whole nodes derives its own, which runs in one thread on virtual time.
+//
+// Threads   the one that starts the broker.
+#pragma once
+
+#include "cluster/consensus/cluster_directory.hpp"
+#include "cluster/links/tcp_links.hpp"
+
+#include <future>
+
+namespace posthorn::cluster {
+
+class surroundings {
+public:
+  surroundings() = default;
+  virtual ~surroundings() = default;
+  surroundings(const surroundings&) = delete;
+  surroundings& operator=(const surroundings&) = delete;
+
+  [[nodiscard]] virtual result<std::shared_ptr<cluster_directory>> open_directory(
+      const std::filesystem::path& data_directory, const std::string& node_name);
+  [[nodiscard]] virtual result<std::unique_ptr<tcp_links>> open_links(const cluster_settings& settings,
+                                                                      node_identity self, logger log);
+  // Copies of the writer share their syncs. The last one has to go before the links do.
+  [[nodiscard]] virtual directory_writer start_writer(std::shared_ptr<cluster_directory> directory,
+                                                      links& network, logger log,
+                                                      std::function<void(const std::string&)> on_fatal);
+  [[nodiscard]] virtual std::uint64_t draw_seed() { return draw_id(); }
+  // Returns when the cluster's thread has given the answer.
+  [[nodiscard]] virtual result<void> await(std::future<result<void>> answer) { return answer.get(); }
+};
+
+}  // namespace posthorn::cluster
