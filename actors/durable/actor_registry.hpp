@@ -1,6 +1,8 @@
 // Where the durable actors of a node live: it knows their kinds, wakes the one that a message is for, and lets those
 // sleep that have nothing to do. Who sleeps costs nothing but its state in the store.
 //
+// In a cluster, a kind belongs to a journal group, and its actors are awake only where that leads: actor_registry_leads.cpp.
+//
 // Owns      the kinds, the ports of the actors that are awake, and the supervisor of each kind, under /actors.
 // Threads   any. Waking an actor reads its state from the store on the thread that asks.
 #pragma once
@@ -48,9 +50,9 @@ public:
   // All of them or none; actors of theirs that have messages wake when all are there.
   result<void> add(std::vector<std::shared_ptr<const actor_kind>> kinds);
   // The mailbox of "kind/id", awake; or the forwarding_port of a router. Null: there is no such kind, or the name cannot be
-  // one.
+  // one. In a cluster, an actor's is a new proxy port.
   [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name);
-  // The same, if it is awake; wakes nobody.
+  // The mailbox itself, if it is awake on this node; wakes nobody.
   [[nodiscard]] std::shared_ptr<queue_port> find_awake(std::string_view name) const;
   // There is such a kind, and the name can be one. Wakes nobody.
   [[nodiscard]] bool knows(std::string_view name) const;
@@ -83,8 +85,24 @@ public:
   // The queues where the kinds' dead letters are kept, as far as they are there.
   [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const;
 
-  // The node of the cluster where the actors of a kind live, or the actor of a name. Nothing: no node has the kind, or this one
-  // is alone.
+  // The cluster's thread calls these two. They do not wait: the actors that have messages wake a moment later.
+  void on_lead_opened(const std::shared_ptr<journal>& lead);
+  void on_lead_ended(group_id group);
+  // Lets the kinds of the groups that this node leads begin to work. It reads all messages that wait for their actors.
+  void open_led_kinds();
+  // The led port of "kind/id", awake. Null: this node does not lead its group, lacks the kind, or has not opened it yet.
+  [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name);
+  // The name is that of a kind, or of one of its actors. 0: the kind is not replicated.
+  [[nodiscard]] group_id group_of(std::string_view name) const;
+  // Null: this node has no open lead of the group.
+  [[nodiscard]] std::shared_ptr<journal> lead_of(group_id group) const;
+  [[nodiscard]] bool leads_some_kind() const;
+  // `told` is called on the program's thread, each time that it has added kinds.
+  void on_kinds_added(std::function<void()> told);
+  [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
+
+  // The node of the cluster where the actors of a kind run now, or the actor of a name. Nothing: no node has the kind, its group
+  // has no leader, or this node is alone.
   [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
   [[nodiscard]] std::optional<node_number> home_of_actor(std::string_view name) const;
 
@@ -105,7 +123,17 @@ private:
     std::shared_ptr<supervisor> members;
     mailbox_rules rules;  // of its actors' mailboxes
     kind_figures figures;
+    std::shared_ptr<journal> lead{};  // in a cluster, its actors run only while it has one
   };
+  struct lead_entry {
+    std::shared_ptr<journal> writes;
+    mailbox_id last_mailbox{};  // the next new actor gets the id behind it
+  };
+  void open_kinds_of(const std::shared_ptr<journal>& lead);
+  [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
+  [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
+                                                               const std::string& name);
+  [[nodiscard]] recovered_mailbox survey(const journal& lead, mailbox_id id) const;
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
   void wake_all(const kind_entry& of);
   std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name,
@@ -122,6 +150,8 @@ private:
   std::unordered_map<std::string, std::shared_ptr<queue_port>> awake_;
   std::map<mailbox_id, std::string> with_messages_;
   std::map<mailbox_id, recovered_mailbox> mailboxes_;
+  std::map<group_id, lead_entry> leads_;
+  std::function<void()> on_kinds_added_;
 };
 
 }  // namespace posthorn
