@@ -43,6 +43,7 @@ public:
   [[nodiscard]] const row* find(store_id store) const noexcept;
   [[nodiscard]] const row* find(node_number number) const noexcept;
   [[nodiscard]] const row* find(std::string_view name) const noexcept;
+  [[nodiscard]] const std::set<store_id>& removed() const noexcept { return removed_; }
   [[nodiscard]] bool was_removed(store_id store) const { return removed_.contains(store); }
   [[nodiscard]] node_number next_number() const noexcept { return {rows_.size() + removed_.size()}; }
   [[nodiscard]] bool wants_voters() const noexcept;

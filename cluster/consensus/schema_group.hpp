@@ -35,6 +35,7 @@ struct roster {
   std::vector<member> members;  // by number
   std::optional<node_number> leader;
   std::uint64_t term = 0;
+  std::vector<store_id> removed{};  // these were members once
 
   // Null: there is no such member.
   [[nodiscard]] const member* find(node_number number) const noexcept {

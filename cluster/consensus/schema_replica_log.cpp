@@ -175,6 +175,7 @@ void schema_replica::publish_roster() {
   if (own == nullptr) return;
   auto next = std::make_shared<roster>(roster{standing_.cluster, own->number, {}, {}, group()->term()});
   for (const auto& one : table_.rows()) next->members.push_back(one.as_member());
+  next->removed.assign(table_.removed().begin(), table_.removed().end());
   if (const auto* leader = table_.find(group()->leader())) {
     next->leader = leader->number;
     if (!roster_ || roster_->leader != next->leader)

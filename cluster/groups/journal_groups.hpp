@@ -61,13 +61,23 @@ public:
   virtual void define(std::vector<group_definition> all) = 0;
 
   [[nodiscard]] virtual bool can_submit(group_id group) const = 0;
+  // This node's disk is full, or so many others are that no majority has room. Then `can_submit` does not wait for the store,
+  // and only changes that make room may be submitted.
+  [[nodiscard]] virtual bool is_full(group_id group) const = 0;
   // A change may have any size.
   virtual void submit(group_id group, std::string change) = 0;
   // Until this time of `links::now`, no other lead has a lease. It is 0 without a lead, and before its first lease.
   [[nodiscard]] virtual std::chrono::milliseconds lease_end(group_id group) const = 0;
-  // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not.
+  // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not. Only the leader can.
   virtual void hand_over(group_id group, std::optional<node_number> to,
                          std::function<void(const result<void>&)> done) = 0;
+  // The node is about to stop: it hands over what it leads, and leads no more. `done` is called within half a second.
+  virtual void retire(std::function<void()> done) = 0;
+  // The node is about to leave: its replicas are made elsewhere. `done` is called when it votes in no group. After five seconds
+  // it says instead what takes longer, and the work goes on.
+  virtual void vacate(std::function<void(const result<void>&)> done) = 0;
+  // These groups would never have a majority again if that member were forgotten now.
+  [[nodiscard]] virtual std::vector<group_id> lost_without(node_number who) const = 0;
 
   // False: its process is gone, or nothing has come from it for the time of an election.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;

@@ -36,7 +36,7 @@ void connection::dial(const tcp::endpoint& to) {
     if (!failure && self->socket_.local_endpoint(failure) == to)
       failure = boost::asio::error::connection_refused;
     if (failure == boost::asio::error::connection_refused)
-      return self->fail({errc::unreachable, "no node listens there"});
+      return self->fail({errc::unreachable, nobody_listens});
     if (failure) return self->fail({errc::unreachable, failure.message()});
     self->begin();
   });

@@ -15,6 +15,9 @@
 
 namespace posthorn::cluster::linking {
 
+// A connection that is refused fails with these words.
+inline constexpr const char* nobody_listens = "no node listens there";
+
 class connection;
 using connection_ptr = std::shared_ptr<connection>;
 

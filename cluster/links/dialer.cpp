@@ -28,6 +28,7 @@ struct dialer::target {
   attempts lookups;
   std::array<attempts, lane_count> lanes{};
   std::optional<result<store_id>> reported;
+  store_id last_found{};
 };
 
 dialer::dialer(loop& thread, connection_context& context, const node_identity& self, logger log, hooks told)
@@ -119,8 +120,10 @@ void dialer::on_outcome(const target_ptr& at, std::size_t lane_index, const resu
   look_soon();
   if (outcome) {
     at->round_failure.reset();
+    at->last_found = *outcome;
     return report(*at, outcome);
   }
+  if (outcome.error().text == nobody_listens) told_.on_refused(at->last_found);
   if (!at->round_failure || outcome.error().code == errc::refused) at->round_failure = outcome.error();
   if (++at->endpoint_index % at->endpoints.size() == 0)
     report(*at, *std::exchange(at->round_failure, std::nullopt));

@@ -15,6 +15,8 @@ public:
     std::function<bool(store_id, std::size_t lane_index)> lacks_connection;
     // Is called when an address leads to something else than the last time.
     std::function<void(const std::string& address, const result<store_id>&)> on_outcome;
+    // Is called each time that nobody listens where this store was found last.
+    std::function<void(store_id)> on_refused;
   };
 
   dialer(loop& thread, connection_context& context, const node_identity& self, logger log, hooks told);

@@ -34,7 +34,7 @@ struct node_identity {
   cluster_id cluster{};           // 0: it belongs to none yet
 };
 
-// The first two travel on the connection for small frames, the others on the one for bulk. A value is never used again.
+// A value is never used again.
 enum class topic : std::uint8_t {
   schema = 1,
   status = 2,
@@ -43,8 +43,15 @@ enum class topic : std::uint8_t {
   management = 5,
   history = 6,
   failover = 7,
-  parcels = 8
+  parcels = 8,
+  groups = 9,
+  copies = 10
 };
+
+// The other topics travel on the connection for small frames.
+[[nodiscard]] constexpr bool is_bulk(topic which) noexcept {
+  return which > topic::status && which != topic::groups;
+}
 
 // The state of the way to one other node, for operators.
 struct link_figures {
@@ -98,6 +105,8 @@ public:
     std::function<void(node_number, frame)> on_frame{};
     std::function<void(node_number)> on_up{}, on_down{};
     std::function<void(node_number)> on_room{};  // `has_room` was false, and is true again
+    // Its connections are closed and a new one was refused, so its process is probably gone. The session goes on.
+    std::function<void(node_number)> on_refused{};
   };
   // A topic has one listener, from before `serve`. Any of its functions may be empty.
   virtual void listen(topic which, listener told) = 0;

@@ -22,7 +22,7 @@ constexpr unsigned all_lanes = (1U << lane_count) - 1;
 // A node that stops gives up on its bulk after the first, and on everything after the second.
 constexpr auto stop_bulk_time = 400ms, stop_time_max = 480ms;
 
-std::size_t lane_of(topic which) { return which <= topic::status ? small_lane : bulk_lane; }
+std::size_t lane_of(topic which) { return is_bulk(which) ? bulk_lane : small_lane; }
 
 std::uint64_t draw_process() {
   std::random_device chance;
@@ -53,7 +53,8 @@ public:
                 {[this](store_id store, std::size_t index) { return peers_.lacks_connection(store, index); },
                  [this](const std::string& address, const result<store_id>& outcome) {
                    if (peer_listener_.on_dialed && !is_stopping_) peer_listener_.on_dialed(address, outcome);
-                 }}} {}
+                 },
+                 [this](store_id store) { on_refused(store); }}} {}
   ~member_links() override { member_links::stop(); }
 
   result<void> listen_at(const cluster_settings& settings) {
@@ -261,6 +262,14 @@ private:
     for (const auto& [which, told] : listeners_) {
       if (to.now.is_up && !to.now.is_dropped && lane_of(which) == lane_index && told.on_room)
         told.on_room(*to.now.number);
+    }
+  }
+
+  void on_refused(store_id store) {
+    const auto* with = peers_.find(store);
+    if (with == nullptr || !with->now.is_up || with->has_connection()) return;
+    for (const auto& [which, told] : listeners_) {
+      if (told.on_refused) told.on_refused(*with->now.number);
     }
   }
 
