@@ -171,6 +171,7 @@ struct purge_queue {
 struct await_erased {
   connection_actor from;
   request_token token = 0;
+  bool is_patient = false;  // no client waits, so the erasures of a replicated queue may wait for an append
 };
 struct inspect_queue {
   connection_actor from;

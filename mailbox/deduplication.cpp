@@ -258,10 +258,14 @@ void kept_messages::wait_for(sequence original, publisher_id by, std::uint64_t n
   waiting_.emplace(original, waiting{by, number});
 }
 
-void kept_messages::on_stored(sequence up_to, effects& out) {
+void kept_messages::tell_waiting(sequence up_to, effects& out) const {
   const auto end = waiting_.upper_bound(up_to);
   for (auto w = waiting_.begin(); w != end; ++w) out.settle(w->second.by, w->second.number);
-  waiting_.erase(waiting_.begin(), end);
+}
+
+void kept_messages::on_stored(sequence up_to, effects& out) {
+  tell_waiting(up_to, out);
+  waiting_.erase(waiting_.begin(), waiting_.upper_bound(up_to));
 }
 
 std::vector<kept_messages::waiting> kept_messages::take_waiting(sequence original) {

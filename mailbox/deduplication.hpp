@@ -177,6 +177,8 @@ public:
   void wait_for(sequence original, publisher_id by, std::uint64_t number);
   // No message up to this sequence is on its way to the journal.
   void on_stored(sequence up_to, effects& out);
+  // Says whom `on_stored` would settle.
+  void tell_waiting(sequence up_to, effects& out) const;
   // Takes out those that wait for this one.
   struct waiting {
     publisher_id by{};

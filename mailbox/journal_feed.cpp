@@ -156,6 +156,13 @@ std::vector<sequence> journal_feed::on_not_committed(journal_batch unwritten, ef
   return stored;
 }
 
+std::vector<settlement> journal_feed::settled_by_batch() const {
+  effects out;
+  for (const auto& e : sent_) settle(e.from, e.number, out);
+  for (const auto& m : moved_under_way_) settle(m.from, m.number, out);
+  return std::move(out.settlements);
+}
+
 void journal_feed::settle_all(effects& out) {
   for (std::size_t i = 0; i < unsent_.size(); ++i) {
     if (!unsent_[i].withdrawn) settle(unsent_[i].from, unsent_[i].number, out);

@@ -56,6 +56,9 @@ public:
   std::vector<sequence> on_committed(effects& out);
   std::vector<sequence> on_not_committed(journal_batch unwritten, effects& out);
 
+  // `on_committed` will settle these publishes.
+  [[nodiscard]] std::vector<settlement> settled_by_batch() const;
+
   // Nobody waits any more.
   void settle_all(effects& out);
 

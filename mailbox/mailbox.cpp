@@ -167,7 +167,7 @@ void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t no
     e.redelivered = m.message->failures() != 0 && !goes_at_once(*m.message);
     if (levels_) [[unlikely]]
       e.level = level_of(*m.message);
-    if (durable_ && m.message->persistent()) e.where = kept::journaled;
+    if (durable_ && (m.message->persistent() || is_replicated_)) e.where = kept::journaled;
     e.expires_at = expiry_of(book_ ? &book_->rules : nullptr, *m.message, now);
     if (e.expires_at != 0) [[unlikely]]
       may_expire_ = true;
@@ -248,22 +248,24 @@ bool mailbox::refuses(const envelope& message, effects& out, std::int64_t now) {
   if (book_->rules.on_overflow == mailbox_rules::overflow::drop_head) return false;
   // As in RabbitMQ, a quorum queue refuses once it holds too much, and a classic one what would be too much, even if
   // somebody waits for it.
-  const auto is_too_much = [&] {
+  const auto is_too_much = [&](std::uint64_t promised) {
+    const auto ready = ready_count() - promised;
+    const auto size_ready = promised == 0 ? ready_size_ : ready_size_ / ready_count() * ready;
     if (!book_->rules.quorum) {
-      return too_many(ready_count() + delayed_count() + 1,
-                      ready_size_ + book_->parked_size - book_->dead_size + size_of(message));
+      return too_many(ready + delayed_count() + 1,
+                      size_ready + book_->parked_size - book_->dead_size + size_of(message));
     }
     // Messages that stand aside are still there; so are dead letters that no queue has taken.
-    const auto count = ready_count() + book_->parked.size();
-    const auto size = ready_size_ + book_->parked_size;
+    const auto count = ready + book_->parked.size();
+    const auto size = size_ready + book_->parked_size;
     return book_->refuses ? !well_below_limits(count, size) : too_many(count, size);
   };
-  book_->refuses = is_too_much();
+  book_->refuses = is_too_much(0) && (hands_out_unwritten_ || is_too_much(promised_count()));
   if (!book_->refuses) return false;
   // Of several messages that come at once, the first may be on their way before the last has to fit.
   dispatch(out, now);
   out.load.reset();
-  book_->refuses = is_too_much();
+  book_->refuses = is_too_much(hands_out_unwritten_ ? 0 : promised_count());
   return book_->refuses;
 }
 

@@ -43,7 +43,8 @@
 //
 // The code stands in parts: mailbox.cpp has how a mailbox begins and how messages come in; _dispatch how they go out;
 // _holders has consumers, their answers, and how long they may take; _aside has messages that are neither ready nor held;
-// _journal what becomes durable; _memory what is only in the store for want of memory; _repair what operators do.
+// _journal what becomes durable; _memory what is only in the store for want of memory; _repair what operators do;
+// _replicated what only the leader of a replicated mailbox does.
 //
 // Time      is told by the caller, in milliseconds since 1970. A message that expires in the very millisecond in which it
 //           comes reaches a consumer that waits for it; nobody gets it later, in that millisecond or after it.
@@ -101,6 +102,10 @@ public:
   // From now on, nobody gets a message that has to survive before a batch that has it is committed. For a journal that another
   // node may take over: a message that was handed out must not be missing there.
   void hand_out_written_only() noexcept { hands_out_unwritten_ = false; }
+  // The mailbox has just been made from what an earlier leader committed, and all of that may have been delivered. It hands out
+  // only what is written, and writes every message and every count of deliveries. Unless its consumer `may_end_node`, no delivery
+  // waits for a note.
+  void replicate(bool may_end_node);
 
   // Takes the messages in order, or refuses them; hands out nothing yet (see `dispatch`), unless it could not take
   // another one otherwise.
@@ -165,7 +170,11 @@ public:
   // After a restart of the actor around it: the mailbox was made from what the store has, and `as.id` still holds
   // these messages, which were read from the store. They go from ready to held; those that are not ready (any more)
   // are skipped. A holder that is not there is made, but it does not consume.
-  void claim(const consumer_spec& as, std::span<loaded_message> messages);
+  void claim(const consumer_spec& as, std::span<loaded_message> messages, std::int64_t now = 0);
+  // Does the same, and reads the messages itself, about 1 MiB at a time.
+  using store_reader = std::function<std::vector<loaded_message>(const load_request&)>;
+  void claim(consumer_id id, std::span<const sequence_range> which, const store_reader& read,
+             std::int64_t now);
 
   // Messages that the holder does not hold (any more) are skipped.
   void acknowledge(consumer_id holder, std::span<const sequence_range> which, effects& out);
@@ -192,7 +201,6 @@ public:
   std::uint64_t purge(effects& out);
 
   // Gives up to `count_max` messages from this sequence on, whatever their state, and about 1 MiB at most. Changes nothing.
-  using store_reader = std::function<std::vector<loaded_message>(const load_request&)>;
   [[nodiscard]] message_page look(sequence from, std::size_t count_max, const store_reader& read) const;
   // These messages, which `look` has just shown as waiting, leave; the next batch `moves`. Messages in the bin stay in the
   // store, or get there, and the mailbox neither reads nor erases them.
@@ -223,6 +231,13 @@ public:
   // none; its erasures come back unless they were written. If it `moves` still, the copies of its dead letters were not
   // written either, nor the erasures, and the next batch is theirs.
   void on_not_committed(journal_batch unwritten, effects& out);
+
+  // Only a replicated mailbox is asked these three. `on_committed` will settle these publishes.
+  [[nodiscard]] std::vector<settlement> settled_by_batch() const;
+  // The next batch would erase up to so many messages, and do nothing else.
+  [[nodiscard]] bool only_erases(std::uint64_t count_max) const noexcept;
+  // It is `sequence_end` when every message is committed.
+  [[nodiscard]] sequence first_unwritten() const noexcept;
 
   // Sets how much it may keep in memory; applied with the next messages that come.
   void limit_memory(std::size_t resident_max) noexcept {
@@ -455,6 +470,15 @@ private:
   [[nodiscard]] bool waits_to_be_written(const entry& e) const noexcept {
     return !hands_out_unwritten_ && e.persistent() && !stored(e);
   }
+  [[nodiscard]] bool waits_to_be_written(const lane& its) const noexcept;
+  [[nodiscard]] bool can_give(const lane& its) const noexcept {
+    return !its.empty() && (hands_out_unwritten_ || !waits_to_be_written(its));
+  }
+  // Consumers have had their look at every message that can be handed out.
+  void end_freshness() noexcept {
+    fresh_ = hands_out_unwritten_ ? next_ : std::min(next_, first_unwritten());
+  }
+  [[nodiscard]] std::uint64_t promised_count() const noexcept;
   [[nodiscard]] holder& holder_of(const consumer_spec& spec);
   entry* next_ready(effects& out);
   entry take_next();
@@ -538,7 +562,7 @@ private:
 
   // fixed after construction
   bool durable_;
-  bool hands_out_unwritten_ = true;
+  bool hands_out_unwritten_ = true, is_replicated_ = false;
   mailbox_limits limits_;
   // The limit for held bodies that only an acknowledgement frees. Never lowered, or a consumer that answers in large
   // batches could wait for ever.

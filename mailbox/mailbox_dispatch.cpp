@@ -15,7 +15,7 @@ namespace posthorn {
 inline const mailbox::lane* mailbox::first_lane() const noexcept {
   if (!levels_) return &lane_;
   for (const auto& [level, its] : levels_->lanes) {
-    if (!its.empty()) return &its;
+    if (can_give(its)) return &its;
   }
   return nullptr;
 }
@@ -28,7 +28,7 @@ inline bool mailbox::returned_first() const noexcept {
   if (returned_.empty()) return false;
   if (!levels_ || book_->rules.quorum) return true;
   for (const auto& [level, its] : levels_->lanes) {
-    if (!its.empty()) return level <= returned_.begin()->second.level;
+    if (can_give(its)) return level <= returned_.begin()->second.level;
   }
   return true;
 }
@@ -111,8 +111,10 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
   if (book_ && book_->came_back) {
     // As RabbitMQ does: what comes back to a classic queue that is full makes room before it goes out again.
     while (!book_->rules.quorum && has_too_many()) {
-      if (front(out, true) == nullptr) {
-        fresh_ = next_;
+      const entry* first = front(out, true);
+      if (first != nullptr ? waits_to_be_written(*first) : !hands_out_unwritten_ && !out.load) break;
+      if (first == nullptr) {
+        end_freshness();
         return;
       }
       drop_front(death_reason::maxlen, out);
@@ -121,7 +123,7 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
   }
   if (order_) {
     dispatch_in_order(out, now);
-    fresh_ = next_;
+    end_freshness();
     return;
   }
   // As in RabbitMQ, a consumer that can take no more loses its turn when it is the next to get a message, and in a quorum
@@ -139,7 +141,7 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
     entry* next = next_ready(out);
     if (next == nullptr) {
       if (!out.load) break;
-      fresh_ = next_;
+      end_freshness();
       return;
     }
     if (const auto why = end_of(*next, now)) [[unlikely]] {
@@ -157,7 +159,7 @@ void mailbox::dispatch(effects& out, std::int64_t now) {
       turns_.push_back(&h);
     }
   }
-  fresh_ = next_;
+  end_freshness();
   if (may_expire_ || book_) expire(now, out);
 }
 
@@ -263,9 +265,9 @@ mailbox::entry* mailbox::front(effects& out, bool load) {
   return next_ready(out);
 }
 
-// In its last millisecond, only who waited for it when it came may have it.
+// In its last millisecond, only who waited for it when it came may have it. The wait for its commit does not count.
 bool mailbox::is_too_late(const entry& e, std::int64_t now) const noexcept {
-  return e.expires_at < now || (e.expires_at == now && e.at < fresh_);
+  return e.at < fresh_ ? e.expires_at <= now : e.expires_at < now && hands_out_unwritten_;
 }
 
 // The reason why nobody may have a message any more, although it is its turn; nothing: somebody may.
@@ -307,7 +309,8 @@ std::optional<std::int64_t> mailbox::head_expiry() const {
       e = &its->tail.front();
     }
   }
-  return e != nullptr && e->expires_at != 0 ? std::optional<std::int64_t>{e->expires_at} : std::nullopt;
+  if (e == nullptr || e->expires_at == 0 || waits_to_be_written(*e)) return std::nullopt;
+  return e->expires_at;
 }
 
 void mailbox::expire(std::int64_t now, effects& out) {
@@ -316,7 +319,7 @@ void mailbox::expire(std::int64_t now, effects& out) {
     const bool over_limit = book_ && book_->over_limit_count != 0;
     if (!many && !may_expire_ && !over_limit) return;
     const entry* e = front(out, many || over_limit);
-    if (e == nullptr) break;
+    if (e == nullptr || waits_to_be_written(*e)) break;
     if (e->expires_at != 0 && e->expires_at <= now) {
       drop_front(death_reason::expired, out);
     } else if (over_limit && e->counted && return_counts_.at(e->at).over_limit) {

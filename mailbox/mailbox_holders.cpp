@@ -38,7 +38,7 @@ void mailbox::add_consumer(const consumer_spec& spec) {
   holder& h = holder_of(spec);
   expects(!h.consuming, "a consumer is added once");
   h.spec = spec;
-  if (book_ && book_->rules.quorum && spec.acknowledges && spec.prefetch == 0)
+  if (book_ && book_->rules.quorum && spec.acknowledges && !spec.is_answered_by_proxy && spec.prefetch == 0)
     h.spec.prefetch = quorum_prefetch;
   h.consuming = true;
   set_timeout(h, 0);
@@ -46,7 +46,7 @@ void mailbox::add_consumer(const consumer_spec& spec) {
     book_->suspects = std::min(book_->suspects, suspects_one_by_one_max);
     book_->prefetch_later = std::exchange(h.spec.prefetch, 1);
   }
-  if (spec.group != 0 && spec.acknowledges) enter_group(h, spec.group);
+  if (spec.group != 0 && spec.acknowledges && !spec.is_answered_by_proxy) enter_group(h, spec.group);
   ++consumer_count_;
   if (!order_ && spec.priority != 0) {
     h.consuming = false;
@@ -131,7 +131,7 @@ void mailbox::set_credit(consumer_id id, std::int64_t bytes) {
   join_turns(*found->second);
 }
 
-void mailbox::claim(const consumer_spec& as, std::span<loaded_message> messages) {
+void mailbox::claim(const consumer_spec& as, std::span<loaded_message> messages, std::int64_t now) {
   std::vector<loaded_message*> in_order;
   in_order.reserve(messages.size());
   for (auto& m : messages) in_order.push_back(&m);
@@ -140,6 +140,11 @@ void mailbox::claim(const consumer_spec& as, std::span<loaded_message> messages)
   holder& h = holder_of(as);
   const auto take = [&](entry e) {
     ready_size_ -= e.size;
+    if (is_replicated_) {
+      if (e.message) inherit_counts(e);
+      if (h.limit.unit != 0) stamp(h, e, now);
+      book_->taken_last = std::max(book_->taken_last, e.at);
+    }
     if (e.message && stored(e)) {
       resident_ -= e.message->footprint();
       e.message.reset();
@@ -179,9 +184,7 @@ void mailbox::claim(const consumer_spec& as, std::span<loaded_message> messages)
     }
     if (!m->message) continue;
     auto& hole = lane_of(levels_ ? level_of(*m->message) : std::uint8_t{0}).hole;
-    if (hole.count != 0 && hole.first <= m->at && m->at <= hole.last &&
-        !std::binary_search(claimed_.begin(), claimed_.end(), m->at) &&
-        (claimed.empty() || claimed.back() != m->at)) {
+    if (is_unread(*m) && (claimed.empty() || claimed.back() != m->at)) {
       claimed.push_back(m->at);
       follow(*m);
       entry e = entry_of(*m);
@@ -197,8 +200,9 @@ void mailbox::claim(const consumer_spec& as, std::span<loaded_message> messages)
     take_from(its.head);
     take_from(its.tail);
   });
-  claimed_.insert(claimed_.end(), claimed.begin(), claimed.end());
-  std::sort(claimed_.begin(), claimed_.end());
+  std::sort(claimed.begin(), claimed.end());
+  const auto added = claimed_.insert(claimed_.end(), claimed.begin(), claimed.end());
+  std::inplace_merge(claimed_.begin(), added, claimed_.end());
   after_taking(h);
 }
 
@@ -454,7 +458,7 @@ void mailbox::put_ready(entry e) {
 // --- time limits of holders [amqp 54] ----------------------------------------------------------------------------
 
 std::int64_t mailbox::timeout_of(const consumer_spec& spec) const noexcept {
-  if (!book_ || !book_->rules.quorum || !spec.acknowledges) return 0;
+  if (!book_ || !book_->rules.quorum || !spec.acknowledges || spec.is_answered_by_proxy) return 0;
   if (spec.timeout) return spec.timeout->count();
   return book_->rules.consumer_timeout.value_or(limits_.consumer_timeout).count();
 }

@@ -67,7 +67,7 @@ void mailbox::forget_unread_counts() {
 
 // Where nobody asks for them, they are not worth a write.
 bool mailbox::keeps_counts() const noexcept {
-  return durable_ && book_ && (book_->rules.delivery_limit || book_->rules.quorum);
+  return durable_ && book_ && (book_->rules.delivery_limit || book_->rules.quorum || is_replicated_);
 }
 
 // The counts are written with the next batch.
@@ -323,7 +323,7 @@ void mailbox::take_counts(journal_batch& batch, std::size_t count_max) {
 journal_batch mailbox::take_last_batch() {
   journal_batch batch;
   const auto count = ready_count() + held_count_ + delayed_count() + waiting_dead_count();
-  if (under_way_ || !durable_ || count == 0) return batch;
+  if (under_way_ || !durable_ || is_replicated_ || count == 0) return batch;
   auto known = std::make_shared<past_deliveries>();
   known->doubtful_up_to = doubtful_up_to_;
   // Whoever still holds one has had it.

@@ -16,7 +16,7 @@ mailbox = static_library('mailbox',
   'mailbox_repair.cpp', 'mailbox_rules.cpp', 'properties.cpp', 'queue_arguments.cpp', 'readable_text.cpp', 'recent_history.cpp',
   'recovered_mailbox.cpp', 'result.cpp', 'saved_text.cpp', 'sequence_set.cpp', 'stream_arguments.cpp', 'stream_log.cpp',
   'stream_segments.cpp', 'topic_patterns.cpp', 'topology.cpp', 'topology_checks.cpp', 'topology_routing.cpp',
-  'trace_book.cpp',
+  'trace_book.cpp', 'counted_publishes.cpp', 'mailbox_replicated.cpp',
   include_directories: root_inc, dependencies: [boost_dep, mailbox_schema_dep, xxhash_dep],
   override_options: get_option('sanitize') == 'none' ? [] : ['optimization=1'], cpp_pch: core_pch)
 mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_inc,
@@ -30,4 +30,4 @@ mailbox_headers = files(
   'mailbox_effects.hpp', 'mailbox_rules.hpp', 'past_deliveries.hpp', 'persistent_map.hpp', 'properties.hpp',
   'queue_arguments.hpp', 'random.hpp', 'recent_change.hpp', 'recent_history.hpp', 'recovered_mailbox.hpp', 'refusal.hpp', 'result.hpp', 'ring.hpp',
   'seen_message.hpp', 'sequence_set.hpp', 'shared_value.hpp', 'stream_arguments.hpp', 'stream_log.hpp', 'stream_segments.hpp', 'topic_patterns.hpp',
-  'topology.hpp', 'trace_book.hpp')
+  'topology.hpp', 'trace_book.hpp', 'counted_publishes.hpp')

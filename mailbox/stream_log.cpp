@@ -248,6 +248,12 @@ void stream_log::look_for(reader& r, std::int64_t came_at) {
   }
 }
 
+std::optional<sequence> stream_log::start_of(consumer_id id, effects& out) {
+  auto& r = *readers_.at(id);
+  if (r.looking && !search_on(r, out)) return std::nullopt;
+  return r.next;
+}
+
 void stream_log::claim(consumer_id id, std::span<const sequence_range> which) {
   auto* r = find(id);
   if (r == nullptr) return;

@@ -67,6 +67,8 @@ public:
 
   // Prefetch and credit count; no_ack, priority and weight do not.
   void add_reader(const consumer_spec& spec, const stream_start& start, stream_filter filter = {});
+  // Says where a new reader begins. Nothing: `out.load` asks for a message first, as in `dispatch`.
+  [[nodiscard]] std::optional<sequence> start_of(consumer_id id, effects& out);
   // After a restart of the actor around it: it was handed these before, and goes on behind the last of them.
   void claim(consumer_id id, std::span<const sequence_range> which);
   // The reader gets nothing more, and the messages that it holds are forgotten.
@@ -98,6 +100,10 @@ public:
   void on_not_committed(journal_batch unwritten, effects& out, std::int64_t now);
   void limit_memory(std::size_t resident_max);
   void settle_all(effects& out) { feed_.settle_all(out); }
+  [[nodiscard]] std::vector<settlement> settled_by_batch() const { return feed_.settled_by_batch(); }
+  [[nodiscard]] sequence first_unwritten() const noexcept {
+    return seen_ < tail_.size() ? tail_[seen_].at : sequence_end;
+  }
 
   [[nodiscard]] bool batch_under_way() const noexcept { return feed_.under_way(); }
   [[nodiscard]] bool has_unsent() const noexcept { return feed_.has_unsent(); }

@@ -170,9 +170,6 @@ private:
   }
   void handle(queue_not_removed&) {}
 
-  // Durable actors are replicated by no journal yet: their state would have to be read again, too.
-  void handle(journal_lead_lost&) { node_.on_fatal("another node leads " + port_.described); }
-
   turn_runner turns_;
   std::uint64_t turns_seen_ = 0;
 };

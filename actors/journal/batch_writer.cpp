@@ -45,8 +45,9 @@ bool batch_writer::on_unwritten(const journal_unwritten& answer, outgoing& next)
 void batch_writer::on_lead_lost() {
   is_writing_ = false;
   under_way_.reset();
-  port_.is_outdated = port_.status.ending = true;
-  self_->quit(caf::make_error(caf::sec::runtime_error, "another node leads " + port_.described));
+  port_.status.ending = true;
+  port_.close_silently();
+  self_->quit();
 }
 
 void batch_writer::try_later() {

@@ -3,7 +3,7 @@
 //
 //   free --write--> writing --on_written----------------> free
 //                      |------on_unwritten, try_later--> waiting --on_tick--> free
-//                      |------on_lead_lost--> the actor ends, and the next one begins with what is durable
+//                      |------on_lead_lost--> the actor ends for good, and its port answers nobody
 //
 // Only its owner knows the messages in a batch, and what an answer means for them.
 //

@@ -24,8 +24,8 @@ bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& mess
 bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_t now) {
   // A stream stores every message, with the time at which it came; an exchange stores each that waits in it, with the time at
   // which it is due. An outbox stores all, so that they have one order and take no memory while they wait.
-  const bool to_be_stored =
-      to.is_proxy() || (to.durable && (message->persistent() || to.stream || to.delays));
+  const bool to_be_stored = to.is_proxy() || to.is_replicated() ||
+                            (to.durable && (message->persistent() || to.stream || to.delays));
   std::optional<sequence> at;
   if (to_be_stored) {
     at = to.reserve();

@@ -9,6 +9,14 @@
 
 namespace posthorn {
 
+namespace {
+
+// In a replicated queue, up to so many erasures wait so many milliseconds for an append.
+constexpr std::uint64_t lingering_max = 256;
+constexpr std::int64_t linger_time = 5;
+
+}  // namespace
+
 void drop_unfinished_effects() { mailbox_actor::fx() = effects{}; }
 
 mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovered)
@@ -22,6 +30,10 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
       dead_letters_{port, box_, writer_},
       last_used_{node_.now()} {
   if (!origin_.journal.hands_out_unwritten()) box_.hand_out_written_only();
+  if (port.is_replicated()) {
+    box_.replicate(/*may_end_node=*/!port.path.empty());
+    records_ = std::make_unique<led_records>(port, recovered);
+  }
   // Nobody knows when the messages of the store came: they count as if it were now.
   if (box_.ready_count() != 0) note_arrivals(last_used_);
   publish_lengths();
@@ -42,6 +54,7 @@ bool mailbox_actor::begin_work(worker_actor::pointer self, bool after_failure) {
   }
   writer_.begin(self_);
   expiries_armed_.clear();
+  is_linger_armed_ = false;
   return true;
 }
 
@@ -50,8 +63,10 @@ void mailbox_actor::discard(queue_message& message) { std::visit(removed_queue{p
 // --- messages come ----------------------------------------------------------------------------------------------
 
 void mailbox_actor::handle(publish_batch& message) {
-  auto& publisher = peer_of(message.by, message.from);
-  if (!watches_peers_) publisher.unsettled += message.messages.size();
+  if (!records_ || !records_->admit(message)) {
+    auto& publisher = peer_of(message.by, message.from);
+    if (!watches_peers_) publisher.unsettled += message.messages.size();
+  }
   node_.counters.published->inc(static_cast<std::int64_t>(message.messages.size()));
   port_.figures().add(queue_event::published, message.messages.size());
   node_.reached("publish.received");
@@ -82,7 +97,7 @@ void mailbox_actor::publish(std::vector<arrival>& messages, std::int64_t now) {
   const auto settled = static_cast<std::ptrdiff_t>(fx().settlements.size());
   note_arrivals(now);
   box_.publish(messages, fx(), now);
-  if (!box_.waits_for_memory()) [[likely]]
+  if (!box_.waits_for_memory() || records_) [[likely]]
     return;
   // What need not survive is settled at once, but its publishers may not outrun the store when memory is full.
   const auto first = fx().settlements.begin() + settled;
@@ -116,7 +131,7 @@ void mailbox_actor::purge(const purge_queue& request) {
 }
 
 void mailbox_actor::handle(await_erased& request) {
-  purges_.push_back({{request.from, request.token}, 0});
+  purges_.push_back({{request.from, request.token}, 0, false, request.is_patient});
   run();
 }
 
@@ -144,6 +159,22 @@ void mailbox_actor::remove() {
   // A queue that goes while a publish is pending counts as one that has it [amqp 26].
   box_.settle_all(fx());
   send_out();
+  forget_everything();
+  port_.close();
+  self_->quit();
+}
+
+void mailbox_actor::handle(journal_lead_lost&) {
+  removed_ = true;
+  if (repairs_) repairs_->on_lead_lost();
+  fx().clear();
+  next_ = {};
+  forget_everything();
+  writer_.on_lead_lost();
+}
+
+void mailbox_actor::forget_everything() {
+  records_.reset();
   box_ = mailbox{false, {}};
   noted_.clear();
   limits_.take_room();  // nobody is left to have some
@@ -151,15 +182,31 @@ void mailbox_actor::remove() {
   publish_counts(node_.now());
   peers_.clear();
   purges_.clear();
-  port_.close();
-  self_->quit();
 }
 
 // --- the journal ------------------------------------------------------------------------------------------------
 
+// A round of syncs for a few acknowledgements would make the next publish wait for two.
+bool mailbox_actor::lingers() {
+  if (!port_.path.empty() || writer_.is_finishing() || !box_.only_erases(lingering_max) ||
+      std::any_of(purges_.begin(), purges_.end(), [](const waiting_purge& p) { return !p.is_patient; }))
+    return false;
+  const auto now = node_.now();
+  if (lingers_until_ == 0) lingers_until_ = now + linger_time;
+  if (lingers_until_ <= now) return false;
+  if (!std::exchange(is_linger_armed_, true))
+    self_->delayed_send(self_, std::chrono::milliseconds{lingers_until_ - now}, tick{linger_tick});
+  return true;
+}
+
 void mailbox_actor::write() {
   if (!writer_.is_free()) return;
   if (letters_.some_wait()) box_.demand_batch();
+  if (records_) [[unlikely]] {
+    if (records_->wants_batch()) box_.demand_batch();
+    if (lingers()) return;
+    lingers_until_ = 0;
+  }
   auto batch = box_.take_batch(writer_.batch_max());
   if (!box_.has_unsent_erasures()) {
     for (auto& p : purges_) p.sent = true;
@@ -172,6 +219,8 @@ void mailbox_actor::write() {
   }
   ++batch_count_;
   auto with = take_outgoing(batch);
+  if (records_) [[unlikely]]
+    records_->add_to(with, box_.settled_by_batch());
   if (repairs_) [[unlikely]]
     repairs_->on_batch_taken();
   writer_.write(std::move(batch), std::move(with));
@@ -180,6 +229,8 @@ void mailbox_actor::write() {
 void mailbox_actor::handle(journal_written&) {
   if (!writer_.on_written()) return;
   node_.reached("commit.answered");
+  if (records_) [[unlikely]]
+    records_->on_written();
   letters_.on_written();
   if (letters_.publishers_wait()) {
     journal_batch rest;
@@ -197,6 +248,7 @@ void mailbox_actor::handle(journal_written&) {
 
 void mailbox_actor::handle(journal_unwritten& message) {
   if (!writer_.on_unwritten(message, next_)) return;
+  if (records_) records_->on_unwritten(next_);
   const bool erased = message.batch.erasures.empty();
   if (message.with_written) {
     letters_.on_written();
@@ -266,6 +318,8 @@ void mailbox_actor::send_out() {
     fx().settlements.insert(fx().settlements.end(), unsettled_.begin(), unsettled_.end());
     unsettled_ = {};
   }
+  if (records_) [[unlikely]]
+    records_->answer(self_, fx().settlements, removed_);
   node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
   peers_.send(self_, fx(), fx().deliveries.empty() ? nullptr : &port_.figures());
   fx().clear();

@@ -10,6 +10,7 @@
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/dead_letter_sender.hpp"
+#include "actors/queues/led_records.hpp"
 #include "actors/queues/mailbox_repairs.hpp"
 #include "actors/queues/noted_deliveries.hpp"
 #include "actors/queues/queue_peers.hpp"
@@ -41,7 +42,7 @@ public:
 
 protected:
   // Beside batch_writer::retry_tick.
-  static constexpr std::uint64_t expiry_tick = 2;
+  static constexpr std::uint64_t expiry_tick = 2, linger_tick = 100;
 
   struct waiting_request {
     connection_actor from;
@@ -83,6 +84,8 @@ protected:
   void handle(finish_queue& message);
   void handle(journal_written&);
   void handle(journal_unwritten& message);
+  // Whoever publishes or consumes here is told nothing: the mailbox's next leader answers.
+  void handle(journal_lead_lost&);
 
   template <class Request>
   void refuse(const Request& request, refusal::kind why, std::string text) {
@@ -141,6 +144,8 @@ protected:
   std::int64_t last_used_;  // milliseconds since 1970
   arrival_times arrivals_;
   std::unique_ptr<mailbox_repairs> repairs_;  // null until an operator gives an order
+  std::unique_ptr<led_records> records_;      // null: the mailbox is not replicated
+  bool is_linger_armed_ = false;              // a `linger_tick` will come
   bool removed_ = false;
 
 private:
@@ -150,6 +155,7 @@ private:
     waiting_request who;
     std::uint64_t count = 0;
     bool sent = false;  // its erasures are in the batch under way
+    bool is_patient = false;
   };
 
   void publish(std::vector<arrival>& messages, std::int64_t now);
@@ -159,12 +165,15 @@ private:
   void release_noted(std::uint64_t batch) {
     if (noted_.release(fx(), batch)) hand_over();
   }
+  [[nodiscard]] bool lingers();
+  void forget_everything();
   void answer_purges();
   void finish();
 
   std::vector<waiting_purge> purges_;
   std::vector<settlement> unsettled_;  // the mailbox has settled these; they wait until there is memory
   std::uint64_t batch_count_ = 0;
+  std::int64_t lingers_until_ = 0;            // erasures wait for an append until then; 0: none do
   std::vector<std::int64_t> expiries_armed_;  // when ticks are due, the first one last
   bool deliveries_told_ = false;              // the next start of the node will know of deliveries
   std::int64_t counted_ = 0;                  // this mailbox's part of node_.resident

@@ -40,6 +40,14 @@ std::optional<repair_outcome> mailbox_repairs::carry_out(const open_order& open,
   return of_.box.is_written_up_to(open.last) ? std::optional{repair_outcome{}} : std::nullopt;
 }
 
+void mailbox_repairs::on_lead_lost() {
+  for (const auto& open : std::exchange(open_, {})) {
+    open.order->answer(error{
+        errc::overloaded,
+        of_.port.described + " got another leader meanwhile: look at what is left in it, and try again"});
+  }
+}
+
 void mailbox_repairs::on_batch_taken() {
   letters_lag_ = of_.letters.some_wait();
   for (auto& open : open_) open.is_under_way = open.outcome && !letters_lag_;

@@ -40,6 +40,8 @@ public:
   // Carries out the orders that can be carried out by now.
   void go_on(effects& fx);
 
+  // The next leader may have what the open orders did, or not.
+  void on_lead_lost();
   void on_batch_taken();
   // The journal has answered. `is_whole`: it wrote the batch's erasures, and what went with them.
   void on_batch_answered(bool is_whole);

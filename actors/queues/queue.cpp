@@ -2,6 +2,8 @@
 
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/channel_limit.hpp"
+#include "actors/queues/claims.hpp"
+#include "actors/queues/led_requests.hpp"
 #include "actors/queues/mailbox_actor.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/simulation.hpp"
@@ -20,22 +22,29 @@ namespace {
 
 class queue_actor final : public mailbox_actor {
 public:
-  using mailbox_actor::mailbox_actor;
+  queue_actor(queue_port& port, const recovered_mailbox& recovered) : mailbox_actor{port, recovered} {
+    if (!records_) return;
+    requests_ = std::make_unique<led_requests>(port);
+    had_consumer_ = records_->had_consumer();
+  }
 
   void begin(worker_actor::pointer self, bool after_failure) override {
     if (!begin_work(self, after_failure)) return;
     peers_.watch_all(self_);
-    run();
+    if (is_open()) run();
   }
 
   void on(queue_message& message) override {
-    if (box_.observes()) [[unlikely]]
-      box_.observe(clock_now(), next_random());
-    std::visit([this](auto& m) { handle(m); }, message);
+    if (!requests_) [[likely]]
+      return handle_any(message);
+    if (!requests_->holds_back(message, first_awaited())) handle_any(message);
+    while (auto next = requests_->take_next(first_awaited())) handle_any(*next);
   }
   void on_tick(const tick& t) override {
     if (t.number == batch_writer::retry_tick) {
       writer_.on_tick();
+    } else if (t.number == linger_tick) {
+      is_linger_armed_ = false;
     } else if (t.number == expiry_tick) {
       on_expiry_tick();
       if (const auto unused = unused_at(); unused && node_.now() >= *unused) ask_for_removal();
@@ -43,6 +52,10 @@ public:
     run();
   }
   void on_down(const caf::down_msg& down) override {
+    // The connection's last answers must not come behind its end.
+    if (requests_) {
+      while (auto next = requests_->take_next(sequence_end)) handle_any(*next);
+    }
     const auto consumers = peers_.remove(down);
     if (!consumers) return;
     for (const auto id : *consumers) {
@@ -58,6 +71,12 @@ public:
 private:
   using mailbox_actor::handle;
   using mailbox_actor::run;
+
+  void handle_any(queue_message& message) {
+    if (box_.observes()) [[unlikely]]
+      box_.observe(clock_now(), next_random());
+    std::visit([this](auto& m) { handle(m); }, message);
+  }
 
   void take_effects(std::int64_t now) override {
     limits_.give_room_back();
@@ -85,10 +104,12 @@ private:
     peers_.send(self_, fx(), &port_.figures());
   }
 
-  // Dead letters wait for room together with the erasures of their messages. A move into the bin is written whole.
+  // Dead letters wait for room together with the erasures of their messages. A move into the bin is written whole, and so is
+  // the batch of a replicated queue.
   outgoing take_outgoing(journal_batch& batch) override {
-    return node_.disk_low && next_.writes.binned.empty() ? letters_.take_some(next_, batch.erasures)
-                                                         : letters_.take_all(next_, batch.erasures);
+    return node_.disk_low && !records_ && next_.writes.binned.empty()
+               ? letters_.take_some(next_, batch.erasures)
+               : letters_.take_all(next_, batch.erasures);
   }
 
   // --- consumers answer ---
@@ -100,6 +121,7 @@ private:
       switch (a.how) {
         case outcome::acknowledged:
           box_.acknowledge(a.holder, a.which, fx());
+          if (records_ && peers_.is_answered_by_proxy(a.holder)) break;
           for (const auto& r : a.which)
             port_.figures().add(queue_event::acknowledged, r.last.value - r.first.value + 1);
           break;
@@ -118,6 +140,7 @@ private:
   // The response time is that of one message at a time, so that it costs a look for a batch.
   void watch(const delivery& d) {
     if (watched_.by != consumer_id{} || !box_.holds(d.to, d.at)) return;
+    if (records_ && peers_.is_answered_by_proxy(d.to)) return;
     const auto came = arrivals_.time_of(d.at);
     watched_ = {d.to, d.at, actor_status::now(),
                 came == 0 ? 0 : std::max<std::int64_t>(0, node_.now() - came)};
@@ -179,20 +202,28 @@ private:
   }
 
   void handle(consume& request) {
+    if (!enter(request))
+      return refuse(request, refusal::kind::access_refused, port_.described + " in exclusive use");
+    self_->send(request.from, reply{request.token, done{}});
+    run();
+  }
+
+  // False: the queue is in exclusive use.
+  bool enter(consume& request) {
     const bool exclusive = request.exclusive && !port_.is_quorum;  // a quorum queue ignores it [amqp 38]
     const bool taken =
         exclusive_consumer_ || (exclusive && (box_.consumer_count() > 0 || rules_->single_active));
-    if (taken) return refuse(request, refusal::kind::access_refused, port_.described + " in exclusive use");
+    if (taken) return false;
     auto& p = peer_of(request.by, request.from);
     if (exclusive) exclusive_consumer_ = request.consumer.id;
     auto& consumer = peers_.consumer_of(p, request.consumer.id);
     consumer.consuming = true;
-    consumer.acknowledges = request.consumer.acknowledges;
+    consumer.acknowledges = request.consumer.acknowledges && !request.consumer.is_answered_by_proxy;
     had_consumer_ = true;
-    self_->send(request.from, reply{request.token, done{}});
+    if (records_ && origin_.auto_delete) records_->note_consumer();
     if (request.limit) request.consumer.group = limits_.group_of(request.limit);
     box_.add_consumer(request.consumer);
-    run();
+    return true;
   }
 
   void handle(share_limit& request) {
@@ -217,14 +248,16 @@ private:
   }
 
   void handle(release_holders& message) {
-    for (const auto id : message.holders) {
-      noted_.give_back(id, box_);
-      box_.release(id, fx(), blame::yes, node_.now());
-      forget_consumer(id);
-      peers_.forget(id);
-    }
+    for (const auto id : message.holders) release(id);
     run();
     remove_if_unused();
+  }
+
+  void release(consumer_id id) {
+    noted_.give_back(id, box_);
+    box_.release(id, fx(), blame::yes, node_.now());
+    forget_consumer(id);
+    peers_.forget(id);
   }
 
   void forget_consumer(consumer_id id) {
@@ -294,6 +327,7 @@ private:
     for (const auto& w : std::exchange(deletions_, {}))
       self_->send(w.from, reply{w.token, messages_removed{count}});
     answer_cancellations();
+    if (requests_) requests_->answer_as_removed();
     remove();
   }
 
@@ -304,15 +338,62 @@ private:
     if (node_.schema != nullptr) remove_if_unused();  // until the cluster has a majority again
   }
 
-  // Whoever publishes or consumes here is told nothing: the queue's next leader answers.
-  void handle(journal_lead_lost&) {
-    repairs_.reset();
-    box_ = mailbox{false, {}};
-    limits_.take_room();  // nobody is left to have some
-    fx().clear();
-    writer_.on_lead_lost();
+  // --- a replicated queue gets its lead, and loses it ---
+
+  [[nodiscard]] bool is_open() const noexcept { return !requests_ || requests_->is_open(); }
+  // No request waits for messages that find no room on the disk.
+  [[nodiscard]] sequence first_awaited() const noexcept {
+    return writer_.is_waiting() ? sequence_end : box_.first_unwritten();
   }
 
+  void handle(take_over& message) {
+    if (message.of) {
+      auto& holders = message.of->holders;
+      if (rules_->single_active)
+        std::stable_partition(holders.begin(), holders.end(), [](const auto& h) { return !h.held.empty(); });
+      for (auto& holder : holders) take_on(holder);
+      for (const auto& answer : message.of->answers) take_on(answer);
+    }
+    run();
+    remove_if_unused();
+  }
+
+  void take_on(claims::holder& holder) {
+    auto& request = holder.as;
+    const auto id = request.consumer.id;
+    // Its node was cut off, and is back before the queue has heard of the end of its earlier connection.
+    if (peers_.find(id) != nullptr) release(id);
+    if (holder.consumes && !enter(request)) self_->send(request.from, consumer_cancelled{id});
+    claim(id, holder.held);
+    if (box_.known(id)) peers_.consumer_of(peer_of(request.by, request.from), id);
+    if (!request.limit || request.consumer.is_answered_by_proxy) return;
+    for (const auto& r : holder.held) request.limit->enter(r.last.value - r.first.value + 1);
+  }
+
+  void take_on(const held_answer& answer) {
+    if (comes_back(answer.how)) return;
+    constexpr consumer_id nobody{};
+    claim(nobody, answer.which);
+    if (answer.how == outcome::acknowledged) return box_.acknowledge(nobody, answer.which, fx());
+    box_.reject(nobody, answer.which, fx(), answer.how == outcome::rejected ? blame::yes : blame::no);
+  }
+
+  void claim(consumer_id holder, const std::vector<sequence_range>& which) {
+    box_.claim(
+        holder, which, [this](const load_request& request) { return writer_.load(request); }, node_.now());
+  }
+
+  void handle(finish_queue& message) {
+    if (is_open()) return mailbox_actor::handle(message);
+    if (writer_.finish(message)) self_->quit();
+  }
+
+  void handle(journal_lead_lost& message) {
+    if (requests_) requests_->drop();
+    mailbox_actor::handle(message);
+  }
+
+  std::unique_ptr<led_requests> requests_;  // null: the queue is not replicated
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
   bool had_consumer_ = false;

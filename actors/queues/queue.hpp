@@ -12,13 +12,14 @@
 //           answer_held, release_holders from a connection -> nothing; an empty answer_held from a channel_limit: look again
 //           journal_written, journal_unwritten, journal_lead_lost from the journal, answering `write_batch`
 //           arrived          from the journal: what other actors sent, when it is durable
+//           take_over        from the cluster: the consumers that an earlier leader had (claims.hpp)
 //           change_rules     from the vhost: policies say something else by now
 //           queue_removed_now, queue_not_removed from the vhost, answering `queue_removal`
 //           finish_queue     from its supervisor, when it is to stop
 // Sends     deliver          to a connection, never beyond the credit that it gave
 //           write_batch      to the journal, one at a time, with the copies of its dead letters for other queues
 //           queue_removal    to the vhost: deleted, or auto-deleted by losing its last consumer
-// Stops     when it has finished, or was removed; and when another node leads its mailbox, to be started with what is durable.
+// Stops     when it has finished, or was removed; and for good when the lead of a replicated queue is over.
 #pragma once
 
 #include "actors/queues/port_factory.hpp"

@@ -38,6 +38,11 @@ public:
   consumer& consumer_of(peer& p, consumer_id id);
   // Null: there is none.
   [[nodiscard]] consumer* find(consumer_id id);
+  // Its client does not acknowledge, so an answer for it comes from its node's proxy.
+  [[nodiscard]] bool is_answered_by_proxy(consumer_id id) {
+    const auto* found = find(id);
+    return found != nullptr && !found->acknowledges;
+  }
   void forget(consumer_id id);
   // A watched connection is gone: forgets it and gives its consumers. Nothing: it was not watched here.
   [[nodiscard]] std::optional<std::vector<consumer_id>> remove(const caf::down_msg& down);

@@ -62,6 +62,7 @@ void queue_port::post(queue_message message) {
       wake();
     return;
   }
+  if (is_silent_) return drop_silently(message);
   const bool unreachable = elsewhere && !elsewhere(message);
   if (!elsewhere || unreachable) std::visit(removed_queue{described, unreachable}, message);
 }
@@ -107,6 +108,17 @@ bool queue_port::is_closed() {
 
 void queue_port::close() {
   for (const auto& unheard : in.close()) std::visit(removed_queue{described}, unheard);
+}
+
+void queue_port::close_silently() {
+  close_to_others();
+  is_silent_ = true;
+  for (const auto& unheard : in.close()) drop_silently(unheard);
+}
+
+void queue_port::drop_silently(const queue_message& message) const {
+  if (const auto* asked = std::get_if<repair>(&message))
+    asked->order->answer(error{errc::overloaded, described + " gets another leader: try again"});
 }
 
 // The batches that `state` was about to send hold other ports, which may hold this one.

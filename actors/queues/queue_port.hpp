@@ -115,6 +115,9 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // itself answers all messages, those included that the actor has not handled.
   void close_to_others();
   void close();
+  // Its actor calls this when the lead is over. The port then drops every message, and only an operator's order is answered.
+  void close_silently();
+  void drop_silently(const queue_message& message) const;
   // Nobody can reserve a sequence any more. Any thread.
   [[nodiscard]] bool is_closed();
   // The node is dropped as by a crash, and nobody works on this port any more: it forgets everything.
@@ -210,6 +213,7 @@ private:
   void wake();
   void make_figures();
 
+  std::atomic<bool> is_silent_{false};
   std::unique_ptr<queue_figures> own_figures_;
   std::atomic<const queue_figures*> shown_figures_{nullptr};
   std::atomic<std::shared_ptr<const mailbox_rules>> rules_ = std::make_shared<const mailbox_rules>();

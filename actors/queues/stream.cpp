@@ -1,6 +1,9 @@
 #include "actors/queues/stream.hpp"
 
 #include "actors/journal/batch_writer.hpp"
+#include "actors/queues/claims.hpp"
+#include "actors/queues/led_records.hpp"
+#include "actors/queues/led_requests.hpp"
 #include "actors/queues/queue_peers.hpp"
 #include "actors/queues/removed_queue.hpp"
 #include "actors/queues/vhost.hpp"
@@ -39,6 +42,10 @@ public:
         node_{origin_.node},
         log_{recovered_log(rules_of_port(), node_.limits, recovered)},
         writer_{port} {
+    if (port.is_replicated()) {
+      records_ = std::make_unique<led_records>(port, recovered);
+      requests_ = std::make_unique<led_requests>(port);
+    }
     publish_counts();
   }
   ~stream_logic() override { node_.forget_share(counted_); }
@@ -54,12 +61,16 @@ public:
     going_on_ = figures_due_ = false;  // the predecessor's timers ended with it
     retention_armed_ = 0;
     peers_.watch_all(self_);
+    if (requests_ && !requests_->is_open()) return;
     log_.retain(node_.now());
     run();
   }
 
   void on(queue_message& message) override {
-    std::visit([this](auto& m) { handle(m); }, message);
+    const auto handle_any = [this](auto& m) { handle(m); };
+    if (!requests_ || !requests_->holds_back(message, first_awaited())) std::visit(handle_any, message);
+    if (!requests_) return;
+    while (auto next = requests_->take_next(first_awaited())) std::visit(handle_any, *next);
   }
   void discard(queue_message& message) override { std::visit(removed_queue{port_.described}, message); }
   void on_idle() override {}
@@ -94,7 +105,7 @@ private:
   // --- messages come ---
 
   void handle(publish_batch& message) {
-    peers_.at(self_, message.by, message.from);
+    if (!records_ || !records_->admit(message)) peers_.at(self_, message.by, message.from);
     node_.counters.published->inc(static_cast<std::int64_t>(message.messages.size()));
     port_.figures().add(queue_event::published, message.messages.size());
     node_.reached("publish.received");
@@ -141,13 +152,38 @@ private:
   // Any number of them: `exclusive` means nothing here.
   void handle(consume& request) {
     const auto& spec = request.consumer;
-    if (auto no = check_stream_reader({}, spec.prefetch, spec.acknowledges, port_.described))
+    if (auto no = check_stream_reader({}, spec.prefetch, spec.acknowledges && !spec.is_answered_by_proxy,
+                                      port_.described))
       return refuse(request, std::move(*no));
+    enter(request);
+    self_->send(request.from, reply{request.token, done{}, records_ ? first_offset_of(spec.id) : 0});
+    run();
+  }
+
+  void enter(const consume& request) {
     auto& p = peers_.at(self_, request.by, request.from);
-    peers_.consumer_of(p, spec.id).consuming = true;
-    self_->send(request.from, reply{request.token, done{}});
+    peers_.consumer_of(p, request.consumer.id).consuming = true;
     const auto wishes = request.reading ? *request.reading : stream_reading{};
-    log_.add_reader(spec, wishes.start, wishes.filter);
+    log_.add_reader(request.consumer, wishes.start, wishes.filter);
+  }
+
+  // A search by time reads one message for each halving of a step.
+  [[nodiscard]] std::uint64_t first_offset_of(consumer_id reader) {
+    for (;; load()) {
+      if (const auto start = log_.start_of(reader, out_)) return offset_of(*start);
+    }
+  }
+
+  void handle(take_over& message) {
+    if (message.of) {
+      for (const auto& holder : message.of->holders) {
+        if (!holder.consumes) continue;
+        peers_.forget(holder.as.consumer.id);
+        enter(holder.as);
+        log_.claim(holder.as.consumer.id, holder.held);
+      }
+    }
+    log_.retain(node_.now());
     run();
   }
 
@@ -215,13 +251,19 @@ private:
     peers_.tell_cancelled(self_);
     log_.settle_all(out_);
     send_out();
+    if (requests_) requests_->answer_as_removed();
+    forget_everything();
+    port_.close();
+    self_->quit();
+  }
+
+  void forget_everything() {
+    records_.reset();
     log_ = stream_log{stream_rules{}, node_.limits};
     publish_counts();
     show_readers();
     peers_.clear();
     deletions_.clear();
-    port_.close();
-    self_->quit();
   }
 
   void handle(queue_not_removed& message) {
@@ -235,15 +277,23 @@ private:
 
   // --- the journal ---
 
+  // No reader waits for messages that find no room on the disk.
+  [[nodiscard]] sequence first_awaited() const noexcept {
+    return writer_.is_waiting() ? sequence_end : log_.first_unwritten();
+  }
+
   void handle(journal_written&) {
     if (!writer_.on_written()) return;
     node_.reached("commit.answered");
+    if (records_) records_->on_written();
     log_.on_committed(out_, node_.now());
     run();
   }
 
   void handle(journal_unwritten& message) {
-    if (!writer_.on_unwritten()) return;
+    outgoing unwritten;
+    if (!writer_.on_unwritten(message, unwritten)) return;
+    if (records_) records_->on_unwritten(unwritten);
     const bool erased = message.batch.erasures.empty();
     log_.on_not_committed(std::move(message.batch), out_, node_.now());
     if (writer_.is_finishing() && erased) {
@@ -256,17 +306,24 @@ private:
   }
 
   // Whoever published or reads here is told nothing: the stream's next leader answers.
-  void handle(take_over&) {}
   void handle(journal_lead_lost&) {
+    removed_ = true;
     out_.clear();
+    if (requests_) requests_->drop();
+    forget_everything();
     writer_.on_lead_lost();
   }
 
   void write() {
     if (!writer_.is_free()) return;
     auto batch = log_.take_batch(writer_.batch_max());
-    if (!batch.empty()) return writer_.write(std::move(batch));
-    if (writer_.is_finishing()) self_->quit();
+    if (batch.empty()) {
+      if (writer_.is_finishing()) self_->quit();
+      return;
+    }
+    outgoing with;
+    if (records_) records_->add_to(with, log_.settled_by_batch());
+    writer_.write(std::move(batch), std::move(with));
   }
 
   // --- effects ---
@@ -303,6 +360,7 @@ private:
   }
 
   void send_out() {
+    if (records_) records_->answer(self_, out_.settlements, removed_);
     node_.counters.delivered->inc(static_cast<std::int64_t>(out_.deliveries.size()));
     peers_.send(self_, out_, &port_.figures());
   }
@@ -356,6 +414,8 @@ private:
   stream_log log_;
   batch_writer writer_;
   queue_peers peers_;
+  std::unique_ptr<led_records> records_;  // null, as the next is: the stream is not replicated
+  std::unique_ptr<led_requests> requests_;
   std::vector<waiting> deletions_;
   bool removal_asked_ = false, removed_ = false;
   bool going_on_ = false;             // a tick goes on with reading
