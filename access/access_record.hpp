@@ -7,7 +7,7 @@
 namespace posthorn {
 
 struct record_kind {
-  static constexpr char user = 'u', vhost = 'v', node = 'g';
+  static constexpr char user = 'u', vhost = 'v', node = 'g', group = 'j';
 };
 
 [[nodiscard]] inline std::string record_name(char kind, std::string_view name) {

@@ -349,7 +349,7 @@ result<access_answer> access_registry::apply(const claim_kind& c, touched& out) 
 result<access_answer> access_registry::apply(const forget_kinds& c, touched& out) {
   const auto before = kind_homes_;
   before.for_each([&](const std::string& kind, node_number home) {
-    if (home != c.home) return;
+    if (home != c.home || group_of_kind(kind) != group_id{}) return;
     kind_homes_.erase(kind);
     out.insert(record_name(record_kind::node, ""));
   });

@@ -8,8 +8,9 @@
 //   of a user          the user, and its permissions in all virtual hosts  "u" and the user's name
 //   of a virtual host  its description, limits, policies and parameters    "v" and its name
 //   of the node        global parameters, the book of browsers' passes, and what was kept unread   "g"
+//   of a journal group its founders and kinds (access/group_record.hpp)    "j" and its id
 //
-// A record's text is RabbitMQ's file of definitions (access/definitions.hpp), reduced to what it holds.
+// The text of the first three is RabbitMQ's file of definitions (access/definitions.hpp), reduced to what it holds.
 //
 // Errors    `refused`: wrong, and why; `unreachable`: there is no such user, virtual host, …; `overloaded`: a
 //           virtual host of that name is just being deleted.
@@ -137,7 +138,7 @@ struct claim_kind {
   std::string kind;
   node_number home{};
 };
-// The node has left the cluster, and its kinds have no home.
+// The node has left the cluster, and those of its kinds that no group holds have no home.
 struct forget_kinds {
   node_number home{};
 };
@@ -160,6 +161,8 @@ struct vhost_entry {
   bool closing = false;           // it is being deleted
 };
 using vhost_entry_ptr = std::shared_ptr<const vhost_entry>;
+
+struct group_record;
 
 class access_registry {
 public:
@@ -193,6 +196,13 @@ public:
 
   // Nothing: no node has claimed this kind of durable actors.
   [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
+  // 0: the kind is not replicated. The home of one that is may have left the cluster.
+  [[nodiscard]] group_id group_of_kind(std::string_view kind) const;
+  [[nodiscard]] std::vector<std::string> kinds_of(group_id group) const;
+  // They come by name.
+  [[nodiscard]] std::vector<std::string> kinds_without_group(node_number home) const;
+  // The journal groups of the cluster come by id. Only its schema writes their records.
+  [[nodiscard]] std::vector<std::shared_ptr<const group_record>> groups() const;
 
   // That somebody gave the cluster; empty: nobody did.
   [[nodiscard]] std::string cluster_name() const;
@@ -245,6 +255,8 @@ private:
   user_accounts users_;
   persistent_map<vhost_entry_ptr> vhosts_;
   persistent_map<node_number> kind_homes_;
+  persistent_map<std::shared_ptr<const group_record>> groups_;  // by the names of their records
+  persistent_map<group_id> kind_groups_;                        // derived from the groups
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const pass_book> passes_ = std::make_shared<const pass_book>();

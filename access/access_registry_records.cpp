@@ -2,6 +2,7 @@
 #include "access/access_record.hpp"
 #include "access/access_registry.hpp"
 #include "access/definitions_entry.hpp"
+#include "access/group_record.hpp"
 #include "access/json_text.hpp"
 #include "mailbox/readable_text.hpp"
 
@@ -123,10 +124,42 @@ definitions access_registry::exported(std::optional<std::string_view> vhost) con
   return out;
 }
 
+// --- journal groups ----------------------------------------------------------------------------------------
+
+group_id access_registry::group_of_kind(std::string_view kind) const {
+  const auto* found = kind_groups_.find(kind);
+  return found != nullptr ? *found : group_id{};
+}
+
+std::vector<std::string> access_registry::kinds_of(group_id group) const {
+  const auto* found = groups_.find(group_record{group}.name());
+  return found != nullptr ? (*found)->kinds : std::vector<std::string>{};
+}
+
+std::vector<std::string> access_registry::kinds_without_group(node_number home) const {
+  std::vector<std::string> out;
+  kind_homes_.for_each([&](const std::string& kind, node_number its_home) {
+    if (its_home == home && group_of_kind(kind) == group_id{}) out.push_back(kind);
+  });
+  std::sort(out.begin(), out.end());
+  return out;
+}
+
+std::vector<std::shared_ptr<const group_record>> access_registry::groups() const {
+  std::vector<std::shared_ptr<const group_record>> out;
+  groups_.for_each([&](const std::string&, const auto& group) { out.push_back(group); });
+  std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a->id < b->id; });
+  return out;
+}
+
 // --- records -----------------------------------------------------------------------------------------------
 
 std::optional<std::string> access_registry::record(std::string_view name) const {
   expects(!name.empty(), "a record has a name");
+  if (name.front() == record_kind::group) {
+    const auto* group = groups_.find(name);
+    return group != nullptr ? std::optional{(*group)->text()} : std::nullopt;
+  }
   definitions content;
   const auto rest = name.substr(1);
   bool is_closing = false;
@@ -165,6 +198,7 @@ access_registry::touched access_registry::record_names() const {
   touched out{record_name(record_kind::node, "")};
   users_.for_each_user([&](const user& who) { out.insert(record_name(record_kind::user, who.name)); });
   for (const auto& entry : vhosts()) out.insert(record_name(record_kind::vhost, entry->what.name));
+  for (const auto& group : groups()) out.insert(group->name());
   return out;
 }
 
@@ -172,6 +206,10 @@ result<void> access_registry::replace(std::string_view name, const std::optional
   if (name.starts_with(record_kind::user)) users_.erase(name.substr(1));
   if (name.starts_with(record_kind::vhost)) vhosts_.erase(name.substr(1));
   if (name.starts_with(record_kind::node)) passes_ = std::make_shared<const pass_book>();
+  if (const auto* group = groups_.find(name)) {
+    for (const auto& kind : (*group)->kinds) kind_groups_.erase(kind);
+    groups_.erase(name);
+  }
   return text ? restore(name, *text) : result<void>{};
 }
 
@@ -180,6 +218,13 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
     return corrupted("the record " + in_quotes(name) +
                      " of the access registry cannot be read: " + std::string{why});
   };
+  if (name.starts_with(record_kind::group)) {
+    auto group = group_record::of_text(text);
+    if (!group) return damaged(group.error().text);
+    for (const auto& its_kind : group->kinds) kind_groups_.set(its_kind, group->id);
+    groups_.set(name, std::make_shared<const group_record>(std::move(*group)));
+    return {};
+  }
   auto parsed = json_value(text);
   if (!parsed) return damaged(parsed.error().text);
   if (!parsed->is_object()) return damaged("it is no JSON object");

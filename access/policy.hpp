@@ -28,8 +28,8 @@
 // know the limit here; one that is for `classic_queues` applies, where RabbitMQ has nothing that would.
 //
 // Different from RabbitMQ 4.3: the keys of mirrored queues (ha-mode and its like), which it refuses, are
-// accepted with a warning and do nothing; so are queue-mode, queue-version and max-in-memory-*, which it
-// accepts and ignores. A priority that is no whole number is refused. dispatch and hash-header are ours.
+// accepted (access/replica_count.hpp). queue-mode, queue-version and max-in-memory-*, which it accepts and
+// ignores, get a warning. A priority that is no whole number is refused. dispatch and hash-header are ours.
 // Times beyond ten years are cut down to that. A number that fits no 64 bits, or a max-age that is no text,
 // is refused as not valid.
 //

@@ -4,6 +4,7 @@
 #include "access/json_text.hpp"
 #include "access/policy.hpp"
 #include "access/policy_key.hpp"
+#include "access/replica_count.hpp"
 #include "mailbox/erlang_term.hpp"
 
 #include <cstdint>
@@ -254,6 +255,8 @@ result<checked_policy> imported_policy_of(policy_kind kind, std::string name, co
     }
   }
   read_definition(known, out);
+  if (const auto ha = check_ha_keys(out.value.definition); !ha)
+    out.warnings.push_back("it replicates nothing: " + ha.error().text);
   if (!unread.empty()) out.value.unread = json_text(unread);
   return out;
 }

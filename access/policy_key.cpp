@@ -50,8 +50,11 @@ bool is_plain(const json::value& v) {
 bool never(const json::value&) { return false; }
 
 constexpr std::string_view mirrored =
-    " does nothing: there are no mirrored queues. For a queue with replicas, declare it with x-queue-type: "
-    "quorum";
+    " does nothing on a node alone, where there are no mirrored queues; in a cluster, it replicates durable "
+    "classic queues";
+constexpr std::string_view always_in_step =
+    " does nothing: replicas catch up by themselves, and only one that has every confirmed message takes "
+    "over";
 constexpr std::string_view ignored = " does nothing; RabbitMQ ignores it since version 4, too";
 
 // Sorted by key.
@@ -193,13 +196,13 @@ constexpr std::array<policy_key, 34> keys = {{
     {"ha-params", group::ours, is_plain, "is not a valid ha-params value", true, keep::second, keep::none,
      keep::none, keep::none, quorum_and_stream, mirrored},
     {"ha-promote-on-failure", group::ours, is_plain, "is not a valid ha-promote-on-failure value", true,
-     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, mirrored},
+     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, always_in_step},
     {"ha-promote-on-shutdown", group::ours, is_plain, "is not a valid ha-promote-on-shutdown value", true,
-     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, mirrored},
+     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, always_in_step},
     {"ha-sync-batch-size", group::ours, is_plain, "is not a valid ha-sync-batch-size value", true,
-     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, mirrored},
+     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, always_in_step},
     {"ha-sync-mode", group::ours, is_plain, "is not a valid ha-sync-mode value", true, keep::second,
-     keep::none, keep::none, keep::none, quorum_and_stream, mirrored},
+     keep::none, keep::none, keep::none, quorum_and_stream, always_in_step},
     {"hash-header",
      group::ours,
      is_text,

@@ -215,6 +215,8 @@ public:
   void erase_from_bin(const sequence_set& which, effects& out);
   // The ready messages that need not survive are written all the same.
   void store_ready();
+  // So are those that stand aside.
+  void store_parked();
   // No batch is under way, and no message up to this one waits for a batch.
   [[nodiscard]] bool is_written_up_to(sequence last) const noexcept;
 

@@ -60,6 +60,17 @@ void mailbox::keep_within_memory() {
   if (levels_) sort_spills();
 }
 
+void mailbox::store_parked() {
+  if (!book_) return;
+  for (auto& [at, parked] : book_->parked) {
+    entry& e = parked.e;
+    if (e.where != kept::in_memory || !e.message) continue;
+    e.where = kept::being_stored;
+    spills_.push_back({at, e.message, true, e.expires_at});
+  }
+  sort_spills();
+}
+
 void mailbox::sort_spills() {
   std::sort(spills_.begin(), spills_.end(),
             [](const journal_append& a, const journal_append& b) { return a.at < b.at; });

@@ -371,8 +371,14 @@ const binding_ptr* topology::find_binding(const binding_definition& like) const 
 
 void topology::follow(const topology_change& change, changes& out) {
   if (const auto* added = std::get_if<queue_added>(&change)) {
-    if (find_queue(added->queue->name) != nullptr) return;
-    queues_.set(added->queue->name, added->queue);
+    auto queue = added->queue;
+    if (const auto* present = find_queue(queue->name)) {
+      if ((*present)->id != queue->id || (*present)->group == queue->group) return;
+      auto adopted = std::make_shared<queue_definition>(**present);
+      adopted->group = queue->group;
+      queue = std::move(adopted);
+    }
+    queues_.set(added->queue->name, std::move(queue));
     out.push_back(change);
   } else if (const auto* removed = std::get_if<queue_removed>(&change)) {
     const auto* found = find_queue(removed->queue->name);

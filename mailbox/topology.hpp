@@ -154,6 +154,7 @@ struct unbind {
 
 // --- changes: they become durable before the command is answered, and start or stop actors -----------------------
 
+// In a cluster, a queue is added once more, under the same id, when a group adopts it.
 struct queue_added {
   queue_ptr queue;
 };

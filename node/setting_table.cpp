@@ -115,6 +115,8 @@ std::span<const setting> setting_table() {
        &settings::cluster_down_after, 100, day_ms / 24},
       {"cluster", "keeps_queues", "--cluster-keeps-queues", "BOOL", "true",
        "false: new queues live elsewhere", &settings::cluster_keeps_queues},
+      {"cluster", "groups_per_node", "--cluster-groups-per-node", "N", "2",
+       "logs that its replicated queues share", &settings::cluster_groups_per_node, 1, 16},
       {"threads", "io", "--threads-io", "N", "0", "threads for sockets (0: by processors)",
        &settings::threads_io, 0, 1024},
       {"threads", "actors", "--threads-actors", "N", "0", "threads for actors (0: by processors)",

@@ -60,6 +60,7 @@ record_bytes encode(std::string_view vhost, const queue_definition& queue) {
     fields.setName(as_data(queue.name));
     fields.setAutoDelete(queue.auto_delete);
     fields.setArguments(as_data(queue.arguments));
+    fields.setGroup(queue.group.value);
   });
 }
 
@@ -94,6 +95,7 @@ result<std::pair<std::string, exchange_definition>> decode_exchange(std::span<co
 
 result<std::pair<std::string, queue_definition>> decode_queue(std::span<const std::byte> bytes) {
   return decoded<wire::QueueRecord, queue_definition>(bytes, [](const auto& fields, auto& value) {
+    value.group = {fields.getGroup()};
     value.name = as_string(fields.getName());
     value.durable = true;
     value.auto_delete = fields.getAutoDelete();

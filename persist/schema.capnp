@@ -21,6 +21,7 @@ struct QueueRecord {  # stands under the id of its mailbox
   name @1 :Data;
   autoDelete @2 :Bool;
   arguments @3 :Data;
+  group @4 :UInt64;  # the journal group that replicates it; 0: none does
 }
 
 struct BindingRecord {  # stands under its id

@@ -155,6 +155,12 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // The node on which the mailbox's actor runs now. Nothing: its group has no leader that this node knows.
   [[nodiscard]] std::optional<node_number> home() const;
 
+  // A queue that a group adopts gets a new port, and the old one retires: actors/queues/succession.hpp.
+  std::shared_ptr<queue_port> predecessor;
+  std::atomic<std::weak_ptr<queue_port>> successor;
+  enum class retirement : std::uint8_t { none, announced, due, over };
+  std::atomic<retirement> retires{retirement::none};
+
   std::string path;  // of the durable actor whose mailbox this is; empty: it is a queue or an exchange
   // A message that comes when the durable actor has fallen asleep goes this way, to whoever has its name then. False, and the
   // message is left as it was: this program has no such kind of actors. Null for a queue.

@@ -355,7 +355,8 @@ private:
     auto& s = *step_;
     for (auto& [decided, is_told_here] : message.changes) {
       if (auto* removed = std::get_if<queue_removed>(&decided); removed && !removed->into_bin) {
-        removed->into_bin = proposer_.take_bin_entry(removed->queue->id);
+        auto entry = proposer_.take_bin_entry(removed->queue->id);
+        if (removed->queue->group == group_id{}) removed->into_bin = std::move(entry);
       } else if (const auto* added = std::get_if<queue_added>(&decided); added && added->queue->owner) {
         s.owned[*added->queue->owner].insert(added->queue->name);
       } else if (const auto* bound = std::get_if<binding_added>(&decided)) {

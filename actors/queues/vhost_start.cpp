@@ -34,7 +34,10 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
   topology first{name};
   if (node.schema != nullptr) first.prefer_home(node.number);
   for (auto& e : recovered.exchanges) first.restore(std::move(e));
-  for (const auto& q : recovered.queues) first.restore(q);
+  for (auto& q : recovered.queues) {
+    if (node.schema == nullptr) q.group = {};  // the store is the backup of a member
+    first.restore(q);
+  }
   for (const auto& b : recovered.bindings) {
     if (b.kind != destination_kind::queue || first.find_queue(b.destination) != nullptr) continue;
     if (auto actor = bound_actor(node, b)) first.restore(*actor);

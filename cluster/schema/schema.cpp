@@ -69,7 +69,7 @@ void schema::change(const schema_image& founding, node_number, schema_effects& o
 
 // --- records ----------------------------------------------------------------------------------------------------
 
-void schema::change(const access_change& asked, node_number, schema_effects& out) {
+void schema::change(const access_change& asked, node_number from, schema_effects& out) {
   const bool is_first = asked.built_on == image_.access_version;
   out.outcomes->push_back({.has_changed = is_first});
   if (!is_first) return;
@@ -80,8 +80,11 @@ void schema::change(const access_change& asked, node_number, schema_effects& out
       return;
     }
   }
+  // New kinds are adopted together with the node's older ones, if those still wait for that.
+  const bool has_older_kinds = !access_.kinds_without_group(from).empty();
   access_ = std::move(next);
   keep_records(asked.records, out);
+  if (!has_older_kinds) place_kinds(from, asked.up, out);
 }
 
 void schema::administrate(const access_command& command, schema_effects& out) {
@@ -119,11 +122,11 @@ void schema::change(const vhost_change& asked, node_number from, schema_effects&
   if (found == image_.vhosts.end())
     return out.outcomes->assign(what.commands.size(), {being_deleted(what.vhost)});
   auto& in = found->second;
-  auto homes = asked.homes;
-  std::erase_if(homes, [this](node_number home) { return !image_.members.contains(home); });
+  placement by{asked.homes, asked.groups_per_node};
+  std::erase_if(by.homes, [this](node_number home) { return !image_.members.contains(home); });
   for (const auto& command : what.commands) {
     const bool is_passed_over = what.is_import && is_there(in.where, command);
-    out.outcomes->push_back(is_passed_over ? command_outcome{} : carry_out(in, command, homes, from, out));
+    out.outcomes->push_back(is_passed_over ? command_outcome{} : carry_out(in, command, by, from, out));
   }
   topology::changes made;
   for (const auto& removal : what.removals) in.where.on(removal, made);
@@ -141,23 +144,25 @@ void schema::change(const vhost_change& asked, node_number from, schema_effects&
   }
 }
 
-command_outcome schema::carry_out(shared_vhost& in, topology_command command,
-                                  const std::vector<node_number>& homes, node_number from,
-                                  schema_effects& out) {
+command_outcome schema::carry_out(shared_vhost& in, topology_command command, const placement& by,
+                                  node_number from, schema_effects& out) {
   const auto rules = access_.find_vhost(in.where.vhost());
   auto* const exchange = std::get_if<declare_exchange>(&command);
   auto* const binding = std::get_if<bind>(&command);
-  if (auto* queue = std::get_if<declare_queue>(&command)) {
-    const auto home = queue->stays_here ? from : choose_home(homes, from, asks_for_balance(*queue, *rules));
-    queue->id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
+  auto* const declared = std::get_if<declare_queue>(&command);
+  if (declared != nullptr) {
+    const auto home =
+        declared->stays_here ? from : choose_home(by.homes, from, asks_for_balance(*declared, *rules));
+    declared->id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
   } else if (exchange != nullptr) {
-    exchange->id = mailbox_at(choose_home(homes, from, false), id_source::schema, ++image_.last_mailbox);
+    exchange->id = mailbox_at(choose_home(by.homes, from, false), id_source::schema, ++image_.last_mailbox);
   } else if (binding != nullptr) {
     binding->id = {++image_.last_binding};
   }
   topology::changes made;
   auto refused = decide(in.where, rules.get(), command, made);
   if (made.empty()) return {std::move(refused)};
+  if (declared != nullptr && !declared->stays_here) place(in, std::get<queue_added>(made.front()), by, out);
   if (exchange != nullptr && !exchange->durable) in.transients[exchange->name] = {from};
   if (binding != nullptr && binding->kind == destination_kind::queue) {
     const auto& queue = **in.where.find_queue(binding->destination);
@@ -181,8 +186,23 @@ std::size_t schema::queue_count(node_number home) const {
   return found == queue_counts_.end() ? 0 : found->second;
 }
 
+std::vector<mailbox_id> schema::deleted_among(std::vector<mailbox_id> ids) const {
+  std::erase_if(ids, [this](mailbox_id id) {
+    if (source_of(id) == id_source::schema) return (id.value & mailbox_count_max) > image_.last_mailbox;
+    return id.value > mailbox_count_max;  // only the founder has counted queues by itself
+  });
+  if (ids.empty()) return ids;
+  std::set<mailbox_id> gone{ids.begin(), ids.end()};
+  for (const auto& [name, in] : image_.vhosts) {
+    in.where.for_each_queue([&](const queue_ptr& queue) { gone.erase(queue->id); });
+    in.where.for_each_exchange([&](const exchange_state& exchange) { gone.erase(exchange.definition.id); });
+  }
+  return {gone.begin(), gone.end()};
+}
+
 void schema::count_queue(const std::string& vhost, const queue_definition& queue) {
   if (queue.of_actor) return;
+  ++group_loads_[queue.group];
   ++queue_counts_[home_of(queue.id)];
   if (queue.owner) owned_[{vhost, *queue.owner}][queue.id] = queue.name;
 }
@@ -197,6 +217,7 @@ void schema::note(shared_vhost& in, const topology::changes& made, schema_effect
       if (in.where.find_exchange(gone->exchange.name) == nullptr) in.transients.erase(gone->exchange.name);
     } else if (const auto* removed = std::get_if<queue_removed>(&one); removed && !removed->queue->of_actor) {
       const auto& queue = *removed->queue;
+      --group_loads_[queue.group];
       --queue_counts_[home_of(queue.id)];
       if (!queue.owner) continue;
       const auto queues = owned_.find({vhost, *queue.owner});

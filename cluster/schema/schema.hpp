@@ -1,4 +1,4 @@
-// The schema of a cluster: its users, virtual hosts, policies, exchanges, queues and bindings.
+// The schema of a cluster: its users, virtual hosts, policies, exchanges, queues, bindings and journal groups.
 //
 // A plain value that only the group's log changes. The same calls in the same order give the same value on every node, also
 // after a restore: no id depends on the order in which a hash map is walked. Its queues have no ports.
@@ -7,6 +7,7 @@
 #pragma once
 
 #include "access/access_registry.hpp"
+#include "access/group_record.hpp"
 #include "access/topology_rules.hpp"
 #include "mailbox/topology.hpp"
 #include "persist/access_table.hpp"
@@ -32,35 +33,52 @@ struct shared_vhost {
   std::map<std::string, transient_exchange> transients{};
 };
 
+struct schema_member {
+  bool keeps_queues = true;
+  std::uint64_t store = 0;  // may be unknown until the schema replicates
+};
+
 // A snapshot holds this. As a change, it founds the schema with what the first node has.
 struct schema_image {
   std::uint64_t index = 0;           // the log's last entry that the schema has seen
   std::uint64_t access_version = 0;  // counts the changes of the records; 0: the schema is not founded
   std::uint64_t last_mailbox = 0, last_binding = 0;
-  std::map<node_number, bool> members{};  // says of each that has started whether it keeps queues
+  std::map<node_number, schema_member> members{};  // these have started
   std::map<std::string, std::string> records{};
   std::map<std::string, shared_vhost> vhosts{};
+  bool replicates = false;  // all members know journal groups
+  std::uint64_t last_group = 0;
 };
 
 struct access_change {
   std::vector<access_record> records;
   std::uint64_t built_on = 0;
+  std::vector<node_number> up{};  // these are preferred as founders of a group for new kinds
 };
 
 struct vhost_change {
   topology_proposal what;
   // New mailboxes may live on these nodes. The proposing node is preferred if it is among them, and taken if there is none.
   std::vector<node_number> homes{};
+  unsigned groups_per_node = 1;
 };
 
-using schema_change = std::variant<schema_image, access_change, vhost_change>;
+// All members know journal groups, so new queues and kinds get one from here on. New groups adopt those mailboxes of the
+// proposing node that have one replica and are to have more.
+struct replication_change {
+  std::map<node_number, std::uint64_t> stores{};  // the snapshot of an older version lacks them
+};
 
-// A node follows the topologies first, and then the records: a virtual host is empty before it goes.
+using schema_change = std::variant<schema_image, access_change, vhost_change, replication_change>;
+
+// A node follows the topologies first, and then the records: a virtual host is empty before it goes, and a node that knows
+// an adopting group knows all of its queues.
 struct schema_effects {
   std::map<std::string, topology::changes> topologies{};
   std::vector<access_record> records{};
   result<std::vector<command_outcome>> outcomes =
       std::vector<command_outcome>{};  // see actors/schema_log.hpp
+  bool records_come_first = false;     // they hold the group of a new queue
 };
 
 class schema {
@@ -71,20 +89,35 @@ public:
   // A founding has no effects: each node compares what it has. Only the first one counts.
   schema_effects apply(std::uint64_t index, const schema_change& change, node_number from);
   // Removes what the node's earlier incarnation owned.
-  schema_effects on_started(std::uint64_t index, node_number who, bool keeps_queues);
-  // Removes that too, and the node's queues and claims. Its durable queues begin anew on the successor.
+  schema_effects on_started(std::uint64_t index, node_number who, schema_member as);
+  // Removes that too, and the node's queues and claims. Its durable queues begin anew on the successor. A group and what it
+  // holds stay, unless it can only have lived on that node.
   schema_effects on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor);
 
   [[nodiscard]] const schema_image& image() const noexcept { return image_; }
   [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
   [[nodiscard]] std::size_t queue_count(node_number home) const;
+  // Gives those ids of queues and exchanges that were given out, and are in no topology.
+  [[nodiscard]] std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const;
+  // Says whether a `replication_change` of this node would change anything. It looks at every queue.
+  [[nodiscard]] bool has_to_replicate(node_number home) const;
 
 private:
+  struct placement {
+    std::vector<node_number> homes;  // all are members
+    unsigned groups_per_node = 1;
+  };
+  struct adoptee {
+    std::string vhost;
+    queue_ptr queue;
+    unsigned size = 0;
+  };
+
   void change(const schema_image& founding, node_number from, schema_effects& out);
   void change(const access_change& asked, node_number from, schema_effects& out);
   void change(const vhost_change& asked, node_number from, schema_effects& out);
-  command_outcome carry_out(shared_vhost& in, topology_command command, const std::vector<node_number>& homes,
-                            node_number from, schema_effects& out);
+  command_outcome carry_out(shared_vhost& in, topology_command command, const placement& by, node_number from,
+                            schema_effects& out);
   [[nodiscard]] node_number choose_home(const std::vector<node_number>& homes, node_number from,
                                         bool is_balanced) const;
 
@@ -99,11 +132,28 @@ private:
   // Takes a queue or an exchange away, and puts it back with a new mailbox and its bindings.
   void renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out);
 
+  // schema_groups.cpp has these.
+  void change(const replication_change& asked, node_number from, schema_effects& out);
+  // Gives a queue that was just added its group, if it is to have one.
+  void place(shared_vhost& in, queue_added& declared, const placement& by, schema_effects& out);
+  void place_kinds(node_number home, const std::vector<node_number>& up, schema_effects& out);
+  group_id group_for(node_number home, unsigned size, const placement& by, schema_effects& out);
+  [[nodiscard]] group_record plan_group(node_number home, unsigned size,
+                                        const std::vector<node_number>& up) const;
+  void keep_group(const group_record& group, schema_effects& out);
+  void note_growth(schema_effects& out);
+  std::set<group_id> forget_groups_of(node_number home, schema_effects& out);
+  [[nodiscard]] std::vector<node_number> keepers_beside(node_number home) const;
+  [[nodiscard]] bool can_grow(const group_record& group) const;
+  [[nodiscard]] bool seems_to_work(const group_record& group, const std::vector<node_number>& up) const;
+  [[nodiscard]] std::vector<adoptee> adoptees_of(node_number home) const;
+
   schema_image image_;
 
   // derived from the image
   access_registry access_;
   std::map<node_number, std::size_t> queue_counts_;
+  std::map<group_id, std::size_t> group_loads_;  // counts their queues
   std::map<std::pair<std::string, connection_id>, std::map<mailbox_id, std::string>>
       owned_;  // by vhost and owner
 };

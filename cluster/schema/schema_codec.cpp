@@ -88,6 +88,7 @@ void put_shared_vhost(wire::SharedImage::Vhost::Builder to, const shared_vhost& 
   const auto queues = declared_queues(vhost.where);
   put_each(to.initQueues(length_of(queues)), queues, [](auto one, const auto& queue) {
     put_queue(one, *queue, queue->owner.has_value(), queue->owner.value_or(connection_id{}));
+    one.setGroup(queue->group.value);
   });
   const auto bindings = declared_bindings(vhost.where);
   put_each(to.initBindings(length_of(bindings)), bindings, [](auto one, const auto& binding) {
@@ -109,9 +110,12 @@ void put_image(wire::SharedImage::Builder to, const schema_image& image) {
   to.setAccessVersion(image.access_version);
   to.setLastMailbox(image.last_mailbox);
   to.setLastBinding(image.last_binding);
+  to.setReplicates(image.replicates);
+  to.setLastGroup(image.last_group);
   put_each(to.initMembers(length_of(image.members)), image.members, [](auto one, const auto& node) {
     one.setNumber(node.first.value);
-    one.setKeepsQueues(node.second);
+    one.setKeepsQueues(node.second.keeps_queues);
+    one.setStore(node.second.store);
   });
   put_each(to.initRecords(length_of(image.records)), image.records, [](auto one, const auto& record) {
     one.setName(as_data(record.first));
@@ -128,6 +132,7 @@ void put_change(wire::SharedChange::Builder root, const schema_image& founding) 
 void put_change(wire::SharedChange::Builder root, const access_change& change) {
   auto to = root.initAccess();
   to.setBuiltOn(change.built_on);
+  put_ids(to.initUp(length_of(change.up)), change.up);
   put_each(to.initRecords(length_of(change.records)), change.records, [](auto one, const auto& record) {
     one.setName(as_data(record.name));
     if (record.text) one.setText(as_data(*record.text));
@@ -146,6 +151,14 @@ void put_change(wire::SharedChange::Builder root, const vhost_change& change) {
   });
   put_ids(to.initReleased(length_of(what.released)), what.released);
   put_ids(to.initHomes(length_of(change.homes)), change.homes);
+  to.setGroupsPerNode(change.groups_per_node);
+}
+
+void put_change(wire::SharedChange::Builder root, const replication_change& change) {
+  put_each(root.initReplication(length_of(change.stores)), change.stores, [](auto one, const auto& node) {
+    one.setNumber(node.first.value);
+    one.setStore(node.second);
+  });
 }
 
 template <class Root>
@@ -233,6 +246,7 @@ shared_vhost vhost_in(wire::SharedImage::Vhost::Reader from) {
   for (const auto one : from.getQueues()) {
     auto queue = queue_in<queue_definition>(one);
     if (one.getExclusive()) queue.owner = connection_id{one.getConnection()};
+    queue.group = {one.getGroup()};
     out.where.restore(std::move(queue));
   }
   for (const auto one : from.getBindings()) {
@@ -253,7 +267,10 @@ shared_vhost vhost_in(wire::SharedImage::Vhost::Reader from) {
 
 schema_image image_in(wire::SharedImage::Reader from) {
   schema_image out{from.getIndex(), from.getAccessVersion(), from.getLastMailbox(), from.getLastBinding()};
-  for (const auto one : from.getMembers()) out.members[{one.getNumber()}] = one.getKeepsQueues();
+  for (const auto one : from.getMembers())
+    out.members[{one.getNumber()}] = {one.getKeepsQueues(), one.getStore()};
+  out.replicates = from.getReplicates();
+  out.last_group = from.getLastGroup();
   for (const auto one : from.getRecords())
     out.records.emplace(text_of(one.getName()), text_of(one.getText()));
   for (const auto one : from.getVhosts()) out.vhosts.emplace(text_of(one.getName()), vhost_in(one));
@@ -262,8 +279,14 @@ schema_image image_in(wire::SharedImage::Reader from) {
 
 schema_change change_in(wire::SharedChange::Reader root) {
   if (root.isFounding()) return image_in(root.getFounding());
+  if (root.isReplication()) {
+    replication_change out;
+    for (const auto one : root.getReplication()) out.stores[{one.getNumber()}] = one.getStore();
+    return out;
+  }
   if (root.isAccess()) {
     access_change out{{}, root.getAccess().getBuiltOn()};
+    for (const auto node : root.getAccess().getUp()) out.up.push_back({node});
     for (const auto one : root.getAccess().getRecords())
       out.records.push_back(
           {text_of(one.getName()), one.hasText() ? std::optional{text_of(one.getText())} : std::nullopt});
@@ -277,6 +300,7 @@ schema_change change_in(wire::SharedChange::Reader root) {
     out.what.removals.push_back({{one.getId()}, text_of(one.getName())});
   for (const auto owner : from.getReleased()) out.what.released.push_back({owner});
   for (const auto home : from.getHomes()) out.homes.push_back({home});
+  out.groups_per_node = from.getGroupsPerNode();
   return out;
 }
 

@@ -41,6 +41,8 @@ void schema_follower::add(schema_effects effects, role part) {
   if (steps_.size() > waiting_steps_max) compare_anew();
   if (has_to_compare_) return;
   const auto& image = with_.truth.image();
+  if (effects.records_come_first)
+    steps_.push_back({records_step{std::exchange(effects.records, {}), image.access_version}});
   for (auto& [vhost, changes] : effects.topologies) add_changes(vhost, std::move(changes), part);
   if (!effects.records.empty())
     steps_.push_back({records_step{std::move(effects.records), image.access_version}});
@@ -80,18 +82,21 @@ void schema_follower::compare() {
       add_changes(name, difference(*port->snapshot(), topology{name}), role::follows);
   }
   const auto access = with_.running.access();
-  records_step differing{{}, image.access_version};
+  records_step differing{{}, image.access_version}, adopting = differing;
   for (const auto& name : access->record_names()) {
     if (!image.records.contains(name)) differing.records.push_back({name, std::nullopt});
   }
   for (const auto& [name, text] : image.records) {
-    if (access->record(name) != text) differing.records.push_back({name, text});
+    if (access->record(name) == text) continue;
+    const bool adopts = name.starts_with(record_kind::group) && group_record::of_text(text).value().adopts;
+    (adopts ? adopting : differing).records.push_back({name, text});
   }
   steps_.push_back({std::move(differing)});
   for (const auto& [name, vhost] : image.vhosts) {
     const auto port = with_.running.find_vhost(name);
     add_changes(name, difference(port ? *port->snapshot() : topology{name}, vhost.where), role::follows);
   }
+  if (!adopting.records.empty()) steps_.push_back({std::move(adopting)});
   steps_.back().completes = image.index;
 }
 

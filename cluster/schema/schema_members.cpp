@@ -28,10 +28,11 @@ bool leads_to_queues_of(const topology& where, const exchange_state& exchange,
 
 }  // namespace
 
-schema_effects schema::on_started(std::uint64_t index, node_number who, bool keeps_queues) {
+schema_effects schema::on_started(std::uint64_t index, node_number who, schema_member as) {
   schema_effects out;
   image_.index = index;
-  image_.members[who] = keeps_queues;
+  image_.members[who] = as;
+  note_growth(out);
   for (auto& [name, in] : image_.vhosts) {
     end_incarnation(in, who, out);
     // The node's start erases what a transient exchange has kept, so its mailbox's id is not used again.
@@ -49,14 +50,17 @@ schema_effects schema::on_removed(std::uint64_t index, node_number who,
   image_.index = index;
   image_.members.erase(who);
   const auto& members = image_.members;
-  auto keeper = std::find_if(members.begin(), members.end(), [](const auto& one) { return one.second; });
+  auto keeper =
+      std::find_if(members.begin(), members.end(), [](const auto& one) { return one.second.keeps_queues; });
   if (keeper == members.end()) keeper = members.begin();
   const auto heir = successor.value_or(keeper != members.end() ? keeper->first : who);
+  const auto lost_groups = forget_groups_of(who, out);
   for (auto& [name, in] : image_.vhosts) {
     end_incarnation(in, who, out);
     topology::changes made;
     for (const auto& queue : declared_queues(in.where)) {
-      if (home_of(queue->id) != who) continue;
+      if (home_of(queue->id) != who || (queue->group != group_id{} && !lost_groups.contains(queue->group)))
+        continue;
       if (successor) {
         renew(in, queue_removed{queue}, *successor, out);
       } else {
@@ -98,6 +102,7 @@ void schema::renew(shared_vhost& in, const topology_change& removal, node_number
     if (const auto* removed = std::get_if<queue_removed>(&one)) {
       auto queue = std::make_shared<queue_definition>(*removed->queue);
       queue->id = id;
+      queue->group = {};  // its new home has it adopted
       in.where.follow(queue_added{std::move(queue)}, made);
     } else if (auto* gone = std::get_if<exchange_removed>(&one)) {
       gone->exchange.id = id;

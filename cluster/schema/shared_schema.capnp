@@ -22,6 +22,7 @@ struct SharedQueue {
   connection @4 :UInt64;  # declares it, or owns it
   arguments @5 :Data;
   id @6 :UInt64;  # 0 in a declaration
+  group @7 :UInt64;
 }
 
 struct SharedBinding {
@@ -63,10 +64,13 @@ struct SharedImage {  # holds the whole schema, with every list in a fixed order
   members @4 :List(Member);
   records @5 :List(SharedRecord);
   vhosts @6 :List(Vhost);
+  replicates @7 :Bool;
+  lastGroup @8 :UInt64;
 
   struct Member {
     number @0 :UInt64;
     keepsQueues @1 :Bool;
+    store @2 :UInt64;
   }
   struct Vhost {
     name @0 :Data;
@@ -88,11 +92,13 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     founding @0 :SharedImage;
     access @1 :Access;
     topology @2 :Topology;
+    replication @3 :List(SharedImage.Member);  # only numbers and stores; needs protocol 2
   }
 
   struct Access {
     records @0 :List(SharedRecord);
     builtOn @1 :UInt64;
+    up @2 :List(UInt64);
   }
   struct Topology {
     vhost @0 :Data;
@@ -101,6 +107,7 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     removals @3 :List(SharedQueue);  # only names and ids
     released @4 :List(UInt64);
     homes @5 :List(UInt64);
+    groupsPerNode @6 :UInt32;
   }
 }
 

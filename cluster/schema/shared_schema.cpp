@@ -1,5 +1,6 @@
 #include "cluster/schema/shared_schema.hpp"
 
+#include "access/access_record.hpp"
 #include "actors/broker.hpp"
 #include "actors/schema_log.hpp"
 #include "cluster/schema/schema_codec.hpp"
@@ -7,6 +8,7 @@
 #include "cluster/schema/shared_histories.hpp"
 #include "cluster/schema/shared_schema.capnp.h"
 
+#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <map>
@@ -26,6 +28,22 @@ constexpr milliseconds start_patience{5000};
 constexpr milliseconds broker_patience{10'000};
 // No error is answered sooner, because some askers try again at once.
 constexpr milliseconds error_delay{200};
+// Members know journal groups from this version of their protocol on.
+constexpr std::uint16_t replicating_protocol = 2;
+
+std::vector<group_definition> groups_in(const access_registry& access) {
+  std::vector<group_definition> out;
+  for (const auto& one : access.groups()) {
+    out.push_back({one->id, one->home, one->size, {}, one->adopts});
+    for (const auto store : one->founders) out.back().founders.push_back({store});
+  }
+  return out;
+}
+
+bool may_change_policies(const schema_effects& effects) {
+  return std::any_of(effects.records.begin(), effects.records.end(),
+                     [](const access_record& one) { return one.name.starts_with(record_kind::vhost); });
+}
 
 // A proposal goes through these phases:
 //
@@ -46,7 +64,8 @@ struct open_change {
 
 class running_schema final : public shared_schema, private schema_log {
 public:
-  running_schema(links& network, logger log) : network_{network}, log_{std::move(log)} {
+  running_schema(links& network, logger log, unsigned groups_per_node)
+      : network_{network}, log_{std::move(log)}, groups_per_node_{groups_per_node} {
     network_.listen(topic::schema,
                     {.on_frame = [this](node_number from, const frame& sent) { on_progress(from, sent); },
                      .on_up =
@@ -69,6 +88,7 @@ public:
   void attach(broker& running, std::function<void()> on_current) override {
     broker_ = &running;
     on_current_ = std::move(on_current);
+    tell_groups();
     go_on();
   }
   void detach() override {
@@ -79,11 +99,21 @@ public:
     open_.clear();
     on_current_ = nullptr;
     on_followed_.clear();
+    on_groups_.clear();
   }
 
   std::uint64_t known_index() const noexcept override { return follower_ ? truth_.image().index : 0; }
   std::uint64_t followed_index() const noexcept override { return followed_; }
   void on_followed(std::function<void()> told) override { on_followed_.push_back(std::move(told)); }
+  void on_groups(std::function<void(std::vector<group_definition>)> told) override {
+    on_groups_.push_back(std::move(told));
+  }
+  std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const override {
+    return follower_ && !has_left_ ? truth_.deleted_among(std::move(ids)) : std::vector<mailbox_id>{};
+  }
+  bool have_others_followed(std::uint64_t index, milliseconds waited) override {
+    return others_.end_wait(index, waited);
+  }
 
   // --- the log ---
 
@@ -96,26 +126,38 @@ public:
     if (std::holds_alternative<schema_image>(*change) && !effects.outcomes)
       return give_up("the cluster's schema cannot be founded", effects.outcomes.error());
     on_decided(ticket, {effects.outcomes, index});
+    if (std::holds_alternative<replication_change>(*change)) {
+      if (ticket != 0) {
+        replication_ticket_ = 0;
+        replication_index_ = index;
+      }
+      return follow(std::move(effects), role::follows);
+    }
+    may_replicate_more_ = may_replicate_more_ || may_change_policies(effects);
     const auto* asked = std::get_if<vhost_change>(&*change);
     const auto own = asked != nullptr && !asked->what.removals.empty() ? role::tells_last : role::tells;
     follow(std::move(effects), follower_ && from == group_->members()->self ? own : role::follows);
   }
 
   void on_started(std::uint64_t index, const member& who) override {
-    follow(truth_.on_started(index, who.number, who.keeps_queues), role_without_asker());
+    may_replicate_more_ = true;
+    follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value}), role_without_asker());
   }
 
   void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) override {
     // A node that leaves keeps its store as it is.
     if (follower_ && who == group_->members()->self) has_left_ = true;
-    if (const auto count = truth_.queue_count(who); count != 0 && follower_ && !has_left_) {
+    may_replicate_more_ = true;
+    const auto count_before = truth_.queue_count(who);
+    auto effects = truth_.on_removed(index, who, successor);
+    if (const auto count = count_before - truth_.queue_count(who); count != 0 && follower_ && !has_left_) {
       log_(severity::warning, "node number " + std::to_string(who.value) +
                                   " is no member any more, and the messages of its " + std::to_string(count) +
                                   (count == 1 ? " queue" : " queues") + " are lost: " +
                                   (successor ? "durable queues begin empty on the node that has its name now"
                                              : "the queues are deleted"));
     }
-    follow(truth_.on_removed(index, who, successor), role_without_asker());
+    follow(std::move(effects), role_without_asker());
   }
 
   std::string snapshot() const override { return encode_schema(truth_); }
@@ -125,6 +167,7 @@ public:
     auto restored = decode_schema(snapshot);
     if (!restored) return restored.error();
     truth_ = std::move(*restored);
+    may_replicate_more_ = true;
     if (follower_) {
       log_(severity::info, "this node was far behind, and takes the cluster's schema from a snapshot");
       has_left_ = has_left_ || !truth_.image().members.contains(group_->members()->self);
@@ -140,6 +183,13 @@ public:
   }
 
   void on_unanswered(std::uint64_t ticket, const error& why) override {
+    if (ticket == replication_ticket_) {
+      return network_.after(error_delay, [this] {
+        replication_ticket_ = 0;
+        may_replicate_more_ = true;
+        go_on();
+      });
+    }
     if (ticket == founding_ticket_) {
       log_(severity::warning, "the cluster's schema is not founded yet: " + why.text);
       return network_.after(error_delay, [this] {
@@ -225,8 +275,12 @@ private:
     if (broker_ != nullptr && is_current_ && !follower_) begin();
     const bool follows = follower_ && !has_left_;
     if (follows) {
+      propose_replication();
       follower_->go_on();
       if (follower_->followed_index() > followed_) on_grown();
+      // The first clients of a node find its mailboxes in their groups.
+      if (on_current_ && followed_ != 0 && replication_ticket_ == 0 && followed_ >= replication_index_)
+        std::exchange(on_current_, nullptr)();
     }
     propose_held();
     answer_due();
@@ -244,6 +298,7 @@ private:
     if (truth_.is_founded()) {
       follower_.emplace(schema_follower::parts{*broker_, truth_, network_, others_, log_, [this] {
                                                  stepped_at_ = network_.now();
+                                                 tell_groups();
                                                  go_on();
                                                }});
     } else if (founding_ticket_ == 0 && all->members.front().number == all->self) {
@@ -255,7 +310,15 @@ private:
     followed_ = follower_->followed_index();
     for (const auto node : others_.running()) tell_progress(node);
     for (const auto& told : on_followed_) told();
-    if (const auto told = std::exchange(on_current_, nullptr)) told();
+  }
+
+  void tell_groups() {
+    const auto access = broker_->access();
+    if (std::exchange(told_version_, access->version()) == access->version()) return;
+    auto groups = groups_in(*access);
+    if (groups == told_groups_) return;
+    told_groups_ = std::move(groups);
+    for (const auto& told : on_groups_) told(*told_groups_);
   }
 
   // --- proposing ---
@@ -264,10 +327,27 @@ private:
   [[nodiscard]] std::vector<node_number> homes() const {
     const auto self = group_->members()->self;
     std::vector<node_number> up, down;
-    for (const auto& [number, keeps_queues] : truth_.image().members) {
-      if (keeps_queues) (number == self || network_.is_up(number) ? up : down).push_back(number);
+    for (const auto& [number, one] : truth_.image().members) {
+      if (one.keeps_queues) (number == self || network_.is_up(number) ? up : down).push_back(number);
     }
     return up.empty() ? down : up;
+  }
+
+  // Each node asks for the adoption of its own mailboxes, so that none gets a group whose only founder is away.
+  void propose_replication() {
+    if (replication_ticket_ != 0 || !std::exchange(may_replicate_more_, false)) return;
+    const auto all = group_->members();
+    replication_change change;
+    for (const auto& one : all->members) {
+      if (one.protocol < replicating_protocol) {
+        if (!std::exchange(has_named_older_, true))
+          log_(severity::warning, "nothing is replicated until all members run this version: upgrade node " +
+                                      quoted_name(one.name));
+        return;
+      }
+      change.stores[one.number] = one.store.value;
+    }
+    if (truth_.has_to_replicate(all->self)) replication_ticket_ = group_->propose(encode_change(change));
   }
 
   void propose_held() {
@@ -275,7 +355,12 @@ private:
       auto& one = *held_.front();
       if (follower_) {
         auto& change = std::get<open_change::held>(one.phase).change;
-        if (auto* asked = std::get_if<vhost_change>(&change)) asked->homes = homes();
+        if (auto* asked = std::get_if<vhost_change>(&change)) {
+          asked->homes = homes();
+          asked->groups_per_node = groups_per_node_;
+        } else {
+          std::get<access_change>(change).up = homes();
+        }
         tickets_[group_->propose(encode_change(change))] = &one;
         one.phase = open_change::proposed{};
       } else if (network_.now() - one.since >= start_patience) {
@@ -316,6 +401,7 @@ private:
 
   links& network_;
   logger log_;
+  const unsigned groups_per_node_;
   schema_group* group_ = nullptr;
   broker* broker_ = nullptr;  // null before `attach` and after `detach`
   std::function<void()> on_current_;
@@ -325,6 +411,13 @@ private:
   bool is_current_ = false, has_left_ = false;
   std::optional<std::string> fault_;  // the process ends with this as soon as it has a broker
   std::uint64_t founding_ticket_ = 0;
+
+  std::vector<std::function<void(std::vector<group_definition>)>> on_groups_;
+  std::optional<std::vector<group_definition>> told_groups_;
+  std::uint64_t told_version_ = 0;  // the groups were last read from this version of the access registry
+  bool may_replicate_more_ = true, has_named_older_ = false;
+  // The node's own `replication_change` is under way with this ticket; the last one was applied at this index.
+  std::uint64_t replication_ticket_ = 0, replication_index_ = 0;
 
   std::optional<schema_follower> follower_;  // is there once the schema is current and founded
   std::atomic<std::uint64_t> followed_{0};
@@ -339,8 +432,8 @@ private:
 
 }  // namespace
 
-std::unique_ptr<shared_schema> shared_schema::make(links& network, logger log) {
-  return std::make_unique<running_schema>(network, std::move(log));
+std::unique_ptr<shared_schema> shared_schema::make(links& network, logger log, unsigned groups_per_node) {
+  return std::make_unique<running_schema>(network, std::move(log), groups_per_node);
 }
 
 }  // namespace posthorn::cluster

@@ -5,10 +5,12 @@
 #pragma once
 
 #include "cluster/consensus/schema_group.hpp"
+#include "cluster/groups/group_definition.hpp"
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 namespace posthorn {
 
@@ -20,7 +22,7 @@ namespace cluster {
 class shared_schema : public state_machine {
 public:
   // Both are called before the cluster's thread starts.
-  static std::unique_ptr<shared_schema> make(links& network, logger log);
+  static std::unique_ptr<shared_schema> make(links& network, logger log, unsigned groups_per_node);
   virtual void use(schema_group& group) = 0;
 
   // The broker's actors ask for changes here, from any thread and from their start on.
@@ -36,6 +38,13 @@ public:
   [[nodiscard]] virtual std::uint64_t followed_index() const noexcept = 0;
   // `told` is called whenever that has grown.
   virtual void on_followed(std::function<void()> told) = 0;
+  // `told` gets all journal groups that the broker has durably: within `attach`, and after each change. A new group comes before
+  // its queues, and one that adopts comes after them. There may be several listeners, from before `attach`.
+  virtual void on_groups(std::function<void(std::vector<group_definition>)> told) = 0;
+  // The ids belong to queues or exchanges, never to actors. Gives those that are certainly deleted; it looks at every queue.
+  [[nodiscard]] virtual std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const = 0;
+  // Says whether the other running nodes have followed up to this index, or are not worth more than has been `waited`.
+  [[nodiscard]] virtual bool have_others_followed(std::uint64_t index, std::chrono::milliseconds waited) = 0;
 };
 
 }  // namespace cluster

@@ -16,7 +16,7 @@ namespace posthorn::cluster {
 // They come by id.
 [[nodiscard]] std::vector<binding_ptr> declared_bindings(const topology& where);
 
-// Gives the changes that `from` has to follow to become `to`. A queue that both have under one id is never touched.
+// Gives the changes that `from` has to follow to become `to`. A queue that both have under one id is never removed.
 [[nodiscard]] topology::changes difference(topology from, const topology& to);
 
 }  // namespace posthorn::cluster

@@ -1,5 +1,7 @@
 #include "cluster/schema/schema.hpp"
 
+#include "access/json_text.hpp"
+#include "access/replica_count.hpp"
 #include "cluster/schema/other_followers.hpp"
 #include "cluster/schema/schema_codec.hpp"
 #include "cluster/schema/topology_difference.hpp"
@@ -13,6 +15,7 @@ namespace {
 
 constexpr node_number first{0}, second{1}, third{2};
 
+std::uint64_t store_of(node_number node) { return UINT64_MAX - node.value; }
 connection_id client_of(node_number node) { return {connections_of(node).value + 1}; }
 
 std::string argument(const char* name, const char* value) {
@@ -25,6 +28,14 @@ std::string argument(const char* name, const char* value) {
 
 declare_queue a_queue(std::string name, bool durable = true, std::string arguments = {}) {
   return {.name = std::move(name), .durable = durable, .arguments = std::move(arguments)};
+}
+declare_queue a_quorum_queue(std::string name, int size = 0) {
+  field_table table;
+  table.add("x-queue-type", field_value::of_string("quorum"));
+  if (size != 0) table.add("x-quorum-initial-group-size", field_value::of_int(size));
+  std::string arguments;
+  encode_table(table, arguments);
+  return a_queue(std::move(name), true, arguments.substr(4));
 }
 declare_queue an_exclusive_queue(std::string name, node_number owner) {
   return {.name = std::move(name), .exclusive = true, .arguments = {}, .by = client_of(owner)};
@@ -46,7 +57,7 @@ std::set<std::string> contents_of(const topology& where) {
     out.insert((name + ... + (" " + std::to_string(numbers))));
   };
   where.for_each_queue([&](const queue_ptr& q) {
-    add(q->name + q->arguments, q->id.value, q->durable, q->of_actor,
+    add(q->name + q->arguments, q->id.value, q->group.value, q->durable, q->of_actor,
         q->owner.value_or(connection_id{}).value);
   });
   where.for_each_exchange([&](const exchange_state& e) {
@@ -72,10 +83,10 @@ struct three_nodes {
   schema_effects apply(const schema_change& change, node_number from = first) {
     return value.apply(++index, decode_change(encode_change(change)).value(), from);
   }
-  schema_effects restart(node_number node) { return value.on_started(++index, node, true); }
+  schema_effects restart(node_number node) { return value.on_started(++index, node, {true, store_of(node)}); }
   schema_effects propose(topology_proposal what, node_number from = first) {
     what.vhost = "/";
-    return apply(vhost_change{std::move(what), homes}, from);
+    return apply(vhost_change{std::move(what), homes, 2}, from);
   }
   command_outcome ask(const topology_command& command, node_number from = first) {
     return propose({.commands = {command}}, from).outcomes.value().at(0);
@@ -101,6 +112,23 @@ struct three_nodes {
     const auto* found = where().find_queue(queue);
     return found != nullptr ? (*found)->id : mailbox_id{};
   }
+  schema_effects replicate(node_number from = first) { return apply(replication_change{}, from); }
+  schema_effects set_policy(const char* pattern, const char* definition) {
+    const boost::json::object rule{{"pattern", pattern}, {"definition", json_value(definition).value()}};
+    return administrate(
+        put_policy{policy_kind::ordinary, "/", policy_of(policy_kind::ordinary, "p", rule).value().value});
+  }
+  // Its id is 0 if the queue has none.
+  [[nodiscard]] group_record group_of(std::string_view queue) const {
+    REQUIRE(where().find_queue(queue) != nullptr);
+    const auto id = (*where().find_queue(queue))->group;
+    if (id == group_id{}) return {};
+    return group_record::of_text(value.image().records.at(group_record{id}.name())).value();
+  }
+  group_record declare(const declare_queue& command, node_number from = first) {
+    REQUIRE(ask(command, from).has_changed);
+    return group_of(command.name);
+  }
 
   schema value;
   std::uint64_t index = 0;
@@ -117,7 +145,7 @@ schema_effects random_entry(three_nodes& nodes, std::uint64_t seed) {
   };
   auto binding = a_binding(exchange, queue);
   auto declared = an_exchange(exchange, either(), either());
-  switch (chance() % 16) {
+  switch (chance() % 19) {
     case 0: return nodes.restart(from);
     case 1:
       return nodes.value.on_removed(
@@ -136,6 +164,9 @@ schema_effects random_entry(three_nodes& nodes, std::uint64_t seed) {
     case 12:
       binding.actor = std::make_shared<const queue_definition>(actor_placeholder(queue));
       return ask(binding);
+    case 13: return ask(a_quorum_queue(queue, either() ? 1 : 3));
+    case 14: return nodes.replicate(from);
+    case 15: return nodes.set_policy(queue.c_str(), R"({"ha-mode": "all"})");
     default: binding.by = client_of(from); return ask(binding);
   }
 }
@@ -261,6 +292,110 @@ TEST_CASE("a removed node's queues go, or begin anew on its successor", "[schema
     CHECK(nodes.where().binding_count() == 1);
   }
   CHECK_FALSE(nodes.registry().home_of_kind("account"));
+}
+
+TEST_CASE("replicated queues share a few groups of their home", "[schema]") {
+  three_nodes nodes;
+  CHECK(nodes.declare(a_quorum_queue("early"), third).id == group_id{});
+  nodes.replicate();
+  const auto made = nodes.propose({.commands = {a_quorum_queue("q")}}, second);
+  CHECK((made.records_come_first && made.records.size() == 1));
+  CHECK(nodes.group_of("q").founders == std::vector{store_of(second), store_of(third), store_of(first)});
+  std::map<std::uint64_t, int> loads;
+  for (int i = 0; i < 9; ++i) ++loads[nodes.declare(a_quorum_queue(std::to_string(i)), second).id.value];
+  CHECK(loads == std::map<std::uint64_t, int>{{1, 4}, {2, 5}});
+  CHECK(nodes.declare(a_queue("stream", true, argument("x-queue-type", "stream"))).home == first);
+  CHECK(nodes.declare(a_queue("classic")).id == group_id{});
+  CHECK(nodes.declare(a_quorum_queue("one", 1)).founders.size() == 1);
+  CHECK(nodes.declare(a_quorum_queue("two", 2)).size == 3);
+  CHECK(nodes.declare(a_quorum_queue("five", 5)).founders.size() == 3);
+  CHECK(nodes.declare(a_quorum_queue("many", 1000)).size == on_all_nodes);
+}
+
+TEST_CASE("founders are spread over the members that keep queues, and a new queue avoids those that are down",
+          "[schema]") {
+  three_nodes nodes;
+  constexpr node_number fourth{3}, fifth{4}, front{5};
+  nodes.restart(fourth);
+  nodes.restart(fifth);
+  nodes.value.on_started(++nodes.index, front, {false, store_of(front)});
+  nodes.replicate();
+  nodes.homes = {first, second, third};
+  nodes.declare(a_quorum_queue("a"));
+  CHECK(nodes.declare(a_quorum_queue("b")).founders == nodes.group_of("a").founders);
+  nodes.homes = {first, second, third, fourth, fifth};
+  CHECK(nodes.declare(a_quorum_queue("c"), second).founders ==
+        std::vector{store_of(second), store_of(fourth), store_of(fifth)});
+  nodes.homes = {first, fourth, fifth};
+  CHECK(nodes.declare(a_quorum_queue("d")).founders ==
+        std::vector{store_of(first), store_of(fourth), store_of(fifth)});
+  CHECK(nodes.declare(a_quorum_queue("e")).id == nodes.group_of("d").id);
+}
+
+TEST_CASE("ha-mode replicates durable classic queues, and each home has its older ones adopted", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.propose({.commands = {a_queue("ha1"), a_queue("ha2"), a_queue("other")}}, second);
+  const auto id = nodes.id_of("ha1");
+  nodes.set_policy("^ha", R"({"ha-mode": "exactly", "ha-params": 1})");
+  CHECK_FALSE(nodes.value.has_to_replicate(second));
+  nodes.set_policy("^ha", R"({"ha-mode": "exactly", "ha-params": 2})");
+  CHECK(nodes.declare(a_queue("ha3")).size == 3);
+  CHECK(nodes.declare(a_queue("ha4", false)).id == group_id{});
+  CHECK(nodes.declare(an_exclusive_queue("ha5", first)).id == group_id{});
+  CHECK_FALSE(nodes.value.has_to_replicate(first));
+  CHECK(nodes.value.has_to_replicate(second));
+  CHECK(nodes.replicate(second).topologies.at("/").size() == 2);
+  const auto group = nodes.group_of("ha1");
+  CHECK((group.adopts && group.founders == std::vector{store_of(second)}));
+  CHECK(nodes.id_of("ha1") == id);
+  CHECK(nodes.value.queue_count(second) == 3);
+  nodes.administrate(remove_policy{policy_kind::ordinary, "/", "p"});
+  CHECK(nodes.replicate(second).records.empty());
+  CHECK(nodes.group_of("ha2").id == group.id);
+}
+
+TEST_CASE("the kinds of one node share a group that holds no queues", "[schema]") {
+  three_nodes nodes;
+  bool adopts = false;
+  SECTION("new ones") { nodes.replicate(); }
+  SECTION("older ones") { adopts = true; }
+  nodes.administrate(claim_kind{"account", first});
+  nodes.replicate(second);
+  nodes.administrate(claim_kind{"bank", first});
+  CHECK(nodes.value.has_to_replicate(first) == adopts);
+  nodes.replicate();
+  nodes.administrate(claim_kind{"clerk", first});
+  const auto group = nodes.registry().groups().at(0);
+  CHECK(group->adopts == adopts);
+  CHECK(nodes.registry().kinds_of(group->id) == std::vector<std::string>{"account", "bank", "clerk"});
+  CHECK(nodes.declare(a_quorum_queue("q", 1000)).id != group->id);
+  nodes.value.on_removed(++nodes.index, first, {});
+  CHECK(nodes.registry().group_of_kind("bank") == group->id);
+  CHECK(nodes.registry().home_of_kind("bank") == first);
+}
+
+TEST_CASE("a replicated queue outlives its home, unless its group can only have lived there", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.value.on_removed(++nodes.index, third, {});
+  CHECK(nodes.declare(a_quorum_queue("q")).founders.size() == 1);
+  nodes.declare(a_quorum_queue("single", 1));
+  const auto id = nodes.id_of("q"), single = nodes.id_of("single");
+  SECTION("there were only two nodes") {
+    nodes.value.on_removed(++nodes.index, first, {});
+    CHECK(nodes.where().queue_count() == 0);
+    CHECK(nodes.registry().groups().empty());
+  }
+  SECTION("a third one has come") {
+    nodes.restart({3});
+    nodes.restart({4});
+    nodes.value.on_removed(++nodes.index, first, node_number{4});
+    CHECK(nodes.id_of("q") == id);
+    CHECK(nodes.value.deleted_among({id, single, {id.value + 100}}) == std::vector{single});
+    nodes.replicate({4});
+    CHECK(nodes.group_of("single").home == node_number{4});
+  }
 }
 
 TEST_CASE("a snapshot of the schema that is cut short is refused", "[schema]") {
