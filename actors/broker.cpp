@@ -337,6 +337,7 @@ void broker::stop(std::string_view how) {
                       kept.error().text);
   }
   runtime_->bus.close();  // what subscribers do may still need the rest
+  if (settings_.others) settings_.others->let_go();
   vhosts_ = std::make_shared<const vhost_map>();
   logins_.reset();
   runtime_.reset();
@@ -363,6 +364,7 @@ void broker::abandon() {
   }
   for (const auto& port : ports) port->abandon();
   ports.clear();
+  if (settings_.others) settings_.others->let_go();
   vhosts_ = std::make_shared<const vhost_map>();
   logins_.reset();
   runtime_.reset();

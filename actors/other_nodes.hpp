@@ -39,6 +39,8 @@ public:
   // the node's number, incarnation and schema. After the second, nothing reaches another node or comes from one.
   virtual result<void> join(node_context& node, const recovered_store& recovered) = 0;
   virtual void stop() = 0;
+  // No actor runs any more, and their system is about to end: the last ports are let go.
+  virtual void let_go() = 0;
 
   // Empty: it is no member.
   [[nodiscard]] virtual std::string name_of(node_number node) const = 0;

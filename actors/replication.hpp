@@ -22,6 +22,8 @@ public:
 
   // Nothing: this node knows of none just now.
   [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
+  // Null: this node has no open lead of the group.
+  [[nodiscard]] virtual std::shared_ptr<journal> journal_of(group_id group) const = 0;
 
   // A replicated queue has got its proxy port, or a policy has changed its rules there.
   virtual void on_defined(const std::shared_ptr<queue_port>& proxy) = 0;
@@ -29,7 +31,7 @@ public:
   virtual void on_removed(const std::shared_ptr<queue_port>& proxy) = 0;
 
   struct way {
-    std::shared_ptr<queue_port> port;  // null: the mailbox is closed, or the lead of the sender is over
+    std::shared_ptr<queue_port> port;  // null: the lead of the sender is over
     envelope_ptr message;
   };
   // Says where a batch of `from` puts a message for `to`: into that mailbox, or into an outbox together with its address.

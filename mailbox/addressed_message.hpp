@@ -1,4 +1,4 @@
-// A message together with the name of the actor that it is for, as one envelope. Actors of a kind share an outbox, and a message
+// A message together with the address of the mailbox that it is for, as one envelope. Actors of a kind share an outbox, and a message
 // that came through an exchange does not name its actor itself.
 #pragma once
 
@@ -14,7 +14,7 @@ struct addressed_message {
   envelope_ptr message;
 };
 
-// The name has at most 255 octets.
+// The address has at most 65,535 octets.
 [[nodiscard]] envelope_ptr with_address(std::string_view to, const envelope& message);
 // `corrupted`: it has none.
 [[nodiscard]] result<addressed_message> take_address(const envelope& addressed);

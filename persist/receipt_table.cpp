@@ -7,8 +7,6 @@
 
 namespace posthorn {
 
-namespace {
-
 std::string receipt_key(mailbox_id outbox, node_number from) {
   std::string key;
   big_endian::append(key, outbox.value);
@@ -16,18 +14,30 @@ std::string receipt_key(mailbox_id outbox, node_number from) {
   return key;
 }
 
-}  // namespace
+std::string receipt_value(const receipt& one) {
+  std::string bytes;
+  big_endian::append(bytes, one.number);
+  for (const auto& range : one.taken) {
+    big_endian::append(bytes, range.first.value);
+    big_endian::append(bytes, range.last.value);
+  }
+  return bytes;
+}
+
+result<receipt> receipt_in(mailbox_id outbox, node_number from, std::span<const std::byte> value) {
+  if (value.size() % 16 != 8) return corrupted("a receipt has an odd size");
+  receipt out{outbox, from, id_key::read(value), {}};
+  for (auto rest = value.subspan(8); !rest.empty(); rest = rest.subspan(16)) {
+    out.taken.push_back({{id_key::read(rest)}, {id_key::read(rest.subspan(8))}});
+  }
+  return out;
+}
 
 result<receipt> read_receipt_record(const cursor::item& item) {
   if (item.key.size() != 16) return corrupted("a key has an odd size");
   const auto bytes = read_plain_record(item.value, seed_of_key(item.key));
   if (!bytes) return bytes.error();
-  if (bytes->size() % 16 != 8) return corrupted("a receipt has an odd size");
-  receipt out{{id_key::read(item.key)}, {id_key::read(item.key.subspan(8))}, id_key::read(*bytes), {}};
-  for (auto rest = bytes->subspan(8); !rest.empty(); rest = rest.subspan(16)) {
-    out.taken.push_back({{id_key::read(rest)}, {id_key::read(rest.subspan(8))}});
-  }
-  return out;
+  return receipt_in({id_key::read(item.key)}, {id_key::read(item.key.subspan(8))}, *bytes);
 }
 
 result<void> receipt_table::open(const write_transaction& txn) {
@@ -36,12 +46,7 @@ result<void> receipt_table::open(const write_transaction& txn) {
 
 result<void> receipt_table::write(write_transaction& txn, std::span<const receipt> receipts) const {
   for (const auto& one : receipts) {
-    std::string bytes;
-    big_endian::append(bytes, one.number);
-    for (const auto& range : one.taken) {
-      big_endian::append(bytes, range.first.value);
-      big_endian::append(bytes, range.last.value);
-    }
+    const auto bytes = receipt_value(one);
     const auto key = receipt_key(one.outbox, one.from);
     const auto room = txn.reserve(table_, as_key(key), record::header_size + bytes.size());
     if (!room) return room.error();

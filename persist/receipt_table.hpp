@@ -29,4 +29,10 @@ private:
 // Reads one record, or says what is wrong with it.
 [[nodiscard]] result<receipt> read_receipt_record(const cursor::item& item);
 
+// A journal group keeps the same octets as a record of the receiving mailbox.
+[[nodiscard]] std::string receipt_key(mailbox_id outbox, node_number from);
+[[nodiscard]] std::string receipt_value(const receipt& one);
+[[nodiscard]] result<receipt> receipt_in(mailbox_id outbox, node_number from,
+                                         std::span<const std::byte> value);
+
 }  // namespace posthorn

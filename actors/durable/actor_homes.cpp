@@ -4,6 +4,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/port_factory.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "mailbox/outbox_ids.hpp"
 
 #include <charconv>
 #include <future>
@@ -11,13 +12,6 @@
 namespace posthorn {
 
 namespace {
-
-// FNV-1a. The id of an outbox is stored, so this never changes.
-std::uint64_t lasting_hash(std::string_view text) noexcept {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  return hash;
-}
 
 std::string_view kind_in(std::string_view name) noexcept { return name.substr(0, name.find('/')); }
 
@@ -32,7 +26,8 @@ actor_homes::actor_homes(node_context& node, supervisor& tree,
                          const std::map<mailbox_id, recovered_mailbox>& recovered)
     : node_{node}, tree_{tree} {
   for (const auto& [id, content] : recovered) {
-    if (source_of(id) == id_source::outbox) outboxes_.emplace(id, add_outbox(node_, tree_, id, content));
+    if (source_of(id) == id_source::outbox && !is_between_journals(id))
+      outboxes_.emplace(id, add_outbox(node_, tree_, id, content));
   }
 }
 

@@ -23,6 +23,10 @@
 
 namespace posthorn {
 
+// A read throws this when the journal's lead is over, since the store may lack messages by then that the mailbox counts on.
+// actors/queues/within_lead.hpp catches it.
+struct lead_is_over {};
+
 class journal {
 public:
   journal() = default;
@@ -32,6 +36,8 @@ public:
 
   // The node's own journal belongs to none.
   [[nodiscard]] virtual group_id group() const noexcept { return {}; }
+  // Its lead has ended: it writes and answers nothing any more.
+  [[nodiscard]] virtual bool is_over() const noexcept { return false; }
   // The answer comes to `batch.from`, if there is one, as a message.
   virtual void write(write_batch batch) = 0;
   // How much the next batch of a mailbox may hold, so that nobody waits long for another's.
@@ -44,6 +50,7 @@ public:
   [[nodiscard]] virtual result<std::vector<loaded_message>> load(mailbox_id mailbox,
                                                                  const load_request& request) const = 0;
   // Counts all durable messages of one mailbox into `empty`, as store::survey does: the mailbox can be made anew from it.
+  // A lead counts only up to `empty.used`, since later ones come to the mailbox as `arrived`.
   [[nodiscard]] virtual result<recovered_mailbox> survey(mailbox_id mailbox,
                                                          recovered_mailbox empty) const = 0;
 };

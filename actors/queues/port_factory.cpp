@@ -6,9 +6,12 @@
 #include "actors/queues/queue.hpp"
 #include "actors/queues/stream.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/within_lead.hpp"
+#include "actors/replication.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "mailbox/deduplication.hpp"
 #include "mailbox/queue_arguments.hpp"
+#include "persist/replicas.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -32,20 +35,22 @@ std::unique_ptr<mailbox_logic> make_logic(queue_port& port, const recovered_mail
   return port.stream ? make_stream_logic(port, recovered) : make_queue_logic(port, recovered);
 }
 
-// A queue or a stream whose journal had another leader begins with what is durable by now.
-void start_anew(queue_port& port) {
-  const auto rules = port.rules();
-  recovered_mailbox empty;
-  if (rules->stream) empty.segments = std::make_shared<stream_segments>(rules->stream->segment_size_max);
-  if (rules->deduplicates) empty.keys = std::make_shared<recovered_keys>();
-  const auto recovered = port.origin->journal.survey(port.id, std::move(empty));
-  if (!recovered) {
-    port.origin->node.on_fatal("cannot read from the store: " + port.described + ": " +
-                               recovered.error().text);
-  }
-  port.counted_up_to = recovered->last;
-  port.state = make_logic(port, *recovered);
-  port.is_outdated = false;
+template <class T>
+T read_or_stop(const queue_port& port, result<T> read) {
+  if (!read)
+    port.origin->node.on_fatal("cannot read from the store: " + port.described + ": " + read.error().text);
+  return std::move(*read);
+}
+
+// A led port begins with what earlier leads have committed.
+std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
+  return within_lead(port, [&port, used = sequence{port.last_sequence}] {
+    const auto rules = port.rules();
+    recovered_mailbox empty{.used = used};
+    if (rules->stream) empty.segments = std::make_shared<stream_segments>(rules->stream->segment_size_max);
+    if (rules->deduplicates) empty.keys = std::make_shared<recovered_keys>();
+    return make_logic(port, read_or_stop(port, port.origin->journal.survey(port.id, std::move(empty))));
+  });
 }
 
 caf::actor start(node_context& node, const std::shared_ptr<queue_port>& port, runs what) {
@@ -69,11 +74,11 @@ child_definition child_of(node_context& node, const std::shared_ptr<queue_port>&
   child.spec.name = path_part(name);
   child.kind = kind;
   const std::weak_ptr<queue_port> weak = port;
-  child.start = [&node, weak, what]() -> caf::actor {
+  // Nobody else has a led port once its lead is over, and its actor still has to hear of that.
+  child.start = [&node, weak, what, kept = port->lead ? port : nullptr]() -> caf::actor {
     const auto alive = weak.lock();
     if (!alive) return {};
     if (!alive->state) alive->state = make_logic(*alive, {});
-    if (alive->is_outdated) start_anew(*alive);
     return start(node, alive, what);
   };
   child.stop = [weak](const caf::actor& running) {
@@ -115,17 +120,39 @@ void make_proxy(queue_port& port) {
 }
 
 std::shared_ptr<queue_port> add_outbox(node_context& node, supervisor& under, mailbox_id id,
-                                       const recovered_mailbox& recovered) {
+                                       const recovered_mailbox& recovered, std::shared_ptr<journal> lead) {
   auto port = std::make_shared<queue_port>();
   const auto name = "outbox-" + std::to_string(id.value);
-  port->origin =
-      std::make_unique<const queue_origin>(queue_origin{node, *node.journal, node.actors_vhost, name});
-  port->described = "an outbox for actors";
+  port->origin = std::make_unique<const queue_origin>(
+      queue_origin{node, lead ? *lead : *node.journal, node.actors_vhost, name});
+  port->described = "an outbox";
   port->id = id;
   port->durable = true;
+  port->lead = std::move(lead);
   make_proxy(*port);
-  port->state = make_logic(*port, recovered);
+  if (port->lead) port->last_sequence = recovered.used.value;
+  port->state = port->lead ? make_led_logic(*port) : make_logic(*port, recovered);
   under.add(child_of(node, port, queue_supervision, name, "outbox"));
+  return port;
+}
+
+std::shared_ptr<queue_port> add_led_queue(const queue_port& proxy, std::shared_ptr<journal> lead) {
+  const auto& origin = *proxy.origin;
+  auto port = std::make_shared<queue_port>();
+  port->origin = std::make_unique<const queue_origin>(
+      queue_origin{origin.node, *lead, origin.vhost, origin.name, origin.auto_delete});
+  port->described = proxy.described;
+  port->id = proxy.id;
+  port->durable = true;
+  port->group = proxy.group;
+  port->lead = std::move(lead);
+  port->last_sequence = read_or_stop(*port, origin.node.store.replicas().used(port->id)).value;
+  port->set_rules(*proxy.rules());
+  port->is_quorum = proxy.is_quorum;
+  if (proxy.stream) port->stream = std::make_unique<stream_figures>();
+  port->state = make_led_logic(*port);
+  if (const auto vhost = origin.vhost.lock())
+    vhost->queues->add(child_of(origin.node, port, queue_supervision, origin.name, "queue"));
   return port;
 }
 
@@ -141,6 +168,12 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
   port->set_rules(rules_now(queue, vhost->name(), node));
   port->is_quorum = port->rules()->quorum;
   if (port->rules()->stream) port->stream = std::make_unique<stream_figures>();
+  if (node.groups != nullptr && queue.group != group_id{}) {
+    port->group = queue.group;
+    make_proxy(*port);
+    node.groups->on_defined(port);
+    return port;
+  }
   if (!node.is_home(queue.id)) make_proxy(*port);
   auto child = child_of(node, port, queue_supervision, queue.name, port->is_proxy() ? "outbox" : "queue");
   if (recovered.count == 0 && recovered.binned.empty() && (!port->rules()->expires || port->is_proxy())) {

@@ -21,9 +21,13 @@ class supervisor;
 
 // Turns a new port into the proxy of a mailbox that lives on the node that its id names.
 void make_proxy(queue_port& port);
-// An outbox that durable actors of another node share.
+// The led port of a replicated queue. Its actor reads the store, and waits for its first `take_over`.
+[[nodiscard]] std::shared_ptr<queue_port> add_led_queue(const queue_port& proxy,
+                                                        std::shared_ptr<journal> lead);
+// An outbox whose messages have their addresses with them. One of a `lead` looks only at `recovered.used`.
 [[nodiscard]] std::shared_ptr<queue_port> add_outbox(node_context& node, supervisor& under, mailbox_id id,
-                                                     const recovered_mailbox& recovered);
+                                                     const recovered_mailbox& recovered,
+                                                     std::shared_ptr<journal> lead = {});
 
 // Puts into force what policies say of the queue by now. Called by its vhost's actor.
 void apply_policies_to(const queue_definition& queue, const std::string& vhost, node_context& node);

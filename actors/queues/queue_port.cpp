@@ -30,7 +30,23 @@ bool is_for_outbox(const queue_message& message) noexcept {
   if (const auto* messages = std::get_if<arrived>(&message)) return messages->unstored.empty();
   return std::holds_alternative<journal_written>(message) ||
          std::holds_alternative<journal_unwritten>(message) ||
+         std::holds_alternative<journal_lead_lost>(message) ||
          std::holds_alternative<finish_queue>(message) || std::holds_alternative<queue_removed_now>(message);
+}
+
+// The proxy of a replicated queue has no actor: the news of its virtual host are for the lead. False: this is none.
+bool tell_lead(queue_port& proxy, queue_message& message) {
+  auto& groups = *proxy.origin->node.groups;
+  if (std::holds_alternative<change_rules>(message)) {
+    groups.on_defined(proxy.shared_from_this());
+  } else if (std::holds_alternative<queue_removed_now>(message)) {
+    groups.on_removed(proxy.shared_from_this());
+  } else if (!std::holds_alternative<queue_not_removed>(message)) {
+    return false;
+  } else if (const auto led = proxy.led.load()) {
+    led->post(std::move(message));
+  }
+  return true;
 }
 
 }  // namespace
@@ -51,6 +67,8 @@ void queue_port::make_figures() {
 }
 
 void queue_port::post(queue_message message) {
+  if (is_proxy() && is_replicated() && tell_lead(*this, message)) [[unlikely]]
+    return;
   if (is_proxy() && !is_for_outbox(message)) [[unlikely]] {
     std::vector<proxied_message> one;
     one.push_back({shared_from_this(), std::move(message)});
@@ -129,7 +147,10 @@ void queue_port::abandon() {
 }
 
 bool queue_port::is_full() const noexcept {
-  if (is_proxy()) return false;  // its outbox waits for room
+  if (is_proxy()) {  // an outbox waits for room in a mailbox of another node
+    const auto here = led.load();
+    return here && here->is_full();
+  }
   const auto now = rules();
   return now->on_overflow != mailbox_rules::overflow::drop_head &&
          ((now->length_max && ready.load(std::memory_order_relaxed) >= *now->length_max) ||

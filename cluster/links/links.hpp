@@ -43,7 +43,6 @@ enum class topic : std::uint8_t {
   management = 5,
   history = 6,
   failover = 7,
-  parcels = 8,
   groups = 9,
   copies = 10
 };

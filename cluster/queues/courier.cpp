@@ -1,14 +1,28 @@
 #include "cluster/queues/courier.hpp"
 
 #include "actors/durable/actor_homes.hpp"
+#include "actors/durable/actor_registry.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/replication.hpp"
+#include "mailbox/outbox_ids.hpp"
 #include "mailbox/sequence_set.hpp"
+#include "persist/receipt_table.hpp"
+#include "persist/replicas.hpp"
 
 #include <algorithm>
 
 namespace posthorn::cluster {
 
 namespace {
+
+// A leader that is deposed or frozen may never answer. A parcel is given up then, and after so many looks in any case.
+constexpr std::chrono::milliseconds errand_look_interval{50};
+constexpr unsigned errand_looks_max = 40;
+
+// A group keeps a receipt as a record of the queue that has taken the messages.
+mailbox_record record_for(mailbox_id to, node_number from, group_id group) {
+  return {is_outbox_for_actors(to) ? receipts_of(group) : to, 'r' + receipt_key(to, from), {}};
+}
 
 void end_errand(courier::errand& one, std::optional<receipt> answer) {
   one.answer = std::move(answer);
@@ -35,18 +49,42 @@ std::size_t room_in(queue_port& queue, const std::vector<parcel::letter>& letter
 
 // --- sending ------------------------------------------------------------------------------------------------------
 
-std::shared_ptr<const courier::errand> courier::carry(node_number to, parcel what, queue_port& outbox) {
+courier::destination courier::destination_of(const parcel& what) const {
+  auto& node = way_.node;
+  if (is_outbox_for_actors(what.to.id)) {
+    const auto group = node.actors->group_of(what.to.name);
+    return {group,
+            group != group_id{} ? node.groups->leader_of(group) : node.actors->home_of_actor(what.to.name)};
+  }
+  const auto port = addresses_.port_at(what.to);
+  return port ? destination{port->group, port->home()} : destination{};
+}
+
+std::shared_ptr<const courier::errand> courier::carry(const destination& where, parcel what,
+                                                      queue_port& outbox) {
   auto made = std::make_shared<errand>();
   made->outbox = outbox.weak_from_this();
-  way_.network.post([this, to, made, sent = std::move(what)]() mutable {
-    // A kind of actors whose home was forgotten may live on this node by now.
+  way_.network.post([this, to = *where.node, group = where.group, made, sent = std::move(what)]() mutable {
     const bool has_way =
         to == way_.node.number || (way_.network.is_up(to) && way_.network.has_room(to, topic::queues));
     if (!has_way) return end_errand(*made, std::nullopt);
-    under_way_[{to, sent.to.id}] = made;
+    const route way{to, sent.sender()};
+    // The outbox of an ended lead may send after its successor has.
+    if (const auto other = std::exchange(under_way_[way], made)) end_errand(*other, std::nullopt);
+    if (group != group_id{}) watch(way, group, made, 0);
     way_.send_one(to, std::move(sent));
   });
   return made;
+}
+
+void courier::watch(const route& way, group_id group, const std::weak_ptr<errand>& sent, unsigned looks) {
+  way_.network.after(errand_look_interval, [this, way, group, sent, looks] {
+    const auto found = under_way_.find(way);
+    if (found == under_way_.end() || found->second != sent.lock()) return;
+    if (looks < errand_looks_max && way_.node.groups->leader_of(group) == way.first)
+      return watch(way, group, sent, looks + 1);
+    end_errand(*under_way_.extract(found).mapped(), std::nullopt);
+  });
 }
 
 void courier::on(node_number from, const receipt& last) {
@@ -64,49 +102,79 @@ void courier::on_down(node_number node) {
 
 void courier::on(node_number from, const parcel& come) {
   auto& node = way_.node;
-  const auto outbox = come.to.id;
-  if (writing_.contains({from, outbox})) return;
-  const auto last = node.store.read_receipt(outbox, from);
-  if (!last) return node.on_fatal("cannot read from the store: a receipt: " + last.error().text);
+  const auto answer = [this, from, outbox = come.sender()](receipt last) {
+    last.outbox = outbox;
+    way_.send_one(from, std::move(last));
+  };
+  // The outbox of a group is the same sender on whichever node it is led.
+  const route key{is_between_journals(come.outbox) ? node_number{come.outbox.value} : from, come.to.id};
+  const auto group = destination_of(come).group;
+  const auto lead = group != group_id{} ? node.groups->journal_of(group) : nullptr;
+  std::erase_if(writing_, [](const auto& one) { return one.second && one.second->is_over(); });
+  if ((group != group_id{} && !lead) || writing_.contains(key)) return answer({{}, {}, no_receipt, {}});
+  auto& in = lead ? *lead : *node.journal;
+  const auto last = last_receipt(key, in);
   auto taken = std::make_shared<outgoing>();
   std::size_t count = 0;
-  if (last->number == come.after && !node.disk_low) {
-    count =
-        source_of(outbox) == id_source::outbox ? take_for_actors(come, *taken) : take_for_queue(come, *taken);
+  if (last.number == come.after && !node.disk_low) {
+    count = is_outbox_for_actors(come.to.id) ? take_for_actors(come, in, *taken)
+                                             : take_for_queue(come, in, *taken);
   }
-  if (count == 0) return way_.send_one(from, *last);
+  if (count == 0) return answer(last);
   sequence_set sequences;
   for (std::size_t i = 0; i < count; ++i) sequences.add({come.letters[i].at, come.letters[i].at});
-  const receipt next{outbox, from, last->number + 1, sequences.ranges()};
-  taken->writes.receipts.push_back(next);
-  writing_.insert({from, outbox});
-  const auto answer = [this, next] {
-    writing_.erase({next.from, next.outbox});
-    way_.send_one(next.from, next);
+  const receipt next{key.second, key.first, last.number + 1, sequences.ranges()};
+  auto mailbox = come.to.id;
+  if (lead) {
+    auto& record = taken->writes.records.emplace_back(record_for(key.second, key.first, group));
+    record.value = receipt_value(next);
+    mailbox = record.of;
+  } else {
+    taken->writes.receipts.push_back(next);
+  }
+  writing_.emplace(key, lead);
+  const auto on_written = [this, key, answer, next] {
+    writing_.erase(key);
+    answer(next);
   };
-  node.journal->write({nullptr, outbox, {}, std::move(taken), [this, answer] { way_.network.post(answer); }});
+  in.write({nullptr, mailbox, {}, std::move(taken), [this, on_written] { way_.network.post(on_written); }});
+}
+
+// A mailbox that was not always replicated may have its last receipt in the table of its first leader.
+receipt courier::last_receipt(const route& key, const journal& in) const {
+  const auto& store = way_.node.store;
+  const auto& [from, to] = key;
+  const auto wanted = record_for(to, from, in.group());
+  const auto kept = in.group() != group_id{} ? store.replicas().record(wanted.of, wanted.key)
+                                             : result<std::string>{std::string{}};
+  auto last = !kept           ? result<receipt>{kept.error()}
+              : kept->empty() ? store.read_receipt(to, from)
+                              : receipt_in(to, from, std::as_bytes(std::span{*kept}));
+  if (!last) way_.node.on_fatal("cannot read from the store: a receipt: " + last.error().text);
+  return std::move(*last);
 }
 
 // A queue that is not here is waited for: if it was deleted, the schema tells the outbox so.
-std::size_t courier::take_for_queue(const parcel& come, outgoing& into) const {
-  const auto queue = way_.find(come.to);
+std::size_t courier::take_for_queue(const parcel& come, const journal& in, outgoing& into) const {
+  auto queue = addresses_.port_at(come.to);
+  if (queue && queue->is_proxy()) queue = queue->led.load();
   if (!queue) return 0;
   const auto room = room_in(*queue, come.letters);
   const auto now = way_.node.now();
   std::size_t count = 0;
-  while (count < room && into.add(*way_.node.journal, *queue, come.letters[count].message, now)) ++count;
+  while (count < room && into.add(in, *queue, come.letters[count].message, now)) ++count;
   return count;
 }
 
 // A full mailbox takes them all the same, for it would hold up all other actors of its kind. A kind that the program has not
 // added yet is waited for; a client that has gone is not.
-std::size_t courier::take_for_actors(const parcel& come, outgoing& into) const {
+std::size_t courier::take_for_actors(const parcel& come, const journal& in, outgoing& into) const {
   const auto now = way_.node.now();
   std::size_t count = 0;
   for (const auto& letter : come.letters) {
-    const auto actor = way_.find({id_of_actor(letter.actor), {}, letter.actor});
-    if (actor ? !into.add(*way_.node.journal, *actor, letter.message, now) : !is_name_of_client(letter.actor))
-      break;
+    const auto actor = in.group() != group_id{} ? way_.node.actors->find_led(letter.actor)
+                                                : way_.find({id_of_actor(letter.actor), {}, letter.actor});
+    if (actor ? !into.add(in, *actor, letter.message, now) : !is_name_of_client(letter.actor)) break;
     ++count;
   }
   return count;

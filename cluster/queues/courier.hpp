@@ -1,4 +1,4 @@
-// Carries the parcels of this node's outboxes to other nodes, and takes in theirs (ADR 16).
+// Carries the parcels of this node's outboxes to the journals of their receivers, and takes in those that come (ADR 16).
 //
 // A parcel is taken only if it names the receiver's last receipt. Its messages and the next receipt are one transaction. The
 // answer is always the last receipt, so a parcel or an answer that is lost or repeated changes nothing.
@@ -6,13 +6,13 @@
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
 
+#include "cluster/queues/address_book.hpp"
 #include "cluster/queues/traffic_way.hpp"
 
 #include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -21,14 +21,24 @@ class courier {
 public:
   struct errand {
     std::weak_ptr<queue_port> outbox;
-    std::optional<receipt> answer;  // nothing: the node is down. It is not changed once it `is_answered`
+    std::optional<receipt> answer;  // nothing: nobody has answered. It is not changed once it `is_answered`
     std::atomic<bool> is_answered{false};
   };
 
-  explicit courier(traffic_way& way) : way_{way} {}
+  struct destination {
+    group_id group{};                   // 0: the receiver is not replicated
+    std::optional<node_number> node{};  // nothing: none is known just now
+  };
+  // No receipt has this number. A parcel that names it asks for the last one; an answer that does says "not here, or not now".
+  static constexpr std::uint64_t no_receipt = UINT64_MAX;
 
+  courier(traffic_way& way, const address_book& addresses) : way_{way}, addresses_{addresses} {}
+
+  // Any thread.
+  [[nodiscard]] destination destination_of(const parcel& what) const;
   // Any thread. The outbox gets an empty `arrived` when the errand is answered.
-  [[nodiscard]] std::shared_ptr<const errand> carry(node_number to, parcel what, queue_port& outbox);
+  [[nodiscard]] std::shared_ptr<const errand> carry(const destination& where, parcel what,
+                                                    queue_port& outbox);
 
   void on(node_number from, const parcel& come);
   void on(node_number from, const receipt& last);
@@ -40,12 +50,16 @@ public:
 private:
   using route = std::pair<node_number, mailbox_id>;
 
-  [[nodiscard]] std::size_t take_for_queue(const parcel& come, outgoing& into) const;
-  [[nodiscard]] std::size_t take_for_actors(const parcel& come, outgoing& into) const;
+  void watch(const route& way, group_id group, const std::weak_ptr<errand>& sent, unsigned looks);
+  [[nodiscard]] receipt last_receipt(const route& key, const journal& in) const;
+  [[nodiscard]] std::size_t take_for_queue(const parcel& come, const journal& in, outgoing& into) const;
+  [[nodiscard]] std::size_t take_for_actors(const parcel& come, const journal& in, outgoing& into) const;
 
   traffic_way& way_;
+  const address_book& addresses_;
   std::map<route, std::shared_ptr<errand>> under_way_;
-  std::set<route> writing_;  // a parcel of these is being written, and the answer follows
+  // The next receipt of these is being written, by this lead or by the node's own journal.
+  std::map<route, std::shared_ptr<journal>> writing_;
 };
 
 }  // namespace posthorn::cluster

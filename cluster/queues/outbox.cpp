@@ -5,6 +5,7 @@
 #include "actors/journal/batch_writer.hpp"
 #include "cluster/queues/courier.hpp"
 #include "mailbox/addressed_message.hpp"
+#include "mailbox/outbox_ids.hpp"
 #include "mailbox/sequence_set.hpp"
 
 #include <algorithm>
@@ -57,8 +58,7 @@ public:
 private:
   static constexpr std::uint64_t rest_tick = 2;
   static constexpr std::chrono::milliseconds rest_min{5}, rest_max{250};
-  // No receipt has this number, so the receiver answers with its last one and takes nothing.
-  static constexpr std::uint64_t unknown = UINT64_MAX;
+  static constexpr std::uint64_t unknown = courier::no_receipt;
 
   template <class Other>
   void handle(Other&) {}
@@ -79,6 +79,10 @@ private:
   }
   void handle(queue_removed_now& message) {
     const auto until_done = std::move(message.self);
+    end();
+  }
+  void handle(journal_lead_lost&) { end(); }
+  void end() {
     is_removed_ = true;
     set_count(0);
     port_.close_to_others();
@@ -100,33 +104,45 @@ private:
     return out;
   }
 
-  void send_next() {
-    const bool is_for_actors = source_of(port_.id) == id_source::outbox;
-    parcel next{address_of(port_), 0, {}};
+  parcel next_parcel() {
+    parcel next{address_of(port_), 0, {}, port_.id};
+    const bool has_addresses = source_of(port_.id) == id_source::outbox;
     for (auto& one : oldest()) {
-      auto letter = is_for_actors ? take_address(*one.message)
+      auto letter = has_addresses ? take_address(*one.message)
                                   : result<addressed_message>{addressed_message{{}, std::move(one.message)}};
+      if (letter && has_addresses && !is_outbox_for_actors(port_.id)) {
+        if (auto queue = address_on(std::exchange(letter->to, {}))) {
+          next.to = std::move(*queue);
+        } else {
+          letter = corrupted("a message does not say which queue it is for");
+        }
+      }
       if (!letter)
         node_.on_fatal("cannot read from the store: " + port_.described + ": " + letter.error().text);
       next.letters.push_back({one.at, std::move(letter->to), std::move(letter->message)});
     }
+    if (is_outbox_for_actors(port_.id) && !next.letters.empty()) next.to.name = next.letters.front().actor;
+    return next;
+  }
+
+  void send_next() {
+    auto next = next_parcel();
     if (next.letters.empty()) return;
-    const auto& actor = next.letters.front().actor;
-    const auto home = is_for_actors ? node_.actors->home_of_actor(actor) : port_.remote_home;
-    if (!home) {
-      // A kind may get a new home. A client has gone with its node.
-      if (!is_name_of_client(actor)) return rest();
+    const auto to = courier_.destination_of(next);
+    if (!to.node) {
+      // A kind may get a new home, and a group a new leader. A client has gone with its node.
+      if (!is_name_of_client(next.letters.front().actor)) return rest();
       for (const auto& letter : next.letters) take_out({letter.at, letter.at});
       return;
     }
-    if (std::exchange(home_, home) != home) last_receipt_ = unknown;
+    if (std::exchange(home_, to.node) != to.node) last_receipt_ = unknown;
     next.after = last_receipt_;
     if (last_receipt_ == unknown) next.letters.clear();
-    sent_ = courier_.carry(*home, std::move(next), port_);
+    sent_ = courier_.carry(to, std::move(next), port_);
   }
 
   void on_receipt(const std::optional<receipt>& last) {
-    if (!last || last->number == last_receipt_) return rest();
+    if (!last || last->number == unknown || last->number == last_receipt_) return rest();
     last_receipt_ = last->number;
     for (const auto& range : last->taken) take_out(range);
     rest_ = rest_min;

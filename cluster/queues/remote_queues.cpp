@@ -32,7 +32,7 @@ mailbox_address address_of(const queue_port& proxy) {
 }
 
 remote_queues::remote_queues(node_context& context, links& to_others, shared_schema& schema)
-    : traffic_way{context, to_others}, schema_{schema}, stand_ins_{*this}, courier_{*this} {
+    : traffic_way{context, to_others}, schema_{schema}, stand_ins_{*this}, courier_{*this, addresses_} {
   proxies_.emplace(static_cast<traffic_way&>(*this));
   network.listen(topic::queues,
                  {.on_frame = [this](node_number from, const frame& come) { on_frame(from, come); },
@@ -90,19 +90,7 @@ std::shared_ptr<queue_port> remote_queues::find(const mailbox_address& address) 
     return node.actors->home_of_actor(address.name) == node.number ? node.actors->find(address.name)
                                                                    : nullptr;
   }
-  const auto vhost = node.is_home(address.id) ? broker_->find_vhost(address.vhost) : nullptr;
-  if (!vhost) return nullptr;
-  const auto where = vhost->snapshot();
-  const auto is_meant = [&](const queue_ptr& mailbox) {
-    return mailbox && mailbox->id == address.id && mailbox->port;
-  };
-  if (const auto* queue = where->find_queue(address.name); queue != nullptr && is_meant(*queue)) {
-    return port_of(**queue).shared_from_this();
-  }
-  const auto* exchange = where->find_exchange(address.name);
-  return exchange != nullptr && is_meant(exchange->own_mailbox)
-             ? port_of(*exchange->own_mailbox).shared_from_this()
-             : nullptr;
+  return node.is_home(address.id) ? addresses_.port_at(address) : nullptr;
 }
 
 // --- other nodes --------------------------------------------------------------------------------------------------

@@ -31,7 +31,10 @@ public:
   // Made before the cluster's thread starts.
   remote_queues(node_context& context, links& to_others, shared_schema& schema);
   // Other nodes may use the broker from now on.
-  void attach(broker& running) { broker_ = &running; }
+  void attach(broker& running) {
+    broker_ = &running;
+    addresses_.attach(running);
+  }
   // The cluster's thread has stopped: the handles of all clients are let go. On the caller's thread.
   void detach();
 
@@ -40,6 +43,7 @@ public:
   void answer(node_number at, direct_reply what);
   [[nodiscard]] bool is_up(node_number other) const;
   [[nodiscard]] courier& outboxes() noexcept { return courier_; }
+  [[nodiscard]] const address_book& addresses() const noexcept { return addresses_; }
 
 private:
   struct peer {
@@ -59,6 +63,7 @@ private:
 
   shared_schema& schema_;
   broker* broker_ = nullptr;
+  address_book addresses_;
   std::optional<proxies> proxies_;
   stand_ins stand_ins_;
   courier courier_;

@@ -147,6 +147,7 @@ struct Traffic {
     to @0 :Address;
     after @1 :UInt64;  # the outbox has erased what the receipt of this number names
     letters @2 :List(Letter);
+    outbox @3 :UInt64;  # 0: it has the id of the address
   }
   struct Letter {
     message @0 :UInt32;

@@ -59,6 +59,9 @@ struct parcel {
   mailbox_address to;
   std::uint64_t after = 0;  // the outbox has erased what the receipt of this number names
   std::vector<letter> letters;
+  mailbox_id outbox{};  // 0: it has the id of the address
+
+  [[nodiscard]] mailbox_id sender() const noexcept { return outbox == mailbox_id{} ? to.id : outbox; }
 };
 
 using traffic_item =

@@ -159,8 +159,10 @@ private:
         return direct_reply{text_of(r.getDirectReply().getAddress()),
                             message_at(r.getDirectReply().getMessage())};
       case Item::PARCEL:
-        return parcel{get(r.getParcel().getTo()), r.getParcel().getAfter(),
-                      all<parcel::letter>(r.getParcel().getLetters())};
+        return parcel{get(r.getParcel().getTo()),
+                      r.getParcel().getAfter(),
+                      all<parcel::letter>(r.getParcel().getLetters()),
+                      {r.getParcel().getOutbox()}};
       case Item::RECEIPT:
         return receipt{{r.getReceipt().getOutbox()},
                        {},

@@ -224,6 +224,7 @@ private:
     auto made = to.initParcel();
     put(made.initTo(), item.to);
     made.setAfter(item.after);
+    made.setOutbox(item.outbox.value);
     put_all(made.initLetters(size(item.letters)), item.letters);
   }
   void put(Item to, const receipt& item) {

@@ -88,7 +88,8 @@ private:
       // The messages of a stream keep the time at which they came.
       const auto now =
           queue_.port->stream && m.expires_at != 0 ? std::min(m.expires_at, node_.now()) : node_.now();
-      if (!step.with->add(*queue_.port, m.message, now)) return refused("the queue was deleted meanwhile");
+      if (!step.with->add(*queue_.port->origin->node.journal, *queue_.port, m.message, now))
+        return refused("the queue was deleted meanwhile");
       copied.add({m.at, m.at});
       ++back.count;
       back.size += m.message->body().size();

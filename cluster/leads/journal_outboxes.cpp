@@ -1,0 +1,89 @@
+#include "cluster/leads/journal_outboxes.hpp"
+
+#include "actors/durable/actor_homes.hpp"
+#include "actors/durable/actor_registry.hpp"
+#include "actors/queues/port_factory.hpp"
+#include "cluster/queues/traffic_way.hpp"
+#include "mailbox/addressed_message.hpp"
+#include "mailbox/outbox_ids.hpp"
+
+#include <algorithm>
+#include <string>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// The name is part of ids that are stored, so it never changes.
+std::string name_of_journal(const node_context& node, const journal* lead) {
+  return lead != nullptr ? "group " + std::to_string(lead->group().value)
+                         : "node " + std::to_string(node.number.value);
+}
+
+}  // namespace
+
+mailbox_id journal_outboxes::outbox_for_queue(mailbox_id queue) const {
+  return outbox_between(
+      lasting_hash(name_of_journal(node_, lead_.get()) + " to " + std::to_string(queue.value)),
+      outbox_for::queue);
+}
+
+mailbox_id journal_outboxes::outbox_for_actor(std::string_view name) const {
+  std::string to{name.substr(0, name.find('/'))};
+  if (is_name_of_client(name)) {
+    const auto home = node_.actors->home_of_actor(name);
+    to += '/' + (home ? std::to_string(home->value) : std::string{});
+  }
+  return outbox_between(lasting_hash(name_of_journal(node_, lead_.get()) + " to " + to), outbox_for::actors);
+}
+
+journal_outboxes::outbox& journal_outboxes::open(mailbox_id id, recovered_mailbox recovered) {
+  auto& one = outboxes_[id];
+  if (one.port) return one;
+  recovered.used = std::max(recovered.used, unused_);
+  one.port = add_outbox(node_, *node_.actors->clients(), id, recovered, lead_);
+  return one;
+}
+
+void journal_outboxes::go_on_with(mailbox_id id, const recovered_mailbox& recovered) { open(id, recovered); }
+
+replication::way journal_outboxes::way_to(const queue_port& to, const envelope& message) {
+  const auto& name = to.origin->name;
+  if (!to.path.empty()) return {open(outbox_for_actor(name), {}).port, with_address(name, message)};
+  auto& one = open(outbox_for_queue(to.id), {});
+  if (!one.queue) one.queue = address_of(to);
+  return {one.port, with_address(as_label(*one.queue), message)};
+}
+
+std::vector<mailbox_id> journal_outboxes::missing_queues(const address_book& addresses) {
+  std::vector<mailbox_id> out;
+  for (auto& [id, one] : outboxes_) {
+    if (is_outbox_for_actors(id)) continue;
+    if (!one.queue) {
+      // The outbox itself reports a message that cannot be read.
+      const auto first = node_.store.load(id, {{{1}, {UINT64_MAX}}, 1, 0, true});
+      if (!first || first->empty()) continue;
+      if (const auto letter = take_address(*first->front().message)) one.queue = address_on(letter->to);
+    }
+    if (one.queue && !addresses.port_at(*one.queue)) out.push_back(one.queue->id);
+  }
+  return out;
+}
+
+std::shared_ptr<queue_port> journal_outboxes::remove(mailbox_id queue) {
+  auto gone = outboxes_.extract(outbox_for_queue(queue));
+  if (gone.empty()) return nullptr;
+  auto port = std::move(gone.mapped().port);
+  port->close_to_others();
+  port->post(queue_removed_now{port});
+  return port;
+}
+
+std::vector<std::shared_ptr<queue_port>> journal_outboxes::ports() const {
+  std::vector<std::shared_ptr<queue_port>> out;
+  out.reserve(outboxes_.size());
+  for (const auto& [id, one] : outboxes_) out.push_back(one.port);
+  return out;
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,162 @@
+#include "cluster/leads/lead_journal.hpp"
+
+#include "actors/journal/batch_work.hpp"
+#include "actors/journal/outgoing.hpp"
+#include "actors/runtime/run_here.hpp"
+#include "persist/group_change.hpp"
+#include "persist/replicas.hpp"
+
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// One change is written while the next one travels.
+constexpr std::size_t under_way_max = 2;
+// No batch joins a change that has so many octets.
+constexpr std::size_t change_size_max = std::size_t{1} << 20;
+
+// Actors and operators read these from the store's tables.
+bool is_read_from_tables(const atomic_writes& writes) noexcept {
+  return !writes.states.empty() || !writes.timers.empty() || !writes.events.empty() ||
+         !writes.prune_events.empty() || !writes.binned.empty() || !writes.unbinned.empty();
+}
+
+// A batch that was made before a queue was removed would bring a part of it back.
+void add_removed(const write_batch& batch, std::vector<mailbox_id>& dropped) {
+  const auto add = [&dropped](queue_port& port) {
+    if (port.path.empty() && port.is_closed()) dropped.push_back(port.id);
+  };
+  if (batch.from) add(*batch.from);
+  if (!batch.with) return;
+  for (const auto& one : batch.with->parcels) add(*one.to);
+}
+
+}  // namespace
+
+void lead_journal::write(write_batch batch) {
+  std::unique_lock held{mutex_};
+  if (is_over_) return;
+  waiting_.push_back(std::move(batch));
+  submit_soon(std::move(held));
+}
+
+void lead_journal::drop(mailbox_id mailbox) {
+  std::unique_lock held{mutex_};
+  if (is_over_) return;
+  dropped_.push_back(mailbox);
+  submit_soon(std::move(held));
+}
+
+void lead_journal::submit_soon(std::unique_lock<std::mutex> held) {
+  if (std::exchange(is_due_, true)) return;
+  held.unlock();
+  with_.network.post([self = shared_from_this()] { self->submit_waiting(); });
+}
+
+result<std::vector<loaded_message>> lead_journal::load(mailbox_id mailbox,
+                                                       const load_request& request) const {
+  auto read = with_.node.store.load(mailbox, request);
+  if (is_over_) throw lead_is_over{};
+  return read;
+}
+
+result<recovered_mailbox> lead_journal::survey(mailbox_id mailbox, recovered_mailbox empty) const {
+  if (is_over_) return empty;
+  const auto up_to = empty.used;
+  return with_.node.store.replicas().survey(mailbox, up_to, std::move(empty));
+}
+
+void lead_journal::submit_waiting() {
+  while (!is_over_ && under_way_.size() < under_way_max && with_.groups.can_submit(group_)) {
+    std::unique_lock held{mutex_};
+    std::vector<write_batch> batches;
+    for (std::size_t size = 0; !waiting_.empty() && size < change_size_max; waiting_.pop_front()) {
+      size += work_of(waiting_.front());
+      batches.push_back(std::move(waiting_.front()));
+    }
+    auto dropped = std::exchange(dropped_, {});
+    is_due_ = !batches.empty() || !dropped.empty();
+    if (!is_due_) return;
+    held.unlock();
+    submit(std::move(batches), std::move(dropped));
+  }
+}
+
+// On a full disk, new messages and turns go back to their mailboxes, and what makes room is written.
+void lead_journal::submit(std::vector<write_batch> batches, std::vector<mailbox_id> dropped) {
+  const bool is_full = with_.groups.is_full(group_);
+  std::vector<sent_batch> sent;
+  sent.reserve(batches.size());
+  std::vector<mailbox_write> writes;
+  for (auto& one : batches) {
+    const bool goes_back = is_full && one.from;
+    if (goes_back && one.with && (!one.with->writes.states.empty() || !one.with->writes.events.empty())) {
+      one.from->post(journal_unwritten{std::move(one.batch)});
+      continue;
+    }
+    add_removed(one, dropped);
+    auto& [what, held_back] = sent.emplace_back(sent_batch{std::move(one)});
+    if (goes_back) held_back = std::exchange(what.batch.appends, {});
+    if (!held_back.empty() && what.with) what.with->writes.records.clear();
+    writes.push_back({what.mailbox, &what.batch, what.with ? &what.with->writes : nullptr});
+  }
+  if (writes.empty() && dropped.empty()) return;
+  auto change =
+      encoded({.mailboxes = writes, .dropped = dropped, .clock_ahead = with_.node.clock.date_of(0)});
+  with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
+  under_way_.push_back(std::move(sent));
+  with_.groups.submit(group_, std::move(change));
+}
+
+void lead_journal::on_committed() {
+  auto committed = std::move(under_way_.front());
+  under_way_.pop_front();
+  with_.node.counters.commits->inc();
+  std::vector<sent_batch> later;
+  {
+    const run_here mailboxes{with_.node.system};
+    for (auto& one : committed) {
+      if (one.what.with && is_read_from_tables(one.what.with->writes)) {
+        later.push_back(std::move(one));
+      } else {
+        answer(one);
+      }
+    }
+  }
+  if (!later.empty()) {
+    with_.replicas.when_readable(group_, [self = shared_from_this(), all = std::move(later)]() mutable {
+      if (self->is_over_) return;
+      for (auto& one : all) self->answer(one);
+    });
+  }
+  submit_waiting();
+}
+
+void lead_journal::answer(sent_batch& sent) const {
+  auto& node = with_.node;
+  auto& batch = sent.what;
+  node.tracer.on_written(batch, true);
+  node.counters.messages_written->inc(static_cast<std::int64_t>(
+      batch.batch.appends.size() + (batch.with ? batch.with->writes.transfers.size() : 0)));
+  const bool has_timers = batch.with && !batch.with->writes.timers.empty();
+  if (batch.with) batch.with->hand_over();
+  if (!sent.held_back.empty()) {
+    batch.from->post(journal_unwritten{{std::move(sent.held_back), {}}, true});
+  } else if (batch.from) {
+    batch.from->post(journal_written{});
+  }
+  if (batch.when_written) batch.when_written();
+  if (has_timers) node.on_reminders();
+}
+
+void lead_journal::end() {
+  under_way_.clear();
+  std::deque<write_batch> unwritten;
+  const std::lock_guard guard{mutex_};
+  is_over_ = true;
+  unwritten.swap(waiting_);
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,65 @@
+// The journal of one lead: batches that come while a change is under way are the group's next change.
+//
+// Ownership   shared by the lead and its ports. Once it has ended, it touches nothing else of the cluster.
+// Threads     those of `journal` may be called on any; the others on the cluster's.
+// Limits      each mailbox has one batch here.
+#pragma once
+
+#include "actors/node_context.hpp"
+#include "cluster/groups/journal_groups.hpp"
+
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace posthorn::cluster {
+
+class lead_journal final : public journal, public std::enable_shared_from_this<lead_journal> {
+public:
+  struct parts {
+    node_context& node;
+    links& network;
+    journal_groups& groups;
+    replica_store& replicas;
+  };
+  lead_journal(const parts& with, group_id group) : with_{with}, group_{group} {}
+
+  [[nodiscard]] group_id group() const noexcept override { return group_; }
+  void write(write_batch batch) override;
+  [[nodiscard]] batch_limits batch_max() const noexcept override { return {}; }
+  [[nodiscard]] bool hands_out_unwritten() const noexcept override { return false; }
+  [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
+                                                         const load_request& request) const override;
+  [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty) const override;
+  [[nodiscard]] bool is_over() const noexcept override { return is_over_; }
+
+  // The mailbox goes with all that it has. Any thread.
+  void drop(mailbox_id mailbox);
+  void submit_waiting();
+  void on_committed();
+  // Nothing is written or answered any more.
+  void end();
+
+private:
+  struct sent_batch {
+    write_batch what;
+    std::vector<journal_append> held_back{};  // found no room
+  };
+
+  void submit_soon(std::unique_lock<std::mutex> held);
+  void submit(std::vector<write_batch> batches, std::vector<mailbox_id> dropped);
+  void answer(sent_batch& sent) const;
+
+  const parts with_;
+  const group_id group_;
+  std::deque<std::vector<sent_batch>> under_way_;
+
+  std::mutex mutex_;  // guards changes of the following
+  std::deque<write_batch> waiting_;
+  std::vector<mailbox_id> dropped_;
+  bool is_due_ = false;  // `submit_waiting` is posted, or follows the next commit
+  std::atomic<bool> is_over_{false};
+};
+
+}  // namespace posthorn::cluster

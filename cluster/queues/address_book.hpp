@@ -1,0 +1,36 @@
+// Finds queues and exchanges' mailboxes by their addresses, wherever they live.
+//
+// Threads   any.
+#pragma once
+
+#include "actors/queues/queue_port.hpp"
+#include "cluster/queues/traffic.hpp"
+
+#include <atomic>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace posthorn {
+class broker;
+}
+
+namespace posthorn::cluster {
+
+class address_book {
+public:
+  // Nothing is found before this.
+  void attach(const broker& running) noexcept { broker_ = &running; }
+  // The port in this node's snapshots, which may be a proxy. Null: they have no such mailbox.
+  [[nodiscard]] std::shared_ptr<queue_port> port_at(const mailbox_address& address) const;
+
+private:
+  std::atomic<const broker*> broker_{nullptr};
+};
+
+// A label is an address as it is stored with a message of an outbox.
+[[nodiscard]] std::string as_label(const mailbox_address& address);
+// Nothing: this is no label.
+[[nodiscard]] std::optional<mailbox_address> address_on(std::string_view label);
+
+}  // namespace posthorn::cluster
