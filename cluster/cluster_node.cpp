@@ -5,9 +5,12 @@
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/consensus/schema_replica.hpp"
+#include "cluster/failover/failover.hpp"
+#include "cluster/leads/node_leads.hpp"
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "cluster/store/stored_replicas.hpp"
 #include "cluster/surroundings.hpp"
 #include "persist/file_system.hpp"
 
@@ -68,16 +71,20 @@ public:
     node.number = group_->members()->self;
     node.incarnation = links_->self().incarnation;
     node.schema = &schema_->for_actors();
+    node.groups = leads_.get();
     return was_member_ ? result<void>{} : mark_as_member(directory_ / member_file);
   }
 
   void begin_serving(broker& running, std::function<void()> on_ready) override {
+    serves_ = true;
     actors_ = remote_actors::start(*links_, *group_, running);
     links_->post([this, &running, told = std::move(on_ready)] {
       on_ready_ = told;
       queues_->attach(running);
       schema_->attach(running, [this] { end_waiting(); });
       links_->serve();
+      leads_->serve();
+      groups_->serve();
       if (is_removed_) end_waiting();
       if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
     });
@@ -86,13 +93,18 @@ public:
   void stop() override {
     if (!std::exchange(is_running_, false)) return;
     if (actors_) actors_->stop();
+    if (serves_) hand_leads_over();
     links_->stop();
+    failover_->detach();
+    leads_->detach();
     queues_->detach();
     schema_->detach();
   }
+  void let_go() override { leads_->let_go(); }
 
   [[nodiscard]] links& network() noexcept override { return *links_; }
   [[nodiscard]] schema_group& group() noexcept override { return *group_; }
+  [[nodiscard]] journal_groups& groups() noexcept override { return *groups_; }
   [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
   [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
   [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
@@ -103,7 +115,15 @@ public:
     return found != nullptr ? found->name : std::string{};
   }
   [[nodiscard]] bool is_up(node_number node) const override { return queues_->is_up(node); }
-  void forward(std::vector<proxied_message> messages) override { queues_->forward(std::move(messages)); }
+  void forward(std::vector<proxied_message> messages) override {
+    const auto is_replicated = [](const proxied_message& one) { return one.to->is_replicated(); };
+    if (std::all_of(messages.begin(), messages.end(), is_replicated))
+      return failover_->forward(std::move(messages));
+    std::vector<proxied_message> replicated, others;
+    for (auto& one : messages) (is_replicated(one) ? replicated : others).push_back(std::move(one));
+    if (!replicated.empty()) failover_->forward(std::move(replicated));
+    queues_->forward(std::move(others));
+  }
   void answer(node_number at, std::string address, envelope_ptr message) override {
     queues_->answer(at, {std::move(address), std::move(message)});
   }
@@ -134,7 +154,30 @@ private:
                              .on_fatal = node.on_fatal};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_);
+    replicas_ = make_replica_store(node, *links_);
+    auto limits = around_->limits();
+    limits.defect = node.faults.in_cluster;
+    groups_ = make_journal_groups({.network = *links_,
+                                   .store = *replicas_,
+                                   .members = [this] { return group_->members(); },
+                                   .directory = *directory,
+                                   .writer = writer,
+                                   .seed = around_->draw_seed(),
+                                   .log = log_,
+                                   .on_fatal = node.on_fatal,
+                                   .settings = std::move(limits)});
+    schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
+    leads_ = std::make_unique<node_leads>(lead_journal::parts{node, *links_, *groups_, *replicas_}, *schema_,
+                                          queues_->addresses(), recovered);
+    failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
     return {};
+  }
+
+  void hand_leads_over() {
+    const auto done = std::make_shared<std::promise<result<void>>>();
+    auto answer = done->get_future();
+    links_->post([this, done] { groups_->retire([done] { done->set_value({}); }); });
+    (void)around_->await(std::move(answer));
   }
 
   // The following run on the cluster's thread.
@@ -175,7 +218,8 @@ private:
   const std::function<void()> on_removed_;
   const std::shared_ptr<surroundings> around_;
   logger log_;
-  bool was_member_ = false, is_running_ = false;  // belong to the thread that starts and stops the broker
+  bool was_member_ = false, is_running_ = false,
+       serves_ = false;                           // belong to the thread that starts and stops the broker
   bool has_waited_ = false, is_removed_ = false;  // belong to the cluster's thread
   std::promise<result<void>> is_member_;
   std::function<void()> on_ready_;
@@ -184,6 +228,10 @@ private:
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
   std::unique_ptr<schema_group> group_;
+  std::unique_ptr<replica_store> replicas_;
+  std::unique_ptr<journal_groups> groups_;
+  std::unique_ptr<node_leads> leads_;
+  std::unique_ptr<failover> failover_;
   std::shared_ptr<remote_actors> actors_;
 };
 

@@ -26,6 +26,7 @@ struct broker_settings;
 
 namespace cluster {
 
+class journal_groups;
 class remote_actors;
 class surroundings;
 
@@ -53,6 +54,7 @@ public:
   // The following may be used once the broker has started.
   [[nodiscard]] virtual links& network() noexcept = 0;
   [[nodiscard]] virtual schema_group& group() noexcept = 0;
+  [[nodiscard]] virtual journal_groups& groups() noexcept = 0;
   // The broker has followed the schema's log up to here.
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cluster/consensus/cluster_directory.hpp"
+#include "cluster/groups/group_parts.hpp"
 #include "cluster/links/tcp_links.hpp"
 
 #include <future>
@@ -27,6 +28,7 @@ public:
                                                       links& network, logger log,
                                                       std::function<void(const std::string&)> on_fatal);
   [[nodiscard]] virtual std::uint64_t draw_seed() { return draw_id(); }
+  [[nodiscard]] virtual group_settings limits() { return {}; }
   // Returns when the cluster's thread has given the answer.
   [[nodiscard]] virtual result<void> await(std::future<result<void>> answer) { return answer.get(); }
 };
