@@ -352,7 +352,7 @@ void broker::abandon() {
   if (registry) {
     std::vector<std::string> names;
     registry->each_awake([&](const std::string& name, const queue_port&) { names.push_back(name); });
-    for (const auto& name : names) ports.push_back(registry->find(name));
+    for (const auto& name : names) ports.push_back(registry->find_awake(name));
   }
   for (const auto& vhost : vhosts()) {
     vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {

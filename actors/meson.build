@@ -21,6 +21,7 @@ actors = static_library('actors',
   'runtime/supervisor_effects.cpp', 'runtime/supervisor_overruns.cpp', 'runtime/supervisor_rules.cpp',
   'runtime/supervisor_state.cpp', 'runtime/supervisor_tree.cpp', 'runtime/type_ids.cpp',
   'access_proposer.cpp', 'queues/topology_proposer.cpp',
+  'durable/actor_registry_leads.cpp',
   'message_tracer.cpp', 'durable/schema_fields.cpp', 'durable/actor_homes.cpp',
   'health_history.cpp', 'node_events.cpp', 'queue_problems.cpp', 'journal/local_journal.cpp',
   include_directories: root_inc, dependencies: [access_dep, persist_dep, caf_dep, boost_dep], cpp_pch: caf_pch)

@@ -77,7 +77,7 @@ public:
 
   void begin_serving(broker& running, std::function<void()> on_ready) override {
     serves_ = true;
-    actors_ = remote_actors::start(*links_, *group_, running);
+    actors_ = remote_actors::start(*links_, *group_, *groups_, running);
     links_->post([this, &running, told = std::move(on_ready)] {
       on_ready_ = told;
       queues_->attach(running);

@@ -141,6 +141,8 @@ public:
   // The paths of actors that have a state and begin with `prefix`, in order and behind `after`; up to `count_max`.
   [[nodiscard]] result<std::vector<std::string>> actor_paths(std::string_view prefix, std::string_view after,
                                                              std::size_t count_max) const;
+  // The highest id below this one that the mailbox of an actor has; 0: there is none.
+  [[nodiscard]] result<mailbox_id> last_actor_mailbox(mailbox_id below) const;
   // Up to `count_max` timers that are due at `until` or before, the earliest first, and not before `from`. See
   // `timer_record::due`.
   [[nodiscard]] result<std::vector<timer_record>> timers_due(std::int64_t until, std::size_t count_max,

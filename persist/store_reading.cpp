@@ -147,6 +147,12 @@ result<std::vector<std::string>> store::actor_paths(std::string_view prefix, std
   return tables_.actors.paths(txn->handle(), prefix, after, count_max);
 }
 
+result<mailbox_id> store::last_actor_mailbox(mailbox_id below) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.actors.last_mailbox(txn->handle(), below);
+}
+
 result<std::vector<timer_record>> store::timers_due(std::int64_t until, std::size_t count_max,
                                                     std::int64_t from) const {
   const auto txn = read_transaction::begin(environment_.get());

@@ -69,7 +69,7 @@ public:
 
   // Actors of these kinds that have messages wake at once, when all of the kinds are there: add together what sends to
   // each other, or the first to wake find nobody of the others. Error: one of them is not right, and none is added.
-  // In a cluster, a kind lives on the node that has added it first.
+  // In a cluster, a kind is replicated, and runs on one of the nodes that have added it.
   template <class... States>
   requires(sizeof...(States) > 0) [[nodiscard]] result<void> add(const durable<States>&... kinds) {
     return broker_->context().actors->add({kinds.kind()...});
@@ -181,7 +181,7 @@ public:
     if (others_) return others_->names(prefix, after, count_max);
     return broker_->context().actors->names(prefix, after, count_max);
   }
-  // Reads the state of an actor, as of its last turn that is on disk. `unreachable`: it has no state, or its node is down.
+  // Reads the state of an actor, as of its last turn that is on disk. `unreachable`: it has no state, or its group no leader.
   template <class State>
   [[nodiscard]] result<std::unique_ptr<answer_of<State>>> state_of(std::string_view name) const {
     const auto found =

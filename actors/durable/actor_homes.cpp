@@ -5,17 +5,12 @@
 #include "actors/queues/port_factory.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "mailbox/outbox_ids.hpp"
+#include "persist/replicas.hpp"
 
 #include <charconv>
 #include <future>
 
 namespace posthorn {
-
-namespace {
-
-std::string_view kind_in(std::string_view name) noexcept { return name.substr(0, name.find('/')); }
-
-}  // namespace
 
 // The hash fills the bits of the home, too: a connection tells its actors apart by this id alone.
 mailbox_id id_of_actor(std::string_view name) noexcept {
@@ -49,14 +44,14 @@ std::optional<node_number> actor_homes::home_of(std::string_view name) const {
   if (slash == std::string_view::npos || name.size() > envelope::name_size_max) return std::nullopt;
   const auto id = name.substr(slash + 1);
   if (id.empty() || path_part(id) != id) return std::nullopt;
-  if (!is_name_of_client(name)) return node_.access->snapshot()->home_of_kind(kind_in(name));
+  if (!is_name_of_client(name)) return node_.access->snapshot()->home_of_kind(kind_in_name(name));
   connection_id client;
   if (std::from_chars(id.data(), id.data() + id.size(), client.value).ec != std::errc{}) return std::nullopt;
   const auto home = node_of(client);
   return node_.others->name_of(home).empty() ? std::nullopt : std::optional{home};
 }
 
-std::shared_ptr<queue_port> actor_homes::proxy_for(std::string_view name, node_number home) {
+std::shared_ptr<queue_port> actor_homes::proxy_for(std::string_view name, node_number home, group_id group) {
   auto port = std::make_shared<queue_port>();
   port->origin = std::make_unique<const queue_origin>(
       queue_origin{node_, *node_.journal, node_.actors_vhost, std::string{name}});
@@ -65,10 +60,12 @@ std::shared_ptr<queue_port> actor_homes::proxy_for(std::string_view name, node_n
   port->path = actor_registry::path_of(name);
   port->described = "actor '" + std::string{name} + "'";
   port->remote_home = home;
+  port->group = group;
+  if (port->is_replicated()) return port;
   // A kind's outbox does not name the home, which changes when that node is forgotten.
   const auto id = is_name_of_client(name)
                       ? mailbox_at(home, id_source::outbox, 0)
-                      : mailbox_at({}, id_source::outbox, lasting_hash(kind_in(name)) << 1U | 1U);
+                      : mailbox_at({}, id_source::outbox, lasting_hash(kind_in_name(name)) << 1U | 1U);
   const std::lock_guard guard{mutex_};
   auto& outbox = outboxes_[id];
   if (!outbox) outbox = add_outbox(node_, tree_, id, {});
@@ -82,9 +79,14 @@ result<void> claim_stored_kinds(const node_context& node, access_registry& acces
     const auto next = node.store.actor_paths(actor_registry::path_of(""), after, 1);
     if (!next) return next.error();
     if (next->empty()) return {};
-    const std::string kind{kind_in(actor_registry::name_of(next->front()))};
-    if (auto claimed = access.on(claim_kind{kind, node.number}, touched); !claimed) return claimed.error();
+    const std::string kind{kind_in_name(actor_registry::name_of(next->front()))};
     after = actor_registry::path_of(kind) + '0';  // the character behind '/'
+    const auto state = node.store.read_state(next->front());
+    if (!state) return state.error();
+    const auto group = node.store.replicas().group_of(state->value_or(actor_state{}).mailbox);
+    if (!group) return group.error();
+    if (*group != group_id{}) continue;
+    if (auto claimed = access.on(claim_kind{kind, node.number}, touched); !claimed) return claimed.error();
   }
 }
 

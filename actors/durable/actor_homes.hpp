@@ -1,7 +1,7 @@
-// Where durable actors live in a cluster, and the ways to those of other nodes. All actors of a kind live on the node that added
-// the kind first; the schema says which that is.
+// Where durable actors live in a cluster, and the ways to them. The node that adds a kind first is its home, and the schema gives
+// the kind a journal group that begins there. The mailbox of a client stays on the client's node.
 //
-// Owns      the outboxes: one for each kind of another node, and one for the clients of each other node.
+// Owns      the outboxes for the clients of other nodes, and for their kinds that have no group yet.
 // Threads   any.
 #pragma once
 
@@ -28,7 +28,8 @@ public:
   result<void> claim(const std::string& kind);
   // The name is "kind/id", or that of a client's mailbox. Nothing: it has no home, or is no such name.
   [[nodiscard]] std::optional<node_number> home_of(std::string_view name) const;
-  [[nodiscard]] std::shared_ptr<queue_port> proxy_for(std::string_view name, node_number home);
+  [[nodiscard]] std::shared_ptr<queue_port> proxy_for(std::string_view name, node_number home,
+                                                      group_id group);
 
 private:
   node_context& node_;
@@ -40,6 +41,10 @@ private:
 // The mailboxes in which a program's clients wait for answers end with their process.
 [[nodiscard]] inline bool is_name_of_client(std::string_view name) noexcept {
   return name.starts_with("clients/");
+}
+
+[[nodiscard]] inline std::string_view kind_in_name(std::string_view name) noexcept {
+  return name.substr(0, name.find('/'));
 }
 
 // The same on every node.

@@ -2,6 +2,7 @@
 
 #include "actors/durable/actor_registry.hpp"
 #include "actors/durable/message_handler.hpp"
+#include "actors/durable/reminders.hpp"
 #include "actors/durable/turn_runner.hpp"
 #include "actors/queues/mailbox_actor.hpp"
 
@@ -82,7 +83,7 @@ private:
         std::max(turns_.pause_end(), box_.delayed_count() != 0 ? box_.next_expiry().value_or(0) : 0);
     port_.next_try_at.store(next_try > now ? next_try : 0, std::memory_order_relaxed);
     if (const auto why = turns_.failure()) {
-      fail(*why);
+      if (!origin_.journal.is_over()) fail(*why);
     } else if (turns_.wants_turn(now)) {
       self_->send(self_, tick{turn_runner::next_turn_tick});
     }
@@ -92,6 +93,8 @@ private:
 
   outgoing take_outgoing(journal_batch&) override {
     turns_.on_batch_taken();
+    if (port_.is_replicated() && !next_.writes.timers.empty())
+      timers_under_way_ = node_.actors->reminders().announce(next_.writes.timers);
     return std::exchange(next_, {});
   }
 
@@ -115,7 +118,8 @@ private:
     const auto waiting =
         box_.ready_count() + box_.held_count() + box_.delayed_count() + box_.waiting_dead_count();
     const bool at_rest = waiting == 0 && !writer_.is_writing() && !box_.has_unsent() && next_.empty() &&
-                         peers_.consumers().empty() && turns_.at_rest();
+                         peers_.consumers().empty() && turns_.at_rest() &&
+                         !(records_ && records_->wants_batch());
     if (!at_rest || idle_for < turns_.idle_after() || !node_.actors->go_to_sleep(port_)) return arm_idle();
     removed_ = true;
     port_.status.ending = true;
@@ -170,7 +174,20 @@ private:
   }
   void handle(queue_not_removed&) {}
 
+  void handle(journal_written& message) {
+    timers_under_way_.reset();
+    mailbox_actor::handle(message);
+  }
+  // The next leader tells of the actor's problems, if it has them, too.
+  void handle(journal_lead_lost& message) {
+    timers_under_way_.reset();
+    for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type})
+      node_.problems.end(what, port_.path);
+    mailbox_actor::handle(message);
+  }
+
   turn_runner turns_;
+  reminder_port::timer_list timers_under_way_;
   std::uint64_t turns_seen_ = 0;
 };
 

@@ -5,7 +5,7 @@
 // Started   by the supervisor of its kind, when the registry of actors wakes it.
 // Receives  what a queue's actor does. Who asks to consume, to get or to delete is refused.
 // Sends     write_batch      to the journal, one at a time: what the turns have changed, with what they sent to others
-// Stops     when it has finished or falls asleep; and with each turn that fails, to be started anew.
+// Stops     when it has finished, falls asleep or its lead is over; and with each turn that fails, to be started anew.
 #pragma once
 
 #include "actors/queues/queue_port.hpp"

@@ -6,6 +6,7 @@
 #include "actors/durable/history.hpp"
 #include "actors/durable/reminders.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/replication.hpp"
 #include "actors/runtime/supervisor.hpp"
 
 #include <algorithm>
@@ -48,7 +49,12 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       mailboxes_{std::move(mailboxes)} {
   node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
   clients_ = supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
-  if (node.others != nullptr) homes_ = std::make_unique<actor_homes>(node, *clients_, mailboxes_);
+  if (node.others != nullptr) {
+    homes_ = std::make_unique<actor_homes>(node, *clients_, mailboxes_);
+    // Each lead reads the messages of its actors anew.
+    with_messages_.clear();
+    mailboxes_.clear();
+  }
   child_definition clients;
   clients.spec.name = "clients";
   clients.as_supervisor = clients_;
@@ -87,6 +93,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     if (!made) return made.error();
     members.push_back(std::move(*made));
   }
+  std::function<void()> tell;
   {
     // Nobody finds an actor of theirs before those that have messages are awake with them.
     const std::lock_guard guard{mutex_};
@@ -108,8 +115,10 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
       tree_->add(std::move(child));
     }
     for (const auto* entry : added) wake_all(*entry);
+    tell = on_kinds_added_;
   }
-  reminders_->post(look_at_reminders{});
+  if (tell) tell();
+  reminders_->post(leads_changed{});
   return {};
 }
 
@@ -129,7 +138,8 @@ void actor_registry::wake_all(const kind_entry& of) {
 
 // Under the lock.
 std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std::string& name,
-                                                 recovered_mailbox recovered) {
+                                                 recovered_mailbox recovered,
+                                                 const std::shared_ptr<journal>& lead) {
   const auto path = path_of(name);
   auto stored = node_.store.read_state(path);
   if (!stored) {
@@ -144,28 +154,29 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
     state = std::move(**stored);
   } else {
     state.path = path;
-    state.mailbox = node_context::next_id<mailbox_id>(node_.last_mailbox);
+    state.mailbox =
+        lead ? next_mailbox_in(lead->group()) : node_context::next_id<mailbox_id>(node_.last_mailbox);
   }
   recovered.used = std::max(recovered.used, state.used);
   auto port = add_actor(node_, *of.members,
                         {state.mailbox, name, path, of.rules, of.kind->supervision, true,
-                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers},
+                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead},
                         recovered, [&](queue_port& itself) {
                           return make_durable_actor(node_, itself, of.kind, of.figures, name, state);
                         });
-  port->elsewhere = way_to(node_, name);
+  port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
   if (is_new) {
     // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,
     // whoever woke it would find no state, and make another mailbox for the same path, which the store refuses.
     port->is_in_store = false;
     auto first = std::make_shared<outgoing>();
     first->writes.states.push_back({state, false});
-    node_.journal->write({nullptr, state.mailbox, {}, std::move(first), [weak = std::weak_ptr{port}] {
-                            const auto alive = weak.lock();
-                            if (!alive) return;
-                            const std::lock_guard guard{alive->reserved_mutex};
-                            alive->is_in_store = true;
-                          }});
+    port->origin->journal.write({nullptr, state.mailbox, {}, std::move(first), [weak = std::weak_ptr{port}] {
+                                   const auto alive = weak.lock();
+                                   if (!alive) return;
+                                   const std::lock_guard guard{alive->reserved_mutex};
+                                   alive->is_in_store = true;
+                                 }});
   }
   awake_.emplace(name, port);
   return port;
@@ -185,7 +196,10 @@ std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
   if (router_table::is_name(name)) return routers_.forwarding_port(name);
   if (homes_) {
     const auto home = homes_->home_of(name);
-    if (home != node_.number) return home ? homes_->proxy_for(name, *home) : nullptr;
+    if (!home) return nullptr;
+    const auto group = group_of(name);
+    if (group == group_id{} && home == node_.number) return find_awake(name);
+    return homes_->proxy_for(name, *home, group);
   }
   const std::lock_guard guard{mutex_};
   std::string key{name};
@@ -281,7 +295,8 @@ bool actor_registry::go_to_sleep(queue_port& port) {
   const std::lock_guard guard{mutex_};
   {
     const std::lock_guard places{port.reserved_mutex};
-    if (!port.is_in_store || port.reserved_count != 0 || !port.in.close_if_idle()) return false;
+    if (port.closed || !port.is_in_store || port.reserved_count != 0 || !port.in.close_if_idle())
+      return false;
     port.closed = true;
   }
   awake_.erase(port.path.substr(path_of("").size()));
@@ -346,11 +361,13 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() co
 }
 
 std::optional<node_number> actor_registry::home_of_kind(std::string_view kind) const {
+  if (const auto group = group_of(kind); group != group_id{}) return node_.groups->leader_of(group);
   return homes_ ? node_.access->snapshot()->home_of_kind(kind) : std::nullopt;
 }
 
 std::optional<node_number> actor_registry::home_of_actor(std::string_view name) const {
-  return homes_ ? homes_->home_of(name) : std::nullopt;
+  const auto home = homes_ ? homes_->home_of(name) : std::nullopt;
+  return !home || is_name_of_client(name) ? home : home_of_kind(kind_in_name(name));
 }
 
 std::shared_ptr<const actor_kind> actor_registry::find_kind(std::string_view kind) const {

@@ -88,15 +88,16 @@ public:
   // The cluster's thread calls these two. They do not wait: the actors that have messages wake a moment later.
   void on_lead_opened(const std::shared_ptr<journal>& lead);
   void on_lead_ended(group_id group);
-  // Lets the kinds of the groups that this node leads begin to work. It reads all messages that wait for their actors.
-  void open_led_kinds();
-  // The led port of "kind/id", awake. Null: this node does not lead its group, lacks the kind, or has not opened it yet.
+  // Wakes those that have messages, in the groups that this node leads. There may be many.
+  void wake_led_actors();
+  // The led port of "kind/id", awake. Null: this node does not lead its group, or lacks the kind.
   [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name);
   // The name is that of a kind, or of one of its actors. 0: the kind is not replicated.
   [[nodiscard]] group_id group_of(std::string_view name) const;
   // Null: this node has no open lead of the group.
   [[nodiscard]] std::shared_ptr<journal> lead_of(group_id group) const;
-  [[nodiscard]] bool leads_some_kind() const;
+  // The leads of the groups of which this program has kinds.
+  [[nodiscard]] std::map<group_id, std::shared_ptr<journal>> leads_with_kinds() const;
   // `told` is called on the program's thread, each time that it has added kinds.
   void on_kinds_added(std::function<void()> told);
   [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
@@ -123,21 +124,19 @@ private:
     std::shared_ptr<supervisor> members;
     mailbox_rules rules;  // of its actors' mailboxes
     kind_figures figures;
-    std::shared_ptr<journal> lead{};  // in a cluster, its actors run only while it has one
   };
   struct lead_entry {
     std::shared_ptr<journal> writes;
-    mailbox_id last_mailbox{};  // the next new actor gets the id behind it
+    mailbox_id last_mailbox{};  // the next new actor gets the id behind it; 0: it is not read yet
   };
-  void open_kinds_of(const std::shared_ptr<journal>& lead);
   [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
   [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
                                                                const std::string& name);
-  [[nodiscard]] recovered_mailbox survey(const journal& lead, mailbox_id id) const;
+  [[nodiscard]] mailbox_id next_mailbox_in(group_id group);
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
   void wake_all(const kind_entry& of);
-  std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name,
-                                   recovered_mailbox recovered);
+  std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name, recovered_mailbox recovered,
+                                   const std::shared_ptr<journal>& lead = {});
 
   node_context& node_;
   std::shared_ptr<supervisor> tree_, clients_;

@@ -41,6 +41,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     std::promise<result<void>> sent;
     std::size_t mailboxes = 1;  // that have not answered
     bool rejected = false;
+    bool is_replicated = false;        // one of them is
     std::string question{};            // that it asks, if it asks one
     std::vector<node_number> homes{};  // of those mailboxes that live on other nodes
   };
@@ -126,7 +127,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
     entry.question = correlation;
     auto out = entry.sent.get_future();
     for (const auto& to : targets) {
-      if (to->remote_home) entry.homes.push_back(*to->remote_home);
+      entry.is_replicated = entry.is_replicated || to->is_replicated();
+      if (to->remote_home && !to->is_replicated()) entry.homes.push_back(*to->remote_home);
       publish_batch batch{handle, id, {}};
       batch.messages.push_back({message, by, number});
       to->post(std::move(batch));
@@ -135,7 +137,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
   }
 
   [[nodiscard]] error why_rejected(const pending& entry) const {
-    if (entry.homes.empty()) return overloaded("the mailbox is full and refused the message");
+    if (entry.homes.empty() && !entry.is_replicated)
+      return overloaded("the mailbox is full and refused the message");
     const auto& others = *node.context().others;
     for (const auto home : entry.homes) {
       if (others.is_up(home)) continue;
@@ -143,9 +146,11 @@ struct client::state : std::enable_shared_from_this<client::state> {
               "node '" + others.name_of(home) +
                   "' is down, and may or may not have the message: send it again when it is back"};
     }
-    return overloaded(
-        "a mailbox has not confirmed the message: it is full, its node's program has not added its kind yet, "
-        "or its node was down for a moment and may have the message");
+    return overloaded(std::string{"a mailbox has not confirmed the message: it is full, or "} +
+                      (entry.is_replicated
+                           ? "no program with its kind runs, or no majority of its replicas answers and it "
+                             "may have the message; see `posthorn cluster status`"
+                           : "its node was down for a moment and may have the message"));
   }
 
   void on_settled(const settled& message) {

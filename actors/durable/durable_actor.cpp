@@ -163,8 +163,9 @@ public:
     }
     const auto where = vhost->snapshot();
     const auto trace = trace_of(message);
-    raw_turn turn{{node_, *where, message, sent, name_, state_.path, state_.state, when, state_.mailbox,
-                   *kind_, state_.turn, state_.questions.size(), trace ? &*trace : nullptr}};
+    raw_turn turn{{node_, port_.origin->journal, *where, message, sent, name_, state_.path, state_.state,
+                   when, state_.mailbox, *kind_, state_.turn, state_.questions.size(),
+                   trace ? &*trace : nullptr}};
     span_teller tell{node_, trace, envelope, name_, kind_->name};
     bool direct = false;  // the state was changed, and not by events alone
     try {

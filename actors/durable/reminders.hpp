@@ -1,22 +1,28 @@
 // The actor of the durable reminders: when one is due, its message goes to its actor's mailbox in the transaction that
-// takes it off the list, or sets it anew.
+// takes it off the list, or sets it anew. In a cluster, it leaves those alone whose group another node leads.
 //
 // Owns      nothing: the store has the reminders.
-// Receives  look_at_reminders  from whoever set one; reminders_moved from the committer
-// Sends     write_batch        to the committer, one at a time
+// Receives  look_at_reminders  from whoever set one; reminders_moved from a journal
+//           leads_changed      from the registry, whose actors it then wakes, because that takes too long for the cluster's thread
+// Sends     write_batch        to the journals of the actors, and waits for all before it looks again
 #pragma once
 
 #include "actors/node_context.hpp"
 #include "actors/runtime/supervisor.hpp"
 
 #include <memory>
+#include <mutex>
 #include <variant>
+#include <vector>
 
 namespace posthorn {
 
 struct look_at_reminders {};
-struct reminders_moved {};
-using reminder_message = std::variant<look_at_reminders, reminders_moved>;
+struct leads_changed {};
+struct reminders_moved {
+  std::uint64_t batch = 0;
+};
+using reminder_message = std::variant<look_at_reminders, leads_changed, reminders_moved>;
 class reminder_logic;
 
 struct reminder_port : std::enable_shared_from_this<reminder_port> {
@@ -26,6 +32,14 @@ struct reminder_port : std::enable_shared_from_this<reminder_port> {
   ~reminder_port();
   void post(reminder_message message);
   [[nodiscard]] reminder_logic& logic() noexcept { return *state; }
+
+  // A replicated actor calls this before it writes these timers, and keeps the result until they are written. Meanwhile their
+  // earlier versions in the store do not come due, for that would take the new ones off the list.
+  using timer_list = std::shared_ptr<const std::vector<timer_write>>;
+  [[nodiscard]] timer_list announce(std::vector<timer_write> timers);
+  std::mutex
+      announced_mutex;  // the actor holds it from reading the store until it has handed over its batches
+  std::vector<timer_list> announced;
 
   inbox<reminder_message> in;
   actor_status status;

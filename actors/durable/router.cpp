@@ -259,13 +259,14 @@ private:
 
   void look_at(const topology& where, member_id id, member& m) {
     auto port = m.port.lock();
-    if (!port) {
+    if (!port || (port->lead && port->is_closed())) {
       const auto* queue = where.find_queue(m.name);
       const bool is_queue = queue != nullptr && (*queue)->port && !(*queue)->of_actor;
       port = is_queue ? port_of(**queue).shared_from_this() : node_.actors->find_awake(m.name);
       m.port = port;
       m.unseen = 0;
     }
+    if (auto led = port && port->is_replicated() ? port->led.load() : nullptr) port = std::move(led);
     std::uint64_t waits = 0;  // nothing does, for an actor that sleeps
     if (port) {
       const auto handled = port->status.handled.load(std::memory_order_relaxed);

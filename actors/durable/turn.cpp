@@ -57,6 +57,14 @@ void check_body(const typed_message& m, const std::string& what) {
   if (!checked) throw turn_error{what + " of type '" + m.type + "' " + checked.error().text};
 }
 
+// A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
+bool is_full_for(const journal& from, const queue_port& to) {
+  if (from.group() == group_id{} || to.is_forwarding_port()) return to.is_full();
+  if (to.group != from.group()) return false;
+  const auto led = to.path.empty() ? to.led.load() : to.origin->node.actors->find_awake(to.origin->name);
+  return led && led->is_full();
+}
+
 }  // namespace
 
 std::string raw_turn::idempotency_key() const {
@@ -110,15 +118,23 @@ void raw_turn::deliver(const envelope_ptr& message, bool must_exist, std::string
   p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
   if (targets.empty() && must_exist) throw turn_error{p_.node.actors->why_nowhere(to).text};
   for (auto port : targets) {
-    if (must_exist && port->is_full()) {
+    if (must_exist && is_full_for(p_.writes, *port)) {
       throw turn_error{"the mailbox of '" + std::string{to} +
                        "' is full and refuses messages: slow down, or raise its maximum length"};
     }
-    while (port && !p_.sent.add(*p_.node.journal, *port, message, p_.when.now)) {
+    // By way of an outbox, the message would be overtaken by those that are sent when the kind is there.
+    if (port->is_replicated() && port->group == p_.writes.group() && !port->path.empty() &&
+        !p_.node.actors->find_led(port->origin->name)) {
+      throw turn_error{port->described +
+                       " has to run on this node, whose program lacks its kind: add the kinds together that "
+                       "send to each other"};
+    }
+    while (port && !p_.sent.add(p_.writes, *port, message, p_.when.now)) {
       if (port->is_forwarding_port()) {
         throw turn_error{"an exchange leads to " + port->described +
                          ", whose kind this program does not have: add the kind, or unbind the actor"};
       }
+      if (p_.writes.is_over()) throw turn_error{"another node leads actor '" + p_.name + "' by now"};
       // An actor fell asleep after it was found. A queue that was removed meanwhile counts as never bound.
       port = port->path.empty() ? nullptr : p_.node.actors->find(actor_registry::name_of(port->path));
     }

@@ -56,6 +56,7 @@ public:
   // By those who run turns.
   struct parts {
     node_context& node;
+    const journal& writes;  // makes the turn durable
     const topology& where;
     const delivery& message;
     outgoing& sent;

@@ -53,6 +53,18 @@ std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
   });
 }
 
+std::unique_ptr<mailbox_logic> make_led_actor(queue_port& port, const backoff& pause,
+                                              std::unique_ptr<message_handler> handler) {
+  const auto used = std::max(sequence{port.last_sequence},
+                             read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
+  port.last_sequence = used.value;
+  const auto kept = std::make_shared<std::unique_ptr<message_handler>>(std::move(handler));
+  return within_lead(port, [&port, pause, used, kept] {
+    return make_actor_mailbox(port, read_or_stop(port, port.lead->survey(port.id, {.used = used})), pause,
+                              std::move(*kept));
+  });
+}
+
 caf::actor start(node_context& node, const std::shared_ptr<queue_port>& port, runs what) {
   switch (what) {
     case runs::own_code: return start_worker(node.system, port);
@@ -210,9 +222,13 @@ std::shared_ptr<queue_port> add_actor(
   port->path = spec.path;
   port->described = "actor '" + spec.name + "'";
   port->last_sequence = std::max(recovered.last, recovered.used).value;
-  port->origin =
-      std::make_unique<const queue_origin>(queue_origin{node, *node.journal, node.actors_vhost, spec.name});
-  port->state = make_actor_mailbox(*port, recovered, spec.supervision.back_off, make_handler(*port));
+  port->origin = std::make_unique<const queue_origin>(
+      queue_origin{node, spec.lead ? *spec.lead : *node.journal, node.actors_vhost, spec.name});
+  port->lead = spec.lead;
+  port->group = port->origin->journal.group();
+  port->state = spec.lead
+                    ? make_led_actor(*port, spec.supervision.back_off, make_handler(*port))
+                    : make_actor_mailbox(*port, recovered, spec.supervision.back_off, make_handler(*port));
   auto supervision = spec.supervision;
   supervision.back_off = {};
   const auto id_in_kind = spec.path.substr(spec.path.rfind('/') + 1);

@@ -15,7 +15,27 @@ error node_is_down(const std::string& node) {
   return {errc::unreachable, "node '" + node + "' is down: ask again when it is back"};
 }
 
+result<void> check_leads_kind(const node_context& node, std::string_view name) {
+  const auto group = node.actors->group_of(name);
+  if (group == group_id{} || node.actors->lead_of(group)) return {};
+  return error{errc::unreachable,
+               "the group of '" + std::string{name} + "' has no leader that works: ask again later"};
+}
+
 }  // namespace
+
+result<actor_state> led_state(const node_context& node, std::string_view name) {
+  if (const auto leads = check_leads_kind(node, name); !leads) return leads.error();
+  auto found = node.store.read_state(actor_registry::path_of(name));
+  if (!found) return found.error();
+  return std::move(*found).value_or(actor_state{});
+}
+
+result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
+                                           std::string_view after, std::size_t count_max) {
+  if (const auto leads = check_leads_kind(node, prefix); !leads) return leads.error();
+  return node.actors->names(prefix, after, count_max);
+}
 
 // --- the node that asks -------------------------------------------------------------------------------------------
 
@@ -126,13 +146,12 @@ void actor_questions::on_ask_path(actor_session& from, std::uint64_t id, const s
 
 void actor_questions::on_ask_state(actor_session& from, std::uint64_t id, const std::string& name) {
   read_for(from, id, [&node = network_->node, name]() -> result<answer> {
-    auto found = node.store.read_state(actor_registry::path_of(name));
+    auto found = led_state(node, name);
     if (!found) return found.error();
-    if (!*found) return answer{};
-    if ((*found)->state.size() > packed_message::size_max)
+    if (found->state.size() > packed_message::size_max)
       return refused("the state of '" + name +
                      "' is too large for another node to read: ask the actor for a part of it");
-    return answer{.state = std::move(**found)};
+    return answer{.state = std::move(*found)};
   });
 }
 
@@ -142,7 +161,7 @@ void actor_questions::on_ask_names(actor_session& from, std::uint64_t id,
       from, id,
       [&node = network_->node, prefix = text_of(question.getPrefix()), after = text_of(question.getAfter()),
        count = std::min<std::size_t>(question.getCountMax(), names_max)]() -> result<answer> {
-        auto found = node.actors->names(prefix, after, count);
+        auto found = led_names(node, prefix, after, count);
         if (!found) return found.error();
         return answer{.names = std::move(*found)};
       });

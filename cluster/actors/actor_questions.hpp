@@ -14,6 +14,11 @@
 
 namespace posthorn::cluster {
 
+// These read this node's store. `unreachable`: it does not lead the kind's group, so the store may lag behind.
+[[nodiscard]] result<actor_state> led_state(const node_context& node, std::string_view name);
+[[nodiscard]] result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
+                                                         std::string_view after, std::size_t count_max);
+
 class actor_questions {
 public:
   explicit actor_questions(std::shared_ptr<actor_network> network) : network_{std::move(network)} {}

@@ -75,5 +75,7 @@ struct PlainFrame {
       stateType @35 :UInt64;
       names @36 :List(Data);
     }
+
+    kinds @37 :List(Data);  # The sender's program has these kinds of durable actors by now.
   }
 }

@@ -1,15 +1,19 @@
 #include "cluster/actors/remote_actors.hpp"
 
+#include "access/group_record.hpp"
+#include "actors/access_registry.hpp"
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/actors/actor_questions.hpp"
 #include "cluster/actors/guest_children.hpp"
+#include "cluster/actors/kind_leaders.hpp"
 #include "cluster/actors/remote_children.hpp"
 #include "cluster/actors/remote_watches.hpp"
 #include "cluster/consensus/schema_group.hpp"
 
 #include <algorithm>
 #include <stdexcept>
+#include <thread>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -30,7 +34,7 @@ struct placed_path {
 
 class linked_actors final : public remote_actors {
 public:
-  linked_actors(links& way, const schema_group& group, broker& running)
+  linked_actors(links& way, const schema_group& group, journal_groups& groups, broker& running)
       : network_{std::make_shared<actor_network>(way, running.context())},
         group_{group},
         bus_{running.bus()},
@@ -38,7 +42,8 @@ public:
         watches_{network_, bus_},
         children_{network_},
         guests_{network_, running.tree()},
-        questions_{network_} {}
+        questions_{network_},
+        leaders_{network_, groups} {}
 
   void stop() override {
     auto closing = std::make_shared<std::promise<void>>();
@@ -46,6 +51,7 @@ public:
     const bool is_posted = network_->post(
         [this, done = std::move(closing)] {
           is_stopped_ = true;
+          leaders_.close();
           watches_.close();
           while (!by_number_.empty()) on_down(by_number_.begin()->first);
           done->set_value();
@@ -106,34 +112,44 @@ public:
   }
 
   result<std::optional<actor_state>> state(std::string_view name) override {
-    const auto home = other_home_of(name);
-    if (!home) return network_->node.store.read_state(actor_registry::path_of(name));
-    auto found = questions_.state(*home, std::string{name});
+    auto found = at_leader<actor_state>(name, [&](const std::optional<std::string>& other) {
+      return other ? questions_.state(*other, std::string{name}) : led_state(network_->node, name);
+    });
     if (!found) return found.error();
     return std::optional{std::move(*found)};
   }
 
   result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
                                          std::size_t count_max) override {
-    const auto of = [&](const std::string& node) {
-      return questions_.names(node, std::string{prefix}, std::string{after}, count_max);
+    const auto of_one_kind = [&](const std::string& begin) {
+      return at_leader<std::vector<std::string>>(begin, [&](const std::optional<std::string>& other) {
+        return other ? questions_.names(*other, begin, std::string{after}, count_max)
+                     : led_names(network_->node, begin, after, count_max);
+      });
     };
-    const bool is_of_one_kind = prefix.find('/') != std::string_view::npos;
-    if (const auto home = other_home_of(prefix); home && is_of_one_kind) return of(*home);
-    auto all = network_->node.actors->names(prefix, after, count_max);
-    if (!all || is_of_one_kind) return all;
-    for (const auto& node : other_members()) {
-      const auto more = of(node);
-      if (!more) return error{more.error().code, more.error().text + ", or name one kind, as in \"order/\""};
-      all->insert(all->end(), more->begin(), more->end());
+    if (prefix.find('/') != std::string_view::npos) return of_one_kind(std::string{prefix});
+    std::vector<std::string> all;
+    for (const auto& kind : all_kinds()) {
+      if (!kind.starts_with(prefix)) continue;
+      const auto more = of_one_kind(kind + '/');
+      if (!more) return more.error();
+      all.insert(all.end(), more->begin(), more->end());
     }
-    std::sort(all->begin(), all->end());
-    all->erase(std::unique(all->begin(), all->end()), all->end());
-    all->resize(std::min(all->size(), count_max));
+    std::sort(all.begin(), all.end());
+    all.resize(std::min(all.size(), count_max));
     return all;
   }
 
   // --- on the cluster's thread ---
+
+  // The links keep this object as long as their thread runs.
+  void follow_kinds(journal_groups& groups) {
+    groups.listen({.on_begun = [this](group_id group, std::uint64_t) { leaders_.on_lead_begun(group); },
+                   .on_ended = [this](group_id group) { leaders_.on_lead_ended(group); }});
+    network_->node.actors->on_kinds_added(
+        [this, network = network_] { network->post([this] { leaders_.on_own_kinds(); }); });
+    leaders_.on_own_kinds();
+  }
 
   void on_up(node_number node) {
     if (is_stopped_) return;
@@ -146,6 +162,7 @@ public:
     by_number_[node] = network_->sessions[who->name] = session;
     watches_.on_up(*session);
     children_.on_up(*session);
+    leaders_.on_up(*session);
   }
 
   void on_down(node_number node) {
@@ -158,6 +175,7 @@ public:
     children_.on_down(session);
     guests_.on_down(session);
     questions_.on_down(session);
+    leaders_.on_down(session);
   }
 
   void on_room(node_number node) {
@@ -195,6 +213,7 @@ private:
       case kind::ASK_STATE: return questions_.on_ask_state(from, id, text_of(in.getAskState()));
       case kind::ASK_NAMES: return questions_.on_ask_names(from, id, in.getAskNames());
       case kind::ANSWER: return questions_.on_answer(id, in.getAnswer());
+      case kind::KINDS: return leaders_.on_kinds(from, in.getKinds());
     }
     network_->way.drop(from.peer(), "it has sent a frame about actors that this version does not know");
   }
@@ -209,7 +228,33 @@ private:
     return out;
   }
 
-  // Nothing: the kind of this durable actor lives here, or nowhere.
+  [[nodiscard]] std::vector<std::string> all_kinds() const {
+    const auto access = network_->node.access->snapshot();
+    const auto members = group_.members();
+    std::vector<std::string> out;
+    for (const auto& group : access->groups())
+      out.insert(out.end(), group->kinds.begin(), group->kinds.end());
+    for (const auto& one : members->members) {
+      for (auto& kind : access->kinds_without_group(one.number)) out.push_back(std::move(kind));
+    }
+    return out;
+  }
+
+  // Reads at the leader of the actor's group, and goes on trying for the time that an election may take.
+  template <class T, class Read>
+  [[nodiscard]] result<T> at_leader(std::string_view actor, const Read& read) const {
+    constexpr int tries_max = 150;
+    constexpr std::chrono::milliseconds pause{20};
+    for (int tries = 1;; ++tries) {
+      result<T> found = read(other_home_of(actor));
+      if (found || found.error().code != errc::unreachable) return found;
+      if (tries == tries_max)
+        return error{errc::unreachable, found.error().text + ", or see `posthorn cluster status`"};
+      std::this_thread::sleep_for(pause);
+    }
+  }
+
+  // Nothing: the kind of this durable actor runs here, or nowhere.
   [[nodiscard]] std::optional<std::string> other_home_of(std::string_view actor) const {
     const auto home = network_->node.actors->home_of_kind(actor.substr(0, actor.find('/')));
     const auto members = group_.members();
@@ -225,6 +270,7 @@ private:
   remote_children children_;
   guest_children guests_;
   actor_questions questions_;
+  kind_leaders leaders_;
 
   // These belong to the cluster's thread.
   std::map<node_number, std::shared_ptr<actor_session>> by_number_;
@@ -233,9 +279,11 @@ private:
 
 }  // namespace
 
-std::shared_ptr<remote_actors> remote_actors::start(links& way, const schema_group& group, broker& running) {
-  auto made = std::make_shared<linked_actors>(way, group, running);
-  way.post([&way, made] {
+std::shared_ptr<remote_actors> remote_actors::start(links& way, const schema_group& group,
+                                                    journal_groups& groups, broker& running) {
+  auto made = std::make_shared<linked_actors>(way, group, groups, running);
+  way.post([&way, &groups, made] {
+    made->follow_kinds(groups);
     way.listen(topic::actors,
                {.on_frame = [made](node_number node, frame what) { made->on_frame(node, what); },
                 .on_up = [made](node_number node) { made->on_up(node); },
