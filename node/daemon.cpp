@@ -27,7 +27,7 @@ std::string execute_anew(const char* const* argv) {
 
 }  // namespace
 
-int run_daemon(int argc, const char* const* argv, const fault_plan& faults) {
+int run_daemon(int argc, const char* const* argv, const fault_plan& faults, const node_addition& add) {
   const auto print = [](const std::string& text) {
     const standard_output checked;
     std::cout << text;
@@ -56,7 +56,7 @@ int run_daemon(int argc, const char* const* argv, const fault_plan& faults) {
   }
   if (options->what == action::print_config) return print(print_config(*effective));
   const auto code = run_node(
-      effective->values, [sources] { return load_settings(sources); }, faults);
+      effective->values, [sources] { return load_settings(sources); }, faults, add);
   return code ? *code : fail(exit_code::unavailable, execute_anew(argv));
 }
 

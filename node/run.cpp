@@ -97,7 +97,7 @@ public:
   running_node(const running_node&) = delete;
   running_node& operator=(const running_node&) = delete;
 
-  int run() {
+  int run(const node_addition& add) {
     for (const auto& hint : settings_.hints) log_.write(log_level::info, hint);
     raise_file_limit();
     std::signal(SIGPIPE, SIG_IGN);
@@ -143,6 +143,8 @@ public:
 
     if (const auto code = start_broker(); code != exit_code::ok) return to_int(code);
     if (membership_.is_removed()) return to_int(stop());
+    if (const auto added = add ? add(*broker_) : result<void>{}; !added)
+      return to_int(fail(exit_code_of(added.error()), added.error().text));
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
     asio::post(outside_, [this] { watch_idle_memory(); });
@@ -488,9 +490,9 @@ private:
 }  // namespace
 
 std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,
-                            const fault_plan& faults) {
+                            const fault_plan& faults, const node_addition& add) {
   running_node node{chosen, read_again, faults};
-  const int code = node.run();
+  const int code = node.run(add);
   if (node.starts_anew()) return std::nullopt;
   return code;
 }

@@ -9,6 +9,11 @@
 
 namespace posthorn {
 
+class broker;
+
+// A test program adds its kinds of actors by this, before the node takes clients.
+using node_addition = std::function<result<void>(broker&)>;
+
 // Reads the settings again, as on SIGHUP.
 using settings_reader = std::function<result<effective_settings>()>;
 
@@ -20,6 +25,6 @@ using settings_reader = std::function<result<effective_settings>()>;
 //   the same again    end at once; what was confirmed is safe
 //   SIGHUP            read the settings again, and apply those that can change while the node runs
 [[nodiscard]] std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,
-                                          const fault_plan& faults);
+                                          const fault_plan& faults, const node_addition& add = {});
 
 }  // namespace posthorn

@@ -83,6 +83,8 @@ if concurrency_tests.length() > 0
   alias_target('concurrency_tests', concurrency_tests)
 endif
 
+subdir('ledger_node')
+
 # The end-to-end tests bring their own programs: a load driver, and the layers that cut the power and move clocks. Preloading
 # mixes with no sanitizer.
 if get_option('sanitize') == 'none'

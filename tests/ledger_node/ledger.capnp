@@ -1,0 +1,22 @@
+@0x8d65956c6fb25c62;
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("ledger");
+
+# Both kinds of actors have this state.
+struct Total {
+  count @0 :UInt32;
+  sum @1 :UInt64;
+}
+
+struct Add { number @0 :UInt32; }
+struct Later { number @0 :UInt32; milliseconds @1 :UInt32; }  # A reminder adds the number.
+struct Show {}                                                # The answer is the Total.
+
+# A number, with the states that its two turns have left.
+struct Line {
+  actor @0 :Text;
+  number @1 :UInt32;
+  first @2 :Total;
+  second @3 :Total;
+}
