@@ -2,32 +2,12 @@
 
 #include "actors/queues/channel_limit.hpp"
 #include "actors/queues/removed_queue.hpp"
+#include "cluster/queues/call_passage.hpp"
 
 #include <algorithm>
 #include <type_traits>
 
 namespace posthorn::cluster {
-
-namespace {
-
-// Each node counts time by a clock of its own, so a reader's wish travels as a date.
-void name_date(consume& request, const node_clock& clock) {
-  if (!request.reading || request.reading->start.where != stream_start::from::time) return;
-  auto reading = *request.reading;
-  const auto date = clock.date_of(static_cast<std::int64_t>(reading.start.value));
-  reading.start.value = static_cast<std::uint64_t>(std::max<std::int64_t>(0, date));
-  request.reading = std::make_shared<const stream_reading>(std::move(reading));
-}
-
-// A connection notes in the port who has left and why, and the queue's home tells operators of that.
-void add_departure(queue_call& call, queue_port& proxy) {
-  const auto left = proxy.last_consumer.exchange(nullptr);
-  if (!left) return;
-  call.departed_who = left->who;
-  call.departed_why = left->why;
-}
-
-}  // namespace
 
 // --- to the queues ------------------------------------------------------------------------------------------------
 
@@ -52,15 +32,7 @@ void proxies::take(const port_ptr& to, Message& message) {
     if (!way_.network.is_up(*to->remote_home)) return answer_for(*to, message);
     auto sent = message;
     sent.token = ++last_token_;
-    if constexpr (std::is_same_v<Message, consume>) name_date(sent, way_.node.clock);
-    auto& made = call(*to, message.from, std::move(sent));
-    if constexpr (std::is_same_v<Message, cancel_consumer>) add_departure(made, *to);
-    if constexpr (requires { message.limit; }) {
-      if (message.limit) {
-        made.limit = {message.limit->number()};
-        made.limit_most = message.limit->most();
-      }
-    }
+    const auto& made = call(*to, message.from, std::move(sent));
     if (message.from) requests_.emplace(last_token_, open_request{made.client, message.token, to, message});
   } else {
     removed_queue{to->described + " on this node"}(message);
@@ -101,7 +73,7 @@ void proxies::take(const port_ptr& to, answer_held& message) {
 
 void proxies::take(const port_ptr& to, release_holders& message) {
   for (const auto id : message.holders) holders_.forget(id);
-  add_departure(call(*to, {}, std::move(message)), *to);
+  call(*to, {}, std::move(message));
 }
 
 void proxies::forward(std::vector<proxied_message>& messages) {
@@ -109,7 +81,7 @@ void proxies::forward(std::vector<proxied_message>& messages) {
   send_gathered();
 }
 
-queue_call& proxies::call(const queue_port& to, const connection_actor& from, call_message what) {
+queue_call& proxies::call(queue_port& to, const connection_actor& from, call_message what) {
   const client_key key{from ? from.id() : 0};
   if (from) {
     const auto [found, is_new] = clients_.try_emplace(key);
@@ -121,8 +93,7 @@ queue_call& proxies::call(const queue_port& to, const connection_actor& from, ca
           [this, &network = way_.network, key] { network.post([this, key] { on_gone(key); }); });
     }
   }
-  return std::get<queue_call>(
-      gathered_[*to.remote_home].emplace_back(queue_call{address_of(to), std::move(what), key}));
+  return std::get<queue_call>(gathered_[*to.remote_home].emplace_back(call_to(to, std::move(what), key)));
 }
 
 void proxies::send_gathered() {
@@ -152,6 +123,7 @@ void proxies::on(node_number from, client_news& news) {
   } else if (const auto* told = std::get_if<settled>(&news.what)) {
     for (const auto& one : told->settlements) found->second.homes[from].settle(one);
   } else if (const auto* cancelled = std::get_if<consumer_cancelled>(&news.what)) {
+    if (cancelled->is_lost) holders_.forget(cancelled->consumer);
     end_consumer(cancelled->consumer);
   } else if (!on_reply(std::get<reply>(news.what))) {
     return;

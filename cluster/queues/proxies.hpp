@@ -47,7 +47,7 @@ private:
   void take(const port_ptr& to, arrived& message);
   void take(const port_ptr& to, answer_held& message);
   void take(const port_ptr& to, release_holders& message);
-  queue_call& call(const queue_port& to, const connection_actor& from, call_message what);
+  queue_call& call(queue_port& to, const connection_actor& from, call_message what);
   void send_gathered();
 
   // False: nobody waits for it.

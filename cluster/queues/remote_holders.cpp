@@ -64,13 +64,13 @@ void remote_holders::let_through(std::vector<delivery>& deliveries) {
   });
 }
 
-void remote_holders::look_again(const queue_port& queue) {
+void remote_holders::look_again(const queue_port& queue, const std::shared_ptr<delivery_permit>& permit) {
   const auto [first, last] = waiting_.equal_range(queue.id);
   const std::vector<std::pair<mailbox_id, consumer_id>> all{first, last};
   waiting_.erase(first, last);
   for (const auto& [mailbox, id] : all) {
     auto& to = holders_.at(id);
-    deliver some{std::exchange(to.waiting, {})};
+    deliver some{std::exchange(to.waiting, {}), permit};
     let_through(some.deliveries);
     if (!some.deliveries.empty()) caf::anon_send(to.client, std::move(some));
   }

@@ -6,25 +6,9 @@
 #include "actors/runtime/run_here.hpp"
 #include "cluster/schema/shared_schema.hpp"
 
-#include <algorithm>
 #include <type_traits>
 
 namespace posthorn::cluster {
-
-namespace {
-
-// A node without a majority, or with a full disk, may never catch up. It goes on with the queues that it knows.
-constexpr std::chrono::seconds schema_wait_max{3};
-
-// Deliveries, confirms and receipts mean the same under every schema.
-bool depends_on_schema(const traffic_item& item) {
-  const auto* news = std::get_if<client_news>(&item);
-  if (news == nullptr)
-    return std::holds_alternative<queue_call>(item) || std::holds_alternative<parcel>(item);
-  return std::holds_alternative<reply>(news->what) || std::holds_alternative<consumer_cancelled>(news->what);
-}
-
-}  // namespace
 
 mailbox_address address_of(const queue_port& proxy) {
   const auto vhost = proxy.origin->vhost.lock();
@@ -32,14 +16,17 @@ mailbox_address address_of(const queue_port& proxy) {
 }
 
 remote_queues::remote_queues(node_context& context, links& to_others, shared_schema& schema)
-    : traffic_way{context, to_others}, schema_{schema}, stand_ins_{*this}, courier_{*this, addresses_} {
+    : traffic_way{context, to_others},
+      schema_{schema},
+      gate_{to_others, schema, [this](node_number from, traffic& come) { take(from, come); }},
+      stand_ins_{*this},
+      courier_{*this, addresses_} {
   proxies_.emplace(static_cast<traffic_way&>(*this));
   network.listen(topic::queues,
-                 {.on_frame = [this](node_number from, const frame& come) { on_frame(from, come); },
+                 {.on_frame = [this](node_number from, const frame& come) { gate_.on_frame(from, come); },
                   .on_up = [this](node_number other) { on_up(other); },
                   .on_down = [this](node_number other) { on_down(other); },
                   .on_room = [this](node_number other) { peers_[other].beyond_window.clear(); }});
-  schema_.on_followed([this] { take_early(); });
 }
 
 void remote_queues::detach() {
@@ -68,10 +55,8 @@ bool remote_queues::is_up(node_number other) const {
 // --- the way ------------------------------------------------------------------------------------------------------
 
 void remote_queues::send(node_number to, std::vector<traffic_item> items) {
-  // A node that has only its store's schema so far names no index.
-  const bool names_index =
-      schema_.followed_index() != 0 && std::any_of(items.begin(), items.end(), depends_on_schema);
-  traffic out{names_index ? schema_.known_index() : 0, std::move(items)};
+  traffic out{0, std::move(items)};
+  gate_.name_index(out);
   if (to == node.number) return network.post([this, to, own = std::move(out)]() mutable { take(to, own); });
   if (!network.is_up(to)) return;
   auto made = frame_of(out);
@@ -105,40 +90,11 @@ void remote_queues::on_down(node_number other) {
     const std::lock_guard guard{mutex_};
     up_.erase(other);
   }
-  // Acknowledgements and confirms that have come still count.
-  for (auto& come : peers_[other].early) take(other, come);
+  gate_.on_down(other);
   peers_.erase(other);
   proxies_->on_down(other);
   stand_ins_.on_down(other);
   courier_.on_down(other);
-}
-
-void remote_queues::on_frame(node_number from, const frame& come) {
-  auto read = traffic_in(come);
-  if (!read) return network.drop(from, read.error().text);
-  auto& early = peers_[from].early;
-  if (!early.empty() || waits_for_schema(*read)) return early.push_back(std::move(*read));
-  take(from, *read);
-}
-
-bool remote_queues::waits_for_schema(const traffic& come) {
-  const auto followed = schema_.followed_index();
-  if (come.schema_index <= followed || followed < overdue_index_) return false;
-  if (awaited_index_ < come.schema_index) {
-    awaited_index_ = come.schema_index;
-    network.after(schema_wait_max, [this, index = awaited_index_] {
-      overdue_index_ = std::max(overdue_index_, index);
-      take_early();
-    });
-  }
-  return true;
-}
-
-void remote_queues::take_early() {
-  for (auto& [from, one] : peers_) {
-    for (; !one.early.empty() && !waits_for_schema(one.early.front()); one.early.pop_front())
-      take(from, one.early.front());
-  }
 }
 
 void remote_queues::take(node_number from, traffic& come) {

@@ -3,16 +3,14 @@
 //   client -> proxy port -> proxies -> link -> stand_ins -> queue, and back the same way
 //   batch  -> outbox     -> courier -> link -> courier   -> queue
 //
-// A frame names the index of the schema that its sender knew, and waits here until this node has come as far.
-//
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
 
 #include "cluster/queues/courier.hpp"
 #include "cluster/queues/proxies.hpp"
+#include "cluster/queues/schema_gate.hpp"
 #include "cluster/queues/stand_ins.hpp"
 
-#include <deque>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -47,29 +45,24 @@ public:
 
 private:
   struct peer {
-    std::deque<traffic> early;                         // the first of them waits for the schema
     std::vector<publish_budget::share> beyond_window;  // publishers wait while the link is behind
   };
 
   void send(node_number to, std::vector<traffic_item> items) override;
   [[nodiscard]] std::shared_ptr<queue_port> find(const mailbox_address& address) const override;
 
-  void on_frame(node_number from, const frame& come);
   void on_up(node_number other);
   void on_down(node_number other);
-  void take_early();
   void take(node_number from, traffic& come);
-  [[nodiscard]] bool waits_for_schema(const traffic& come);
 
   shared_schema& schema_;
+  schema_gate gate_;
   broker* broker_ = nullptr;
   address_book addresses_;
   std::optional<proxies> proxies_;
   stand_ins stand_ins_;
   courier courier_;
   std::map<node_number, peer> peers_;
-  std::uint64_t awaited_index_ = 0;  // a timer is set for it
-  std::uint64_t overdue_index_ = 0;  // no frame waits until the node has come so far
 
   mutable std::mutex mutex_;  // guards `up_`
   std::set<node_number> up_;

@@ -5,6 +5,7 @@
 // Threads   the cluster's.
 #pragma once
 
+#include "cluster/queues/call_passage.hpp"
 #include "cluster/queues/traffic_way.hpp"
 
 #include <map>
@@ -32,18 +33,15 @@ private:
   };
   struct node_clients {
     std::unordered_map<client_key, stand_in> clients;
-    std::unordered_map<limit_key, std::weak_ptr<channel_limit>> limits;  // the queues own these copies
-    std::size_t limits_swept_at = 0;  // so many were left by the last sweep
+    limit_copies limits;
     std::unordered_map<mailbox_id, std::weak_ptr<queue_port>>
         consumed;  // the node has had consumers on these
     std::size_t consumed_swept_at = 0;
   };
 
   stand_in& stand_in_for(node_number from, client_key key);
-  std::shared_ptr<channel_limit> limit_of(node_number from, const queue_call& call);
   void note_consumers(node_number from, const queue_call& call, const std::shared_ptr<queue_port>& queue);
   void pass_on(node_number to, connection_id heard_by, client_news& news);
-  void end(const stand_in& one) const;
 
   traffic_way& way_;
   std::map<node_number, node_clients> nodes_;

@@ -9,6 +9,37 @@ $Cxx.namespace("posthorn::wire");
 struct Traffic {
   schemaIndex @0 :UInt64;  # the receiver waits until it has followed the schema so far
   items @1 :List(Item);  # in order
+  lead @2 :Lead;  # only traffic with replicated mailboxes has this; traffic.hpp says what it means
+
+  struct Lead {
+    group @0 :UInt64;
+    epoch @1 :UInt64;
+    attachment @2 :UInt64;
+    step @3 :UInt8;  # 0: invite, 1: news, 2: end, 3: claim, 4: calls, 5: probe
+    time @4 :Int64;
+    seating @5 :Seating;
+    claimed @6 :List(Claims);
+  }
+  struct Seating {
+    epoch @0 :UInt64;
+    rank @1 :UInt64;
+    seats @2 :List(Seat);
+  }
+  struct Seat {
+    node @0 :UInt64;
+    since @1 :UInt64;
+  }
+  struct Claims {
+    to @0 :Address;
+    holders @1 :List(Holder);
+    answers @2 :List(Answer);
+  }
+  struct Holder {
+    call @0 :Call;  # always a `consume`
+    consumes @1 :Bool;
+    rank @2 :UInt64;
+    held @3 :List(Range);
+  }
 
   struct Item {
     union {
@@ -69,6 +100,9 @@ struct Traffic {
     }
     departedWho @20 :Data;  # a consumer has left, and operators are to know who and why
     departedWhy @21 :Data;
+    incarnation @22 :UInt64;  # these two count publishes; 0: they are not counted
+    heard @23 :UInt64;
+    patient @24 :Bool;  # no client waits for this `awaitErased`
   }
   struct Arrival {
     message @0 :UInt32;
@@ -94,6 +128,7 @@ struct Traffic {
     timeout @6 :Int64 = -1;  # milliseconds; negative: it names none
     exclusive @7 :Bool;
     reading @8 :Reading;  # of a stream
+    answeredByProxy @9 :Bool;
   }
   struct Reading {
     from @0 :UInt8;  # 0: first, 1: last, 2: next, 3: offset, 4: time
@@ -111,6 +146,7 @@ struct Traffic {
       cancelled :group {
         consumer @4 :UInt64;
         tookTooLong @5 :Bool;
+        mayReturn @14 :Bool;
       }
       done @6 :Void;
       refused :group {
@@ -127,6 +163,8 @@ struct Traffic {
         remaining @13 :UInt64;
       }
     }
+    firstOffset @15 :UInt64;
+    rank @16 :UInt64;
   }
   struct Delivery {
     message @0 :UInt32;

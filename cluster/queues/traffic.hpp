@@ -4,9 +4,11 @@
 
 #include "actors/messages.hpp"
 #include "cluster/links/frame.hpp"
+#include "cluster/queues/seating.hpp"
 #include "persist/actor_records.hpp"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -26,6 +28,13 @@ struct mailbox_address {
 using call_message =
     std::variant<publish_batch, arrived, answer_held, consume, cancel_consumer, fetch_message,
                  release_holders, purge_queue, await_erased, inspect_queue, delete_queue, share_limit>;
+// Gives the holder that a request to consume or to fetch enters at its mailbox.
+[[nodiscard]] inline std::optional<consumer_id> holder_made_by(const call_message& request) noexcept {
+  if (const auto* wish = std::get_if<consume>(&request)) return wish->consumer.id;
+  if (const auto* fetch = std::get_if<fetch_message>(&request)) return fetch->holder;
+  return std::nullopt;
+}
+
 struct queue_call {
   mailbox_address to;
   call_message what;
@@ -41,9 +50,11 @@ struct limit_answered {
   limit_key limit{};
   std::uint64_t count = 0;
 };
+using news_message = std::variant<deliver, settled, consumer_cancelled, reply>;
 struct client_news {
   client_key client{};
-  std::variant<deliver, settled, consumer_cancelled, reply> what;
+  news_message what;
+  std::uint64_t rank = 0;  // a leader counts its replies, so that its successor knows the order of consumers
 };
 struct direct_reply {
   std::string address;
@@ -67,9 +78,37 @@ struct parcel {
 using traffic_item =
     std::variant<queue_call, client_gone, limit_answered, client_news, direct_reply, parcel, receipt>;
 
+// One node tells a leader this about one mailbox: see actors/queues/claims.hpp.
+struct mailbox_claims {
+  struct holder {
+    queue_call as;  // holds a `consume`, and no address
+    bool consumes = true;
+    std::uint64_t rank = 0;
+    std::vector<sequence_range> held{};
+  };
+  mailbox_address to;
+  std::vector<holder> holders{};
+  std::vector<held_answer> answers{};
+};
+
+// A leader sends the first three, and the node of the clients the others. A probe asks for news, even if there are none.
+enum class lead_step : std::uint8_t { invite, news, end, claim, calls, probe };
+
+// Traffic with replicated mailboxes belongs to one attachment of a node to a lead (ADR 18).
+struct lead_part {
+  group_id group{};  // 0: the mailboxes are not replicated
+  std::uint64_t epoch = 0, attachment = 0;
+  lead_step step = lead_step::invite;
+  // The clients' node says what its clock shows. The leader says until when, by that clock, deliveries may go out, or 0.
+  std::int64_t time = 0;
+  std::optional<seating> seated{};
+  std::vector<mailbox_claims> claimed{};  // they take effect before the items
+};
+
 struct traffic {
   std::uint64_t schema_index = 0;
   std::vector<traffic_item> items;
+  lead_part lead{};
 };
 
 // An envelope that several items have is in the frame once.

@@ -17,6 +17,7 @@ public:
     traffic out;
     const auto whole = read_frame<Traffic>(from_, [&](Traffic::Reader root) {
       out = {root.getSchemaIndex(), all<traffic_item>(root.getItems())};
+      if (root.hasLead()) out.lead = get(root.getLead());
     });
     if (!whole) return whole.error();
     if (fault_ != nullptr) return corrupted(std::string{"a frame has "} + fault_);
@@ -82,6 +83,7 @@ private:
         {{r.getId()}, r.getPrefetch(), r.getAcknowledges(), r.getCredit(), r.getPriority(), r.getWeight()},
         r.getExclusive()};
     if (r.getTimeout() >= 0) out.consumer.timeout = std::chrono::milliseconds{r.getTimeout()};
+    out.consumer.is_answered_by_proxy = r.getAnsweredByProxy();
     if (r.hasReading()) out.reading = std::make_shared<const stream_reading>(get(r.getReading()));
     return out;
   }
@@ -90,7 +92,8 @@ private:
     using Call = Traffic::Call;
     const auto token = r.getToken();
     switch (r.which()) {
-      case Call::PUBLISH: return publish_batch{{}, {}, all<arrival>(r.getPublish())};
+      case Call::PUBLISH:
+        return publish_batch{{}, {}, all<arrival>(r.getPublish()), {{}, r.getIncarnation(), r.getHeard()}};
       case Call::ARRIVE: return arrived{{}, all<arrival>(r.getArrive())};
       case Call::ANSWER:
         return answer_held{all<held_answer>(r.getAnswer().getAnswers()),
@@ -101,7 +104,7 @@ private:
         return fetch_message{{}, {}, token, {r.getFetch().getHolder()}, r.getFetch().getAcknowledges()};
       case Call::RELEASE: return release_holders{all<consumer_id>(r.getRelease())};
       case Call::PURGE: return purge_queue{{}, token};
-      case Call::AWAIT_ERASED: return await_erased{{}, token};
+      case Call::AWAIT_ERASED: return await_erased{{}, token, r.getPatient()};
       case Call::INSPECT: return inspect_queue{{}, token};
       case Call::REMOVE:
         return delete_queue{{}, token, r.getRemove().getIfUnused(), r.getRemove().getIfEmpty()};
@@ -113,15 +116,19 @@ private:
     return {};
   }
 
-  decltype(client_news::what) message_in(Traffic::News::Reader r) {
+  news_message message_in(Traffic::News::Reader r) {
     using News = Traffic::News;
     const auto token = r.getToken();
     switch (r.which()) {
       case News::DELIVER: return deliver{all<delivery>(r.getDeliver())};
       case News::SETTLED: return settled{all<settlement>(r.getSettled())};
-      case News::CANCELLED:
-        return consumer_cancelled{{r.getCancelled().getConsumer()}, r.getCancelled().getTookTooLong()};
-      case News::DONE: return reply{token, done{}};
+      case News::CANCELLED: {
+        // A queue that gets a new port takes back all that is held.
+        const auto told = r.getCancelled();
+        return consumer_cancelled{
+            {told.getConsumer()}, told.getTookTooLong(), told.getMayReturn(), told.getMayReturn()};
+      }
+      case News::DONE: return reply{token, done{}, r.getFirstOffset()};
       case News::REFUSED:
         return reply{token, refusal{up_to(refusal::kind::internal_error, r.getRefused().getWhy()),
                                     text_of(r.getRefused().getText())}};
@@ -138,23 +145,44 @@ private:
     return {};
   }
 
+  queue_call get(Traffic::Call::Reader r) {
+    return {get(r.getTo()),
+            message_in(r),
+            {r.getClient()},
+            {r.getLimit()},
+            r.getLimitMost(),
+            text_of(r.getDepartedWho()),
+            text_of(r.getDepartedWhy())};
+  }
+
+  static seating::seat get(Traffic::Seat::Reader r) { return {{r.getNode()}, r.getSince()}; }
+  seating get(Traffic::Seating::Reader r) {
+    return {r.getEpoch(), r.getRank(), all<seating::seat>(r.getSeats())};
+  }
+  mailbox_claims::holder get(Traffic::Holder::Reader r) {
+    if (!r.getCall().isConsume()) fault_ = "a claim without a consumer";
+    return {get(r.getCall()), r.getConsumes(), r.getRank(), all<sequence_range>(r.getHeld())};
+  }
+  mailbox_claims get(Traffic::Claims::Reader r) {
+    return {get(r.getTo()), all<mailbox_claims::holder>(r.getHolders()), all<held_answer>(r.getAnswers())};
+  }
+  lead_part get(Traffic::Lead::Reader r) {
+    lead_part out{
+        {r.getGroup()}, r.getEpoch(), r.getAttachment(), up_to(lead_step::probe, r.getStep()), r.getTime()};
+    if (r.hasSeating()) out.seated = get(r.getSeating());
+    out.claimed = all<mailbox_claims>(r.getClaimed());
+    return out;
+  }
+
   traffic_item get(Traffic::Item::Reader r) {
     using Item = Traffic::Item;
     switch (r.which()) {
-      case Item::CALL: {
-        const auto call = r.getCall();
-        return queue_call{get(call.getTo()),
-                          message_in(call),
-                          {call.getClient()},
-                          {call.getLimit()},
-                          call.getLimitMost(),
-                          text_of(call.getDepartedWho()),
-                          text_of(call.getDepartedWhy())};
-      }
+      case Item::CALL: return get(r.getCall());
       case Item::CLIENT_GONE: return client_gone{{r.getClientGone()}};
       case Item::LIMIT_ANSWERED:
         return limit_answered{{r.getLimitAnswered().getLimit()}, r.getLimitAnswered().getCount()};
-      case Item::NEWS: return client_news{{r.getNews().getClient()}, message_in(r.getNews())};
+      case Item::NEWS:
+        return client_news{{r.getNews().getClient()}, message_in(r.getNews()), r.getNews().getRank()};
       case Item::DIRECT_REPLY:
         return direct_reply{text_of(r.getDirectReply().getAddress()),
                             message_at(r.getDirectReply().getMessage())};

@@ -26,6 +26,7 @@ public:
     auto out = make_frame<Traffic>([&](Traffic::Builder root) {
       root.setSchemaIndex(what.schema_index);
       put_all(root.initItems(size(what.items)), what.items);
+      if (what.lead.group != group_id{}) put(root.initLead(), what.lead);
     });
     out.envelopes = std::move(envelopes_);
     return out;
@@ -113,7 +114,11 @@ private:
 
   // --- calls ---
 
-  void put(Call to, const publish_batch& m) { put_all(to.initPublish(size(m.messages)), m.messages); }
+  void put(Call to, const publish_batch& m) {
+    put_all(to.initPublish(size(m.messages)), m.messages);
+    to.setIncarnation(m.count.incarnation);
+    to.setHeard(m.count.heard);
+  }
   void put(Call to, const arrived& m) { put_all(to.initArrive(size(m.unstored)), m.unstored); }
   void put(Call to, const answer_held& m) {
     auto both = to.initAnswer();
@@ -130,6 +135,7 @@ private:
     consumer.setWeight(m.consumer.weight);
     if (m.consumer.timeout) consumer.setTimeout(m.consumer.timeout->count());
     consumer.setExclusive(m.exclusive);
+    consumer.setAnsweredByProxy(m.consumer.is_answered_by_proxy);
     if (m.reading) put(consumer.initReading(), *m.reading);
   }
   static void put(Call to, const cancel_consumer& m) { to.setCancel(m.consumer.value); }
@@ -140,7 +146,10 @@ private:
   }
   static void put(Call to, const release_holders& m) { put_ids(to.initRelease(size(m.holders)), m.holders); }
   static void put(Call to, const purge_queue&) { to.setPurge(); }
-  static void put(Call to, const await_erased&) { to.setAwaitErased(); }
+  static void put(Call to, const await_erased& m) {
+    to.setPatient(m.is_patient);
+    to.setAwaitErased();
+  }
   static void put(Call to, const inspect_queue&) { to.setInspect(); }
   static void put(Call to, const delete_queue& m) {
     auto remove = to.initRemove();
@@ -159,9 +168,11 @@ private:
     auto cancelled = to.initCancelled();
     cancelled.setConsumer(m.consumer.value);
     cancelled.setTookTooLong(m.took_too_long);
+    cancelled.setMayReturn(m.may_return);
   }
   void put(News to, const reply& m) {
     to.setToken(m.token);
+    to.setFirstOffset(m.first_offset);
     put(to, m.what);
   }
   static void put(News to, const done&) { to.setDone(); }
@@ -185,10 +196,41 @@ private:
     got.setRemaining(m.remaining);
   }
 
+  // --- leads ---
+
+  static void put(Traffic::Seat::Builder to, const seating::seat& one) {
+    to.setNode(one.node.value);
+    to.setSince(one.since);
+  }
+  void put(Traffic::Holder::Builder to, const mailbox_claims::holder& one) {
+    put(to.initCall(), one.as);
+    to.setConsumes(one.consumes);
+    to.setRank(one.rank);
+    put_all(to.initHeld(size(one.held)), one.held);
+  }
+  void put(Traffic::Claims::Builder to, const mailbox_claims& one) {
+    put(to.initTo(), one.to);
+    put_all(to.initHolders(size(one.holders)), one.holders);
+    put_all(to.initAnswers(size(one.answers)), one.answers);
+  }
+  void put(Traffic::Lead::Builder to, const lead_part& lead) {
+    to.setGroup(lead.group.value);
+    to.setEpoch(lead.epoch);
+    to.setAttachment(lead.attachment);
+    to.setStep(static_cast<std::uint8_t>(lead.step));
+    to.setTime(lead.time);
+    put_all(to.initClaimed(size(lead.claimed)), lead.claimed);
+    if (!lead.seated) return;
+    auto seated = to.initSeating();
+    seated.setEpoch(lead.seated->epoch);
+    seated.setRank(lead.seated->rank);
+    put_all(seated.initSeats(size(lead.seated->seats)), lead.seated->seats);
+  }
+
   // --- items ---
 
-  void put(Item to, const queue_call& item) {
-    auto call = to.initCall();
+  void put(Item to, const queue_call& item) { put(to.initCall(), item); }
+  void put(Call call, const queue_call& item) {
     put(call.initTo(), item.to);
     call.setClient(item.client.value);
     call.setLimit(item.limit.value);
@@ -213,6 +255,7 @@ private:
   void put(Item to, const client_news& item) {
     auto news = to.initNews();
     news.setClient(item.client.value);
+    news.setRank(item.rank);
     put(news, item.what);
   }
   void put(Item to, const direct_reply& item) {
