@@ -26,7 +26,7 @@ void queue_traffic::close(channel_traffic& c) {
   std::unordered_map<mailbox_id, std::pair<queue_ptr, release_holders>> by_queue;
   for (auto& h : c.holders) {
     if (!h.in_use || h.takes_replies()) continue;
-    auto& entry = by_queue[h.queue->id];
+    auto& entry = by_queue[port_key(*h.queue)];
     entry.first = h.queue;
     entry.second.holders.push_back(h.id);
     holders_.erase(h.id);
@@ -111,10 +111,19 @@ void queue_traffic::answer(channel_traffic& c, const delivery_ledger::entry& e, 
   remove_if_idle(c, e.holder);
 }
 
+void queue_traffic::return_unsent(const delivery& d) {
+  const auto* to = find(d.to);
+  if (to == nullptr) return;
+  auto& holder = to->channel->holders[to->index];
+  owe_credit(holder, d.message->footprint());
+  ++holder.held_count;
+  answer(*to->channel, {.holder = to->index, .at = d.at}, outcome::released);
+}
+
 // --- sending ------------------------------------------------------------------------------------------------------
 
 queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
-  const auto [found, added] = parcel_index_.try_emplace(queue->id, parcel_count_);
+  const auto [found, added] = parcel_index_.try_emplace(port_key(*queue), parcel_count_);
   if (!added) return parcels_[found->second];
   if (parcel_count_ == parcels_.size()) parcels_.emplace_back();
   auto& p = parcels_[parcel_count_++];

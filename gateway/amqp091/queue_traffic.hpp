@@ -33,6 +33,11 @@
 
 namespace posthorn::amqp091 {
 
+// A queue that becomes replicated keeps its id, and has two ports for a while. This key tells them apart.
+[[nodiscard]] inline mailbox_id port_key(const queue_definition& queue) noexcept {
+  return {queue.id.value | std::uint64_t{queue.group != group_id{}} << 63U};
+}
+
 // A consumer, or all that a channel fetched from one queue with basic.get.
 struct channel_holder {
   consumer_id id{};
@@ -161,6 +166,8 @@ public:
                                                   outcome how);
   // Gathers the answer to a delivery that has left the ledger.
   void answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how);
+  // Gathers the return of a delivery that the client has not got, and of its credit.
+  void return_unsent(const delivery& d);
 
   // So many bytes for this consumer were handed to the socket.
   void owe_credit(channel_holder& holder, std::size_t bytes) {
@@ -213,7 +220,7 @@ private:
   static constexpr std::size_t parcels_per_turn = 128;
 
   parcel& parcel_for(const queue_ptr& queue) {
-    if (parcel_count_ != 0 && parcels_[parcel_count_ - 1].queue->id == queue->id)
+    if (parcel_count_ != 0 && port_key(*parcels_[parcel_count_ - 1].queue) == port_key(*queue))
       return parcels_[parcel_count_ - 1];
     return find_parcel(queue);
   }

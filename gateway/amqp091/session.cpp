@@ -404,6 +404,11 @@ bool session::ask_vhost(channel& c, method_id about, bool no_wait,
 }
 
 void session::on(reply& message) {
+  if ((message.token & entered_again) != 0) [[unlikely]] {
+    if (std::holds_alternative<refusal>(message.what))
+      on(consumer_cancelled{{message.token ^ entered_again}});
+    return;
+  }
   if (committing_ != nullptr) [[unlikely]] {
     // Each queue that had answers of the transaction says that they are written.
     if (message.token != requests_.last_token()) return;
@@ -544,6 +549,7 @@ void session::answer(const request& r, reply& message) {
     case packed(id_of<method::tx_commit>): return answer_with(method::tx_commit_ok{});
     case packed(id_of<method::basic_qos>): return answer_with(method::basic_qos_ok{});
     case packed(id_of<method::basic_cancel>): {
+      return_withheld(c->holders[r.holder].id);
       c->holders[r.holder].consuming = false;
       c->consumers.erase(r.name);
       traffic_.remove_if_idle(*c, r.holder);

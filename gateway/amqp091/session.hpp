@@ -30,6 +30,7 @@
 #include "gateway/amqp091/requests.hpp"
 #include "gateway/amqp091/server_context.hpp"
 #include "gateway/amqp091/wire.hpp"
+#include "gateway/amqp091/withheld_deliveries.hpp"
 #include "gateway/client_report.hpp"
 
 #include <cstddef>
@@ -175,6 +176,12 @@ private:
   bool limit_channel(channel& c, std::uint16_t most);
   void on_fetched(channel& c, const request& r, const fetched& answer);
   void end_consumer(channel& c, std::uint32_t index);
+  void send_deliveries(const std::vector<delivery>& all);
+  void withhold(deliver& message);
+  // The consumer is about to end: the deliveries that are withheld from it go back.
+  void return_withheld(consumer_id of);
+  // The consumer's queue has a new port. False: it does not go on there.
+  bool enter_again(channel& c, channel_holder& holder);
   void look_at_headers(const channel_holder& holder, const delivery& d, std::size_t size);
 
   // --- publishing: session_publish.cpp ---
@@ -250,6 +257,7 @@ private:
   topology_ptr snapshot_;  // while a chunk of input is handled
 
   queue_traffic traffic_;
+  withheld_deliveries withheld_;
   std::unordered_map<std::uint16_t, std::unique_ptr<channel>> channels_;
   std::uint16_t closed_last_ = 0;  // a channel that the client closed, and cannot have heard of it
   buffer refusals_;                // frames that `refuse_later` holds back

@@ -28,6 +28,19 @@ std::span<const std::byte> shown(const channel_holder& holder, const delivery& d
   return changed ? std::as_bytes(std::span{*changed}) : properties;
 }
 
+consumer_spec spec_of(const channel_holder& holder, const field_table& arguments) {
+  consumer_spec spec;
+  spec.id = holder.id;
+  spec.prefetch = holder.no_ack ? 0 : holder.prefetch;
+  spec.acknowledges = !holder.no_ack;
+  spec.credit = holder.window;
+  const auto wishes = wishes_of(arguments);
+  spec.priority = wishes.priority;
+  spec.weight = wishes.weight;
+  spec.timeout = wishes.timeout;
+  return spec;
+}
+
 // The part of a content header's payload that stands before the properties.
 constexpr std::size_t content_header_size = 12;
 
@@ -57,7 +70,7 @@ bool session::limit_channel(channel& c, std::uint16_t most) {
     for (auto& h : c.holders) {
       if (!h.in_use || !channel::may_share_limit(h)) continue;
       h.shares_limit = true;
-      auto& entry = by_queue[h.queue->id];
+      auto& entry = by_queue[port_key(*h.queue)];
       entry.first = h.queue;
       entry.second.push_back(h.id);
     }
@@ -131,15 +144,7 @@ bool session::on(channel& c, const method::basic_consume& m) {
   holder.consuming = true;
   holder.shares_limit = c.limit != nullptr && channel::may_share_limit(holder);
   holder.window = traffic_.next_window();
-  consumer_spec spec;
-  spec.id = holder.id;
-  spec.prefetch = m.no_ack ? 0 : prefetch;
-  spec.acknowledges = !m.no_ack;
-  spec.credit = holder.window;
-  const auto wishes = wishes_of(*arguments);
-  spec.priority = wishes.priority;
-  spec.weight = wishes.weight;
-  spec.timeout = wishes.timeout;
+  const auto spec = spec_of(holder, *arguments);
   const bool shares_limit = holder.shares_limit;
   const auto index = traffic_.add(c, std::move(holder));
   c.consumers.emplace(tag, index);
@@ -195,7 +200,7 @@ bool session::on(channel& c, const method::basic_get& m) {
   std::uint32_t index = 0;
   for (; index < c.holders.size(); ++index) {
     const auto& h = c.holders[index];
-    if (h.in_use && !h.is_lost && h.tag.empty() && h.queue->id == (*queue)->id) break;
+    if (h.in_use && !h.is_lost && h.tag.empty() && port_key(*h.queue) == port_key(**queue)) break;
   }
   if (index == c.holders.size()) {
     channel_holder made;
@@ -309,12 +314,37 @@ void session::look_at_headers(const channel_holder& holder, const delivery& d, s
 }
 
 void session::on(deliver& message) {
-  worker_.turn.spend(message.deliveries.size());
+  if (message.permit && (!withheld_.empty() || message.permit->at(server_.node.context().now()) !=
+                                                   delivery_permit::state::valid)) [[unlikely]]
+    return withhold(message);
+  send_deliveries(message.deliveries);
+}
+
+void session::withhold(deliver& message) {
+  withheld_.add(std::move(message));
+  // A message that wants no answer has left its queue already, and the readers of a stream take nothing from each other.
+  send_deliveries(withheld_.take_if([this](const delivery& d) {
+    const auto* to = traffic_.find(d.to);
+    return to == nullptr || to->channel->holders[to->index].no_ack ||
+           to->channel->holders[to->index].tells_offsets;
+  }));
+  const auto decided = withheld_.take_decided(server_.node.context().now(), self_);
+  for (const auto& d : decided.revoked) traffic_.return_unsent(d);
+  send_deliveries(decided.valid);
+}
+
+void session::return_withheld(consumer_id of) {
+  for (const auto& d : withheld_.take_if([of](const delivery& one) { return one.to == of; }))
+    traffic_.return_unsent(d);
+}
+
+void session::send_deliveries(const std::vector<delivery>& all) {
+  worker_.turn.spend(all.size());
   const queue_traffic::holder_position* to = nullptr;
   consumer_id last{};
   const bool traced = is_traced();
   std::optional<std::string> changed;
-  for (auto& d : message.deliveries) {
+  for (const auto& d : all) {
     if (d.to != last) {
       to = traffic_.find(d.to);
       last = d.to;
@@ -351,6 +381,7 @@ void session::on(const consumer_cancelled& message) {
   const auto* found = traffic_.find(message.consumer);
   if (found == nullptr) return;
   auto& c = static_cast<channel&>(*found->channel);
+  if (message.may_return && enter_again(c, c.holders[found->index])) return;
   if (message.is_lost) c.holders[found->index].is_lost = true;
   const bool is_known_to_cancel = terms_.wants_cancel_notify || c.holders[found->index].cancels;
   if (!message.took_too_long || is_known_to_cancel) return end_consumer(c, found->index);
@@ -363,11 +394,30 @@ void session::on(const consumer_cancelled& message) {
                        {});
 }
 
+// The messages that it held went back. Its answers to them count at the new port as long as nobody else has got them.
+bool session::enter_again(channel& c, channel_holder& holder) {
+  if (c.tx != nullptr && c.tx->at() == transaction::step::writing) c.tx->refuse();
+  const auto where = vhost_->snapshot();
+  const auto* queue = where->find_queue(holder.queue->name);
+  if (queue == nullptr || (*queue)->id != holder.queue->id || !(*queue)->port) return false;
+  send_gathered();
+  holder.queue = *queue;
+  const auto arguments = decode_table(std::as_bytes(std::span{holder.arguments}));
+  if (!holder.consuming || holder.cancels || !arguments) return false;
+  holder.credit_owed = 0;
+  posthorn::consume wanted{self_, id_, entered_again | holder.id.value, spec_of(holder, *arguments),
+                           holder.exclusive};
+  if (holder.shares_limit) wanted.limit = c.limit;
+  port_of(**queue).post(std::move(wanted));
+  return true;
+}
+
 // The queue is gone, or sends this consumer nothing more, and the client hears so once. From then on, the consumer's tag is
 // free; the deliveries that it holds can still be answered [amqp 40].
 void session::end_consumer(channel& c, std::uint32_t index) {
   auto& holder = c.holders[index];
   if (!holder.consuming) return;
+  return_withheld(holder.id);
   holder.consuming = false;
   if (!holder.cancels) tell_departure(c, holder, "it answered too late, or lost its permission");
   c.consumers.erase(holder.tag);
