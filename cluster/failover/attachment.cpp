@@ -1,0 +1,113 @@
+#include "cluster/failover/attachment.hpp"
+
+#include "cluster/queues/call_passage.hpp"
+
+#include <algorithm>
+
+namespace posthorn::cluster {
+
+attachment::attachment(failover_way& way, group_id group) : way_{way}, group_{group} { make_permit(); }
+
+void attachment::claim(node_number leader, const lead_part& invitation, std::vector<mailbox_claims> claimed) {
+  end();
+  leader_ = leader;
+  epoch_ = invitation.epoch;
+  number_ = invitation.attachment;
+  send(lead_step::claim, {0, {}, {.seated = seating_, .claimed = std::move(claimed)}});
+}
+
+bool attachment::take_seat(seating told) {
+  const bool is_kept = told.since(way_.node.number) == seating_.since(way_.node.number);
+  seating_ = std::move(told);
+  is_seated_ = true;
+  if (is_kept) return true;
+  permit_->revoke();
+  make_permit();
+  // Answers that have waited are about messages which their holders have lost.
+  std::erase_if(gathered_.items,
+                [](const traffic_item& item) { return !std::holds_alternative<queue_call>(item); });
+  for (auto& item : gathered_.items) {
+    if (auto* held = std::get_if<answer_held>(&std::get<queue_call>(item).what)) held->answers.clear();
+  }
+  return false;
+}
+
+void attachment::note_rank(std::uint64_t rank) noexcept { seating_.rank = std::max(seating_.rank, rank); }
+
+void attachment::end() {
+  leader_.reset();
+  is_seated_ = is_probing_ = false;
+  gathered_ = {};
+  permit_->set_end(0);
+}
+
+// --- calls --------------------------------------------------------------------------------------------------------
+
+void attachment::call(queue_port& to, call_message what) {
+  if (leader_) gathered_.items.emplace_back(call_to(to, std::move(what)));
+}
+
+publish_batch& attachment::batch_for(queue_port& to) {
+  auto& items = gathered_.items;
+  const auto* last = items.empty() ? nullptr : std::get_if<queue_call>(&items.back());
+  // The id of an actor is only the hash of its name.
+  if (last == nullptr || !std::holds_alternative<publish_batch>(last->what) || last->to.id != to.id ||
+      last->to.name != to.origin->name)
+    call(to, publish_batch{});
+  return std::get<publish_batch>(std::get<queue_call>(items.back()).what);
+}
+
+void attachment::answer_late(const queue_port& to, std::vector<held_answer> answers) {
+  if (leader_) gathered_.lead.claimed.push_back({address_of(to), {}, std::move(answers)});
+}
+
+void attachment::add(limit_answered answered) {
+  if (leader_) gathered_.items.emplace_back(answered);
+}
+
+void attachment::send_gathered() {
+  if (is_seated_ && (!gathered_.items.empty() || !gathered_.lead.claimed.empty()))
+    send(lead_step::calls, std::exchange(gathered_, {}));
+}
+
+void attachment::send(lead_step step, traffic what) {
+  what.lead.group = group_;
+  what.lead.epoch = epoch_;
+  what.lead.attachment = number_;
+  what.lead.step = step;
+  what.lead.time = way_.node.now();
+  way_.send(*leader_, std::move(what));
+}
+
+// --- the permit ---------------------------------------------------------------------------------------------------
+
+// The links outlive every connection, and run nothing once this is gone.
+void attachment::make_permit() {
+  permit_ = std::make_shared<delivery_permit>([this, &network = way_.network](const connection_actor& by) {
+    network.post([this, by] {
+      waiting_.emplace(by.id(), by);
+      wake_waiting();
+    });
+  });
+}
+
+bool attachment::is_permitted() const {
+  return permit_->at(way_.node.now()) == delivery_permit::state::valid;
+}
+
+void attachment::probe() {
+  if (is_seated_ && !std::exchange(is_probing_, true)) send(lead_step::probe, {});
+}
+
+void attachment::renew(std::int64_t end) {
+  is_probing_ = false;
+  permit_->set_end(end);
+  if (!waiting_.empty()) wake_waiting();
+}
+
+void attachment::wake_waiting() {
+  if (!is_permitted()) return probe();
+  for (const auto& [id, one] : std::exchange(waiting_, {})) caf::anon_send(one, deliver{{}, permit_});
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,113 @@
+#include "cluster/failover/failover.hpp"
+
+#include "actors/runtime/run_here.hpp"
+#include "cluster/failover/group_proxy.hpp"
+#include "cluster/failover/lead_guests.hpp"
+#include "cluster/queues/schema_gate.hpp"
+
+#include <map>
+#include <set>
+
+namespace posthorn::cluster {
+
+// Hands each event to the proxy or the lead of its group.
+class failover::sides {
+public:
+  using posted = std::vector<proxied_message>;
+
+  sides(node_context& node, links& network, shared_schema& schema, journal_groups& groups, group_leads& leads)
+      : gate_{network, schema, [this](node_number from, traffic& come) { take(from, come); }},
+        way_{node,  network, groups,
+             leads, gate_,   [this](node_number to, traffic what) { send(to, std::move(what)); }},
+        posted_{
+            std::make_shared<intake<posted>>(network, [this](std::vector<posted>& all) { on_posted(all); })} {
+    network.listen(topic::failover,
+                   {.on_frame = [this](node_number from, const frame& come) { gate_.on_frame(from, come); },
+                    .on_up = [this](node_number other) { on_up(other); },
+                    .on_down = [this](node_number other) { on_down(other); },
+                    .on_refused = [this](node_number other) { on_refused(other); }});
+    groups.listen({.on_lease = [this](group_id group) { on_lease(group); }});
+    leads.listen({.on_begun = [this](group_id group, std::uint64_t epoch) { on_begun(group, epoch); },
+                  .on_ended = [this](group_id group) { on_ended(group); }});
+  }
+
+  void forward(posted messages) { posted_->add(std::move(messages)); }
+  void detach() {
+    posted_->close();
+    proxies_.clear();
+    leads_.clear();
+  }
+
+private:
+  group_proxy& proxy_of(group_id group) { return proxies_.try_emplace(group, way_, group).first->second; }
+
+  void on_posted(std::vector<posted>& all) {
+    std::set<group_id> touched;
+    for (auto& messages : all) {
+      for (auto& one : messages) {
+        touched.insert(one.to->group);
+        proxy_of(one.to->group).forward(one);
+      }
+    }
+    for (const auto group : touched) proxy_of(group).send_gathered();
+  }
+
+  void send(node_number to, traffic what) {
+    if (to == way_.node.number)
+      return way_.network.post([this, to, own = std::move(what)]() mutable { take(to, own); });
+    gate_.name_index(what);
+    way_.network.send(to, topic::failover, frame_of(what));
+  }
+
+  void take(node_number from, traffic& come) {
+    if (come.lead.group == group_id{}) return way_.network.drop(from, "a frame names no journal group");
+    if (come.lead.step < lead_step::claim) return proxy_of(come.lead.group).on(from, come);
+    const run_here mailboxes{way_.node.system};
+    if (const auto found = leads_.find(come.lead.group); found != leads_.end()) found->second->on(from, come);
+  }
+
+  void on_up(node_number other) {
+    up_.insert(other);
+    for (const auto& [group, lead] : leads_) lead->invite(other);
+  }
+  void on_down(node_number other) {
+    up_.erase(other);
+    gate_.on_down(other);
+    for (auto& [group, proxy] : proxies_) proxy.on_down(other);
+    for (const auto& [group, lead] : leads_) lead->dismiss(other);
+  }
+  void on_refused(node_number other) {
+    for (const auto& [group, lead] : leads_) lead->on_refused(other);
+  }
+
+  void on_begun(group_id group, std::uint64_t epoch) {
+    const auto& lead = leads_[group] = std::make_shared<lead_guests>(way_, group, epoch);
+    lead->invite(way_.node.number);
+    for (const auto other : up_) lead->invite(other);
+    lead->await_claims();
+  }
+  void on_lease(group_id group) {
+    if (const auto found = leads_.find(group); found != leads_.end()) found->second->on_lease();
+  }
+  void on_ended(group_id group) {
+    if (const auto lead = leads_.extract(group)) lead.mapped()->on_ended();
+  }
+
+  schema_gate gate_;
+  failover_way way_;
+  const std::shared_ptr<intake<posted>> posted_;
+  std::set<node_number> up_;
+  std::map<group_id, group_proxy>
+      proxies_;  // none ends while the thread runs, since its numbers must only grow
+  std::map<group_id, std::shared_ptr<lead_guests>> leads_;
+};
+
+failover::failover(node_context& node, links& network, shared_schema& schema, journal_groups& groups,
+                   group_leads& leads)
+    : sides_{std::make_unique<sides>(node, network, schema, groups, leads)} {}
+failover::~failover() = default;
+
+void failover::forward(std::vector<proxied_message> messages) { sides_->forward(std::move(messages)); }
+void failover::detach() { sides_->detach(); }
+
+}  // namespace posthorn::cluster

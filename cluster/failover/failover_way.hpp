@@ -1,0 +1,25 @@
+// The clients' side and the leader's side reach each other, and the rest of their node, through this.
+//
+// Threads   the cluster's.
+#pragma once
+
+#include "actors/node_context.hpp"
+#include "cluster/groups/journal_groups.hpp"
+#include "cluster/leads/group_leads.hpp"
+#include "cluster/queues/schema_gate.hpp"
+
+#include <functional>
+
+namespace posthorn::cluster {
+
+struct failover_way {
+  node_context& node;
+  links& network;
+  journal_groups& groups;
+  group_leads& leads;
+  const schema_gate& gate;
+  // The receiver may be this node itself, and never gets the traffic within the call.
+  std::function<void(node_number to, traffic what)> send;
+};
+
+}  // namespace posthorn::cluster

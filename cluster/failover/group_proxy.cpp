@@ -1,0 +1,250 @@
+#include "cluster/failover/group_proxy.hpp"
+
+#include "actors/queues/removed_queue.hpp"
+
+namespace posthorn::cluster {
+
+namespace {
+
+constexpr std::chrono::milliseconds proxy_tick{50};
+// A node takes the time of an election to miss the majority. With these ticks, a publish is still refused within 2 s.
+constexpr std::uint64_t ticks_without_majority_max = 6;
+constexpr std::uint64_t ticks_without_leader_max = std::chrono::seconds{8} / proxy_tick;
+// The question whether answers are committed may cost a batch, while keeping them costs a few ranges.
+constexpr std::uint64_t ticks_between_questions = 4;
+constexpr std::chrono::seconds refusal_warning_pause{30};
+
+// The claims tell a later leader what came of these requests, so they need none now.
+bool needs_no_leader(const call_message& request) noexcept {
+  return std::holds_alternative<cancel_consumer>(request) || std::holds_alternative<share_limit>(request);
+}
+
+}  // namespace
+
+// --- to the mailboxes ---------------------------------------------------------------------------------------------
+
+// Requests travel. An operator's orders do not: the management API carries them to the leader.
+template <class Message>
+void group_proxy::take(const port_ptr& to, Message& message) {
+  if constexpr (requires { message.token; }) {
+    // A request without an asker only changes the copy of a limit.
+    if (!message.from) return lead_.call(*to, message);
+    const auto own = std::exchange(message.token, publishes_.skip_number());
+    ask(message.token, {message.from, own, to, message});
+  } else {
+    removed_queue{to->described + " on this node"}(message);
+  }
+}
+
+void group_proxy::ask(request_token token, open_request request) {
+  holders_.on_request(request.to, request.what);
+  request.is_in_doubt =
+      std::holds_alternative<await_erased>(request.what) && holders_.take_doubt(request.client);
+  if (lead_.is_seated() && (!refuses() || needs_no_leader(request.what)))
+    lead_.call(*request.to, request.what);
+  requests_.emplace(token, std::move(request));
+}
+
+void group_proxy::take(const port_ptr& to, publish_batch& message) {
+  if (message.messages.empty()) return;
+  const auto size_before = publishes_.size();
+  auto& run = publishes_.add({std::move(message.from), to}, to->id, std::move(message.messages));
+  // The budget soon forgets the publishes of a client that has gone, but they still wait here.
+  auto& budget = way_.node.publishes;
+  if (size_before > budget.max()) run.sender.excess = {budget, publishes_.size() - size_before};
+  if (lead_.is_seated() && !refuses()) send(run);
+}
+
+// Nobody waits for events and copies of messages, so nothing else would bound them.
+void group_proxy::take(const port_ptr& to, arrived& message) {
+  const auto leader = lead_.leader();
+  if (lead_.is_seated() && (leader == way_.node.number || way_.network.has_room(*leader, topic::failover))) {
+    lead_.call(*to, std::move(message));
+  } else {
+    way_.node.counters.unroutable->inc(static_cast<std::int64_t>(message.unstored.size()));
+  }
+}
+
+void group_proxy::forward(proxied_message& message) {
+  std::visit([&](auto& what) { this->take(message.to, what); }, message.what);
+}
+
+void group_proxy::send(const kept_publishes<sender>::run& run) {
+  auto& batch = lead_.batch_for(*run.sender.to);
+  if (batch.messages.empty())
+    batch.count = {way_.node.number, way_.node.incarnation, publishes_.heard(run.to)};
+  run.copy_open(batch.messages);
+}
+
+void group_proxy::send_open() {
+  const auto& runs = publishes_.runs();
+  auto run = runs.begin();
+  std::vector<request_token> orphans;
+  for (const auto& [token, request] : requests_) {
+    for (; run != runs.end() && run->first < token; ++run) send(run->second);
+    if (holders_.is_orphan(request.what)) {
+      orphans.push_back(token);
+    } else {
+      lead_.call(*request.to, request.what);
+    }
+  }
+  for (; run != runs.end(); ++run) send(run->second);
+  for (const auto token : orphans)
+    on_reply({token, refusal{refusal::kind::not_found, "the channel is closed"}});
+}
+
+void group_proxy::send_gathered() {
+  if (refuses()) refuse_open();
+  lead_.send_gathered();
+  const bool is_idle = publishes_.runs().empty() && requests_.empty() && !holders_.keeps_answers() &&
+                       ticks_without_majority_ == 0 && ticks_without_leader_ == 0;
+  if (!is_idle && !std::exchange(is_ticking_, true)) way_.network.after(proxy_tick, [this] { on_tick(); });
+}
+
+// --- from the leader ----------------------------------------------------------------------------------------------
+
+void group_proxy::on(node_number from, traffic& come) {
+  if (come.lead.step == lead_step::invite) {
+    if (lead_.is_outdated(come.lead)) return;
+    detach();
+    return lead_.claim(from, come.lead, holders_.make_claims());
+  }
+  if (!lead_.is_meant(from, come.lead)) return;
+  if (come.lead.step == lead_step::end) return detach();
+  if (come.lead.seated) on_seating(std::move(*come.lead.seated));
+  if (lead_.is_seated()) on_news(come);
+  send_gathered();
+}
+
+void group_proxy::on_down(node_number node) {
+  if (lead_.leader() == node) detach();
+}
+
+void group_proxy::detach() {
+  lead_.end();
+  unpermitted_.clear();
+}
+
+void group_proxy::on_seating(seating told) {
+  const bool was_seated = lead_.is_seated();
+  if (!lead_.take_seat(std::move(told))) {
+    holders_.on_claims_refused();
+    for (auto& [token, request] : requests_)
+      request.is_in_doubt = std::holds_alternative<await_erased>(request.what);
+  }
+  if (was_seated) return;
+  ticks_without_majority_ = ticks_without_leader_ = 0;
+  send_open();
+}
+
+// A settlement is true whenever it comes. All else keeps its order among the deliveries.
+void group_proxy::on_news(traffic& come) {
+  if (come.lead.time > 0) lead_.renew(come.lead.time);
+  for (auto& item : come.items) {
+    auto* news = std::get_if<client_news>(&item);
+    if (news == nullptr) continue;
+    if (const auto* told = std::get_if<settled>(&news->what)) {
+      on_settled(told->settlements);
+    } else {
+      unpermitted_.push_back(std::move(*news));
+    }
+  }
+  if (unpermitted_.empty()) return;
+  if (!lead_.is_permitted()) return lead_.probe();
+  for (auto& news : std::exchange(unpermitted_, {})) {
+    if (auto* some = std::get_if<deliver>(&news.what)) {
+      holders_.on(*some);
+    } else if (const auto* cancelled = std::get_if<consumer_cancelled>(&news.what)) {
+      holders_.on(*cancelled);
+    } else {
+      on_reply(std::move(std::get<reply>(news.what)), news.rank);
+    }
+  }
+}
+
+void group_proxy::on_settled(const std::vector<settlement>& all) {
+  std::map<caf::actor_id, std::pair<connection_actor, settled>> by_client;
+  for (const auto& one : all) {
+    publishes_.settle(one.first, one.last, one.rejected,
+                      [&](const sender& of, const std::vector<settlement>& told) {
+                        if (!of.client) return;
+                        // A queue that goes while a publish is pending counts as one that has it [amqp 26].
+                        const bool rejected =
+                            one.rejected && (source_of(of.to->id) == id_source::name || !of.to->is_closed());
+                        auto& [client, out] = by_client[of.client.id()];
+                        client = of.client;
+                        for (const auto& part : told)
+                          out.settlements.push_back({part.by, part.first, part.last, rejected});
+                      });
+  }
+  for (auto& [id, one] : by_client) caf::anon_send(one.first, std::move(one.second));
+}
+
+void group_proxy::on_reply(reply told, std::uint64_t rank) {
+  const auto open = requests_.extract(told.token);
+  if (open.empty()) return holders_.on_committed(told.token);
+  const auto& request = open.mapped();
+  lead_.note_rank(rank);
+  holders_.on_reply(request.what, told, rank);
+  if (auto* no = std::get_if<refusal>(&told.what)) {
+    // A transaction takes `not_found` for a queue that is gone with all that it had.
+    if (std::holds_alternative<await_erased>(request.what) && !request.to->is_closed())
+      no->why = refusal::kind::resource_error;
+  } else if (request.is_in_doubt) {
+    told.what = refusal{refusal::kind::resource_error, "this node was cut off from the leader of " +
+                                                           request.to->described +
+                                                           ": the messages may be delivered again"};
+  }
+  told.token = request.token;
+  caf::anon_send(request.client, std::move(told));
+}
+
+// --- without a leader ---------------------------------------------------------------------------------------------
+
+void group_proxy::on_tick() {
+  is_ticking_ = false;
+  const bool is_served = lead_.is_permitted();
+  const bool has_majority = is_served || way_.groups.hears_majority(group_);
+  const bool has_leader =
+      is_served ||
+      (lead_.is_seated() && (lead_.leader() == way_.node.number || way_.groups.hears(*lead_.leader())));
+  ticks_without_majority_ = has_majority ? 0 : ticks_without_majority_ + 1;
+  // A majority that has just come back gets its time for an election.
+  ticks_without_leader_ = has_leader || !has_majority ? 0 : ticks_without_leader_ + 1;
+  if (!has_majority) lead_.probe();  // the leader may hear more nodes than this one does
+  if (++tick_count_ % ticks_between_questions == 0 && lead_.is_seated())
+    holders_.ask_for_commits([this] { return publishes_.skip_number(); });
+  send_gathered();
+}
+
+bool group_proxy::refuses() const noexcept {
+  return ticks_without_majority_ >= ticks_without_majority_max ||
+         ticks_without_leader_ >= ticks_without_leader_max;
+}
+
+std::string group_proxy::why_refused(const queue_port& to) const {
+  return std::string{"this node reaches "} +
+         (ticks_without_majority_ != 0 ? "no majority of the replicas" : "no leader") + " of " +
+         to.described + ": use another node, or see 'posthorn cluster status' for those that are down";
+}
+
+void group_proxy::refuse_open() {
+  if (const auto now = way_.network.now(); !publishes_.runs().empty() && now >= next_warning_) {
+    next_warning_ = now + refusal_warning_pause;
+    way_.node.log(
+        node_context::severity::warning,
+        "publishes are refused, because " + why_refused(*publishes_.runs().begin()->second.sender.to));
+  }
+  on_settled({{{}, 0, UINT64_MAX, true}});
+  while (!requests_.empty()) {
+    const auto& [token, request] = *requests_.begin();
+    if (needs_no_leader(request.what)) {
+      if (!lead_.is_seated()) lead_.call(*request.to, request.what);  // claims may be under way
+      on_reply({token, done{}});
+    } else {
+      on_reply({token, refusal{refusal::kind::resource_error, why_refused(*request.to)}});
+    }
+  }
+}
+
+}  // namespace posthorn::cluster

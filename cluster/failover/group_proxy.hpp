@@ -1,0 +1,81 @@
+// The clients' side of the way to the mailboxes of one journal group. It keeps publishes and requests until they are answered,
+// and sends them again, in order, to each lead to which it is attached. It refuses them when no leader is to be expected.
+//
+// Limits    the budget for publishes, the requests of a connection and the credit of consumers bound what is kept.
+// Threads   the cluster's. It has a timer only while something is open.
+#pragma once
+
+#include "actors/other_nodes.hpp"
+#include "cluster/failover/group_holders.hpp"
+#include "cluster/failover/kept_publishes.hpp"
+
+#include <chrono>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace posthorn::cluster {
+
+class group_proxy {
+public:
+  group_proxy(failover_way& way, group_id group)
+      : way_{way}, group_{group}, lead_{way, group}, holders_{way, lead_} {}
+
+  // `send_gathered` follows, after any number of these.
+  void forward(proxied_message& message);
+  void send_gathered();
+  void on(node_number from, traffic& come);
+  void on_down(node_number node);
+
+private:
+  using port_ptr = std::shared_ptr<queue_port>;
+
+  struct sender {
+    connection_actor client;
+    port_ptr to;
+    publish_budget::share excess{};
+  };
+  struct open_request {
+    connection_actor client;
+    request_token token = 0;  // the client's own
+    port_ptr to;
+    call_message what;
+    bool is_in_doubt = false;  // it waits for acknowledgements that may not have counted
+  };
+
+  template <class Message>
+  void take(const port_ptr& to, Message& message);
+  void take(const port_ptr& to, publish_batch& message);
+  void take(const port_ptr& to, arrived& message);
+  void take(const port_ptr& to, answer_held& message) { holders_.answer(to, std::move(message)); }
+  void take(const port_ptr& to, release_holders& message) { holders_.release(to, std::move(message)); }
+  void ask(request_token token, open_request request);
+  void send(const kept_publishes<sender>::run& run);
+  void send_open();
+
+  void on_seating(seating told);
+  void on_news(traffic& come);
+  void on_settled(const std::vector<settlement>& all);
+  void on_reply(reply told, std::uint64_t rank = 0);
+  void detach();
+
+  void on_tick();
+  [[nodiscard]] bool refuses() const noexcept;
+  void refuse_open();
+  [[nodiscard]] std::string why_refused(const queue_port& to) const;
+
+  failover_way& way_;
+  const group_id group_;
+  attachment lead_;
+  group_holders holders_;
+  kept_publishes<sender> publishes_;
+  std::map<request_token, open_request> requests_;  // their tokens are counted together with the publishes
+  std::vector<client_news> unpermitted_;  // these came too late for their permit, and wait for the next
+
+  // Time is counted in ticks, so that a node which stood still does not take that for the silence of others.
+  bool is_ticking_ = false;
+  std::uint64_t tick_count_ = 0, ticks_without_majority_ = 0, ticks_without_leader_ = 0;
+  std::chrono::milliseconds next_warning_{0};
+};
+
+}  // namespace posthorn::cluster

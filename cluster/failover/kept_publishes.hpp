@@ -1,0 +1,95 @@
+// The publishes of a node's clients that the mailboxes of one group have not settled. One counter numbers them all, so a number
+// also tells the mailbox, and a mailbox without unsettled publishes takes no memory.
+//
+// Threads   a plain value.
+#pragma once
+
+#include "mailbox/mailbox_commands.hpp"
+#include "mailbox/mailbox_effects.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+namespace posthorn::cluster {
+
+template <class Sender>
+class kept_publishes {
+public:
+  // One client has sent these to one mailbox together.
+  struct run {
+    Sender sender;
+    mailbox_id to{};
+    std::uint64_t first = 0;
+    std::vector<arrival> messages;  // they have their client's numbers, and no envelope once they are settled
+    std::size_t open_count = 0;
+
+    // Appends those that are not settled, under the node's numbers.
+    void copy_open(std::vector<arrival>& out) const {
+      if (out.empty()) out.reserve(open_count);
+      for (std::size_t i = 0; i < messages.size(); ++i) {
+        if (messages[i].message) out.push_back({messages[i].message, {}, first + i});
+      }
+    }
+  };
+
+  // Gives a number that no publish has, for a request that stands in order among them.
+  [[nodiscard]] std::uint64_t skip_number() noexcept { return ++last_; }
+
+  // There is at least one message.
+  run& add(Sender sender, mailbox_id to, std::vector<arrival> messages) {
+    const auto first = last_ + 1;
+    const auto count = messages.size();
+    last_ += count;
+    for (const auto& one : messages) size_ += one.message->footprint();
+    firsts_.emplace(to, first);
+    return runs_
+        .emplace_hint(runs_.end(), last_, run{std::move(sender), to, first, std::move(messages), count})
+        ->second;
+  }
+
+  // Calls `tell(sender, settlements)` with the client's numbers, for each run that has unsettled publishes in the range.
+  template <class Tell>
+  void settle(std::uint64_t first, std::uint64_t last, bool rejected, Tell&& tell) {
+    for (auto at = runs_.lower_bound(first); at != runs_.end() && at->second.first <= last;) {
+      auto& one = at->second;
+      std::vector<settlement> told;
+      for (auto n = std::max(first, one.first); n <= std::min(last, at->first); ++n) {
+        auto& publish = one.messages[n - one.first];
+        if (!publish.message) continue;
+        size_ -= publish.message->footprint();
+        publish.message.reset();
+        --one.open_count;
+        if (!told.empty() && told.back().by == publish.from && told.back().last + 1 == publish.number) {
+          ++told.back().last;
+        } else {
+          told.push_back({publish.from, publish.number, publish.number, rejected});
+        }
+      }
+      if (!told.empty()) tell(one.sender, told);
+      if (one.open_count == 0) firsts_.erase({one.to, one.first});
+      at = one.open_count == 0 ? runs_.erase(at) : std::next(at);
+    }
+  }
+
+  // No number up to this one goes to the mailbox again.
+  [[nodiscard]] std::uint64_t heard(mailbox_id of) const {
+    const auto oldest = firsts_.lower_bound({of, 0});
+    return oldest != firsts_.end() && oldest->first == of ? oldest->second - 1 : last_;
+  }
+  // Each run stands under its last number.
+  [[nodiscard]] const std::map<std::uint64_t, run>& runs() const noexcept { return runs_; }
+  // The envelopes take so many bytes.
+  [[nodiscard]] std::size_t size() const noexcept { return size_; }
+
+private:
+  std::map<std::uint64_t, run> runs_;
+  std::set<std::pair<mailbox_id, std::uint64_t>> firsts_;
+  std::uint64_t last_ = 0;
+  std::size_t size_ = 0;
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,171 @@
+#include "cluster/failover/lead_guests.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// Claims are awaited for the time of an election. It is counted in looks, so that a leader which is busy blames nobody.
+constexpr std::chrono::milliseconds claims_look_pause{10};
+constexpr std::uint64_t claims_look_count_max = 100;
+constexpr std::chrono::milliseconds early_calls_pause{20};
+
+}  // namespace
+
+lead_guests::lead_guests(failover_way& way, group_id group, std::uint64_t epoch)
+    : way_{way},
+      group_{group},
+      epoch_{epoch},
+      news_{std::make_shared<intake<heard_news>>(way.network, [this](auto& all) { on_news(all); })} {}
+
+lead_guest* lead_guests::find(node_number node, std::uint64_t attachment) {
+  const auto found = guests_.find(node);
+  return found != guests_.end() && found->second.number() == attachment ? &found->second : nullptr;
+}
+
+void lead_guests::invite(node_number node) {
+  dismiss(node);
+  const auto number = ++last_attachment_;
+  guests_.try_emplace(node, way_, node, lead_part{group_, epoch_, number, lead_step::invite},
+                      [news = news_, node, number](news_message what) {
+                        news->add({node, number, std::move(what)});
+                      });
+}
+
+void lead_guests::dismiss(node_number node) {
+  const auto guest = guests_.extract(node);
+  if (gathering_) {
+    gathering_->shown.erase(node);
+    gathering_->claimed.erase(node);
+  }
+  if (seating_.since(node) == 0) return;
+  seating_.remove(node);
+  tell_seating();
+  guest.mapped().release_all();
+}
+
+void lead_guests::on(node_number from, traffic& come) {
+  auto* guest = come.lead.epoch == epoch_ ? find(from, come.lead.attachment) : nullptr;
+  if (guest == nullptr) return;
+  const bool is_claim = come.lead.step == lead_step::claim;
+  if (is_claim == (seating_.since(from) != 0) || is_claim != come.lead.seated.has_value())
+    return way_.network.drop(from, "it does not keep to the order of claims and calls");
+  guest->note_time(come.lead.time);
+  if (is_claim) return on_claim(from, *guest, come.lead);
+  guest->take(come);
+  guest->send_gathered();
+  if (guest->has_early_calls()) retry_later();
+}
+
+void lead_guests::retry_later() {
+  if (std::exchange(is_retry_due_, true)) return;
+  way_.network.after(early_calls_pause, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->is_retry_due_ = false;
+    for (auto& [node, guest] : self->guests_) {
+      guest.retry_early_calls();
+      if (guest.has_early_calls()) self->retry_later();
+    }
+  });
+}
+
+void lead_guests::on_refused(node_number node) {
+  if (const auto found = guests_.find(node); found != guests_.end()) found->second.on_refused();
+}
+
+void lead_guests::on_claim(node_number from, lead_guest& guest, lead_part& claim) {
+  if (gathering_) {
+    gathering_->shown[from] = std::move(*claim.seated);
+    gathering_->claimed[from] = std::move(claim.claimed);
+    return open_if_ready();
+  }
+  seating_.add(from, *claim.seated);
+  guest.take_late(claim.claimed);
+  tell_seating();
+}
+
+void lead_guests::on_lease() {
+  if (gathering_) return open_if_ready();
+  // A killed node is down only seconds later. Should it live after all, it finds the new invitation in its session.
+  const auto gone =
+      std::find_if(seating_.seats.begin(), seating_.seats.end(),
+                   [this](const seating::seat& one) { return guests_.at(one.node).is_given_up(); });
+  if (gone != seating_.seats.end()) invite(gone->node);
+  send_gathered();
+}
+
+void lead_guests::on_ended() {
+  for (auto& [node, guest] : guests_) guest.send_end();
+}
+
+// --- opening ------------------------------------------------------------------------------------------------------
+
+void lead_guests::await_claims() {
+  way_.network.after(claims_look_pause, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self || !self->gathering_) return;
+    if (++self->gathering_->look_count < claims_look_count_max) self->await_claims();
+    self->open_if_ready();
+  });
+}
+
+void lead_guests::open_if_ready() {
+  if (way_.groups.lease_end(group_) <= way_.network.now()) return;
+  const bool is_patient = gathering_->look_count < claims_look_count_max;
+  for (const auto& [node, guest] : guests_) {
+    if (gathering_->shown.contains(node)) continue;
+    if (node == way_.node.number || way_.gate.holds_back(node) || (is_patient && way_.groups.hears(node)))
+      return;
+  }
+  open(*std::exchange(gathering_, std::nullopt));
+}
+
+void lead_guests::open(const gathering& all) {
+  seating_ = seating::following(epoch_, all.shown);
+  std::map<mailbox_id, std::shared_ptr<claims>> gathered;
+  // The consumers of a node that once lost its seat came anew when it got the present one.
+  std::multimap<std::tuple<mailbox_id, std::uint64_t, std::uint64_t>, claims::holder> in_order;
+  for (const auto& [node, claimed] : all.claimed) {
+    const auto since = seating_.since(node);
+    const bool is_kept = since == all.shown.at(node).since(node);
+    for (const auto& one : claimed) {
+      auto& its = gathered[one.to.id];
+      if (!its) its = std::make_shared<claims>();
+      its->answers.insert(its->answers.end(), one.answers.begin(), one.answers.end());
+      for (const auto& holder : one.holders) {
+        in_order.emplace(std::tuple{one.to.id, std::max(since, holder.rank), holder.rank},
+                         guests_.at(node).receive(holder, is_kept));
+      }
+    }
+  }
+  for (auto& [key, holder] : in_order) gathered.at(std::get<0>(key))->holders.push_back(std::move(holder));
+  way_.leads.open(group_, std::move(gathered));
+  for (const auto& [node, claimed] : all.claimed) {
+    for (const auto& one : claimed) guests_.at(node).enter(one);
+  }
+  tell_seating();
+}
+
+// --- news ---------------------------------------------------------------------------------------------------------
+
+void lead_guests::on_news(std::vector<heard_news>& all) {
+  for (auto& one : all) {
+    const auto rank = std::holds_alternative<reply>(one.what) ? ++seating_.rank : 0;
+    if (auto* guest = find(one.node, one.attachment)) guest->tell(client_news{{}, std::move(one.what), rank});
+  }
+  send_gathered();
+}
+
+void lead_guests::tell_seating() {
+  for (const auto& seat : seating_.seats) guests_.at(seat.node).tell(seating_);
+  send_gathered();
+}
+
+void lead_guests::send_gathered() {
+  for (auto& [node, guest] : guests_) guest.send_gathered();
+}
+
+}  // namespace posthorn::cluster
