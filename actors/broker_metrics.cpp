@@ -2,6 +2,7 @@
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
+#include "actors/queues/working_port.hpp"
 #include "actors/runtime/metrics_text.hpp"
 
 #include <algorithm>
@@ -130,10 +131,10 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
     });
     snapshot->for_each_queue([&](const queue_ptr& queue) {
       // A queue counts at its home only, so that the nodes of a cluster add up.
-      if (queue->of_actor || (queue->port && port_of(*queue).is_proxy())) {
+      if (queue->of_actor || (queue->port && working_port { *queue } -> is_proxy())) {
         --queues;
       } else if (queue->port) {
-        all.add(port_of(*queue));
+        all.add(*working_port{*queue});
       }
     });
   }

@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queue_problems.hpp"
 #include "actors/queues/queue.hpp"
+#include "actors/queues/working_port.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "persist/lock_file.hpp"
 
@@ -91,7 +92,8 @@ std::vector<problem> broker::actor_problems() const {
     }
   }
   auto out = node.problems.by_reason();
-  for (const auto& queue : node.actors->dead_letter_queues()) {
+  for (const auto& port : node.actors->dead_letter_queues()) {
+    const working_port queue{*port};
     const auto count = queue->ready.load(std::memory_order_relaxed);
     if (count == 0 || queue->is_proxy()) continue;
     out.push_back({problem_kind::dead_letters, queue->origin->name,

@@ -4,6 +4,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/working_port.hpp"
 #include "mailbox/readable_text.hpp"
 
 #include <algorithm>
@@ -125,10 +126,13 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
                 piled_queues& out) {
   std::optional<std::unordered_set<std::string>> targets;
   within.for_each_queue([&](const queue_ptr& queue) {
-    if (!queue->port || queue->of_actor || port_of(*queue).is_proxy()) return;
-    const auto& port = port_of(*queue);
+    if (!queue->port || queue->of_actor) return;
+    const working_port working{*queue};
+    if (working->is_proxy()) return;
+    const auto& port = *working;
     const auto ready = port.ready.load(std::memory_order_relaxed);
-    if (ready == 0 || port.stream || port.known_figures() == nullptr || told.contains(&port)) return;
+    if (ready == 0 || port.stream || port.known_figures() == nullptr || told.contains(&port_of(*queue)))
+      return;
     const auto add = [&](problem_kind what, std::int64_t since) {
       out[what].push_back({&within, queue.get(), ready, since});
     };
@@ -158,7 +162,8 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
 
 std::string reason_of_piled(const node_context& node, problem_kind what, const piled_queue& one,
                             std::int64_t now) {
-  const auto& port = port_of(*one.queue);
+  const working_port working{*one.queue};
+  const auto& port = *working;
   const auto waiting = counted_things(one.ready, "message") + (one.ready == 1 ? " waits" : " wait");
   if (what == problem_kind::dead_letters) return "other queues gave up messages, which wait to be looked at";
   if (what == problem_kind::stuck) {
@@ -167,7 +172,11 @@ std::string reason_of_piled(const node_context& node, problem_kind what, const p
            rough_time((now - one.since) / 1000);
   }
   if (what == problem_kind::nobody_takes) {
-    const auto last = port.last_consumer.load();
+    auto last = port.last_consumer.load();
+    // This node's clients leave their word at the proxy of a replicated queue.
+    if (const auto own = port_of(*one.queue).last_consumer.load(); own && (!last || last->at < own->at))
+      last = own;
+    if (!last && port.is_replicated()) return waiting + "; it has no consumer";
     if (!last) return waiting + "; it has had no consumer since the node started";
     return waiting + "; its last consumer, " + last->who + ", left " + rough_time((now - last->at) / 1000) +
            " ago: " + last->why;

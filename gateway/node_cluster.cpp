@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
+#include "cluster/groups/journal_groups.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/peers/cluster_metrics.hpp"
 #include "gateway/peers/surveys.hpp"
@@ -45,6 +46,7 @@ struct node_cluster::state {
   peers::surveys surveys{running, questions, members};
   std::vector<door> doors;
   std::multimap<node_number, std::function<void(const result<void>&)>> forgetting;
+  std::map<group_id, std::function<void(const result<void>&)>> handing_over;
   std::atomic<std::int64_t> survey_began_at{0}, survey_ended_at{0};
 };
 
@@ -120,6 +122,7 @@ void node_cluster::state::on_doors_changed() {
 void node_cluster::state::end_questions() {
   questions.end_all(std::nullopt, "is not waited for, because this door closes");
   for (const auto& [who, done] : std::exchange(forgetting, {})) done(overloaded("this door closes"));
+  for (const auto& [group, done] : std::exchange(handing_over, {})) done(overloaded("this door closes"));
 }
 
 void node_cluster::state::gather_clients(std::vector<client_report> own,
@@ -245,6 +248,20 @@ void node_cluster::forget(node_number who, std::function<void(const result<void>
     if (its->forgetting.count(who) > 1) return;
     its->part.network().post(
         [&group = its->part.group(), who, on_outcome] { group.remove(who, on_outcome); });
+  });
+}
+
+void node_cluster::hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) {
+  const auto on_outcome = [its = state_.get(), at = state_->desk, group](const result<void>& outcome) {
+    at->post([its, group, outcome] {
+      if (const auto waiting = its->handing_over.extract(group)) waiting.mapped()(outcome);
+    });
+  };
+  state_->desk->post([its = state_.get(), group, to, done = std::move(done), on_outcome] {
+    if (!its->handing_over.emplace(group, done).second)
+      return done(overloaded("the lead is being handed over already: ask again in a moment"));
+    its->part.network().post(
+        [&groups = its->part.groups(), group, to, on_outcome] { groups.hand_over(group, to, on_outcome); });
   });
 }
 

@@ -58,6 +58,7 @@ public:
   void add_clients(std::vector<client_report> own,
                    std::function<void(std::vector<client_report>)> answer) override;
   void forget(node_number who, std::function<void(const result<void>&)> done) override;
+  void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) override;
 
 private:
   struct state;

@@ -2,6 +2,8 @@
 
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
+#include "actors/queues/working_port.hpp"
+#include "actors/replication.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "gateway/queue_page.hpp"
 #include "mailbox/field_table.hpp"
@@ -76,9 +78,11 @@ http::queue_summary summary_of(const queue_definition& queue, const std::string&
     out.state = "starting";
     return out;
   }
-  if (!queue.of_actor && port_of(queue).is_quorum) out.type = "quorum";
-  if (!queue.of_actor && port_of(queue).stream) {
-    const auto& figures = *port_of(queue).stream;
+  const working_port port{queue};
+  out.group = queue.group.value;
+  if (!queue.of_actor && port->is_quorum) out.type = "quorum";
+  if (!queue.of_actor && port->stream) {
+    const auto& figures = *port->stream;
     out.type = "stream";
     out.stream =
         http::stream_summary{value_of(figures.segments), value_of(figures.first_offset),
@@ -88,7 +92,7 @@ http::queue_summary summary_of(const queue_definition& queue, const std::string&
     out.type = actor_type;
     out.state = "asleep";
   } else {
-    add_counts(out, port_of(queue));
+    add_counts(out, *port);
   }
   return out;
 }
@@ -96,15 +100,21 @@ http::queue_summary summary_of(const queue_definition& queue, const std::string&
 // Nothing: it lives on this node.
 std::optional<node_number> other_home_of(const queue_definition& queue, const node_context& node) {
   if (node.others == nullptr) return std::nullopt;
-  const auto home = queue.of_actor ? node.actors->home_of_actor(queue.name) : home_of(queue.id);
+  auto home = queue.of_actor ? node.actors->home_of_actor(queue.name) : home_of(queue.id);
+  if (const auto leader = queue.group == group_id{} ? std::nullopt : node.groups->leader_of(queue.group))
+    home = leader;
   return home == node.number ? std::nullopt : home;
 }
 
-void add_home(http::queue_summary& out, const queue_definition& queue, const node_context& node) {
+bool is_queue_down(const queue_definition& queue, const node_context& node) {
+  if (node.others != nullptr && queue.group != group_id{}) return !node.groups->leader_of(queue.group);
   const auto home = other_home_of(queue, node);
-  if (!home) return;
-  out.node = node.others->name_of(*home);
-  if (!node.others->is_up(*home)) out.state = "down";
+  return home && !node.others->is_up(*home);
+}
+
+void add_home(http::queue_summary& out, const queue_definition& queue, const node_context& node) {
+  if (const auto home = other_home_of(queue, node)) out.node = node.others->name_of(*home);
+  if (is_queue_down(queue, node)) out.state = "down";
 }
 
 // Adds the policies that apply to the queue. As long as there are no policies, nothing is looked up.
@@ -224,8 +234,7 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
   const auto state = [&](const queue_page::entry& one, const queue_port* awake) -> std::string_view {
     if (awake != nullptr) return state_of(problems, awake->path);
     if (one.queue->of_actor) return "asleep";
-    const auto home = other_home_of(*one.queue, running.context());
-    if (home && !running.context().others->is_up(*home)) return "down";
+    if (is_queue_down(*one.queue, running.context())) return "down";
     return some_are_given_up ? state_of(problems, path_of(one.vhost, one.name)) : "running";
   };
   queue_page page{which, *rules, running.context().now(), state};
@@ -308,7 +317,7 @@ void add_queue_totals(broker& running, const std::function<bool(std::string_view
       out.consumers += value_of(numbers.consumers);
     };
     sweep_queues(*snapshot, [&](const queue_ptr& queue) {
-      if (!queue->of_actor && queue->port) add(port_of(*queue));
+      if (!queue->of_actor && queue->port) add(*working_port{*queue});
     });
     if (port->name() == actors_vhost_name)
       each_awake_actor(running, [&](const std::string&, const queue_port& actor) { add(actor); });
@@ -333,7 +342,9 @@ http::vhost_totals_summary totals_of_vhost(broker& running, std::string_view vho
   if (!port) return out;
   const auto now = running.context().now();
   sweep_queues(*port->snapshot(), [&](const queue_ptr& queue) {
-    const auto* const figures = queue->of_actor || !queue->port ? nullptr : port_of(*queue).known_figures();
+    if (queue->of_actor || !queue->port) return;
+    const working_port working{*queue};
+    const auto* const figures = working->known_figures();
     if (figures == nullptr) return;
     const auto numbers = figures->numbers();
     const auto rates = figures->rates(now);

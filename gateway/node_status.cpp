@@ -4,9 +4,11 @@
 #include "actors/health_history.hpp"
 #include "actors/node_events.hpp"
 #include "actors/node_numbers.hpp"
+#include "actors/queues/working_port.hpp"
 #include "actors/runtime/metrics_text.hpp"
 #include "actors/runtime/processors.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "gateway/http/groups.hpp"
 #include "gateway/http/members.hpp"
 #include "gateway/node_actors.hpp"
 #include "gateway/node_metrics.hpp"
@@ -81,14 +83,20 @@ std::optional<http::broker_view::listed_queues> node_status::list_queues(
     std::optional<std::string_view> vhost, range which) const {
   broker* const running = broker_;
   if (running == nullptr) return listed_queues{};
-  return posthorn::list_queues(*running, node_name_, vhost, which);
+  auto out = posthorn::list_queues(*running, node_name_, vhost, which);
+  if (!out || cluster_ == nullptr) return out;
+  const auto now = cluster_->summary();
+  for (auto& queue : out->queues) http::add_replicas(queue, now);
+  return out;
 }
 
 std::optional<http::queue_summary> node_status::show_queue(std::string_view vhost,
                                                            std::string_view name) const {
   broker* const running = broker_;
   if (running == nullptr) return std::nullopt;
-  return posthorn::show_queue(*running, node_name_, vhost, name);
+  auto out = posthorn::show_queue(*running, node_name_, vhost, name);
+  if (out && out->group != 0 && cluster_ != nullptr) http::add_replicas(*out, cluster_->summary());
+  return out;
 }
 
 http::node_summary node_status::overview(const std::function<bool(std::string_view)>& is_seen) const {
@@ -288,7 +296,7 @@ http::node_summary node_status::own_share(const broker& running) const {
   out.queues = 0;
   for (const auto& vhost : running.vhosts()) {
     vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor && running.context().is_home(queue->id)) ++out.queues;
+      if (!queue->of_actor && queue->port && !working_port { *queue } -> is_proxy()) ++out.queues;
     });
   }
   return out;

@@ -1,6 +1,7 @@
 #include "gateway/node_streams.hpp"
 
 #include "actors/queues/queue_port.hpp"
+#include "actors/queues/working_port.hpp"
 #include "mailbox/stream_arguments.hpp"
 
 #include <algorithm>
@@ -15,7 +16,7 @@ result<std::vector<loaded_message>> load_from_stream(const queue_port& port, std
   const auto first = std::max(offset, port.stream->first_offset.load());
   const auto next = port.stream->next_offset.load();
   if (first >= next) return std::vector<loaded_message>{};
-  return port.origin->journal.load(
+  return port.origin->node.journal->load(
       port.id,
       {.where = {{first + 1}, {next}}, .count_max = count_max, .size_max = size_max, .may_find_none = true});
 }
@@ -36,9 +37,10 @@ std::int64_t node_streams::age_at(const queue_port& port, std::uint64_t offset) 
 
 std::optional<http::stream_report> node_streams::describe(const queue_definition& queue,
                                                           std::size_t readers_max) const {
-  if (queue.of_actor || !queue.port || !port_of(queue).stream || port_of(queue).is_proxy())
-    return std::nullopt;
-  const auto& port = port_of(queue);
+  if (queue.of_actor || !queue.port || !port_of(queue).stream) return std::nullopt;
+  const working_port working{queue};
+  if (working->is_proxy()) return std::nullopt;
+  const auto& port = *working;
   http::stream_report out;
   out.first_offset = port.stream->first_offset;
   out.next_offset = port.stream->next_offset;
@@ -58,7 +60,8 @@ std::optional<http::stream_report> node_streams::describe(const queue_definition
 
 // The times of a stream never go back, so the search halves.
 result<std::uint64_t> node_streams::offset_at(const queue_definition& stream, std::int64_t date) const {
-  const auto& port = port_of(stream);
+  const working_port working{stream};
+  const auto& port = *working;
   const auto time = port.origin->node.clock.time_of(date);
   std::uint64_t low = port.stream->first_offset, high = port.stream->next_offset;
   while (low < high) {
@@ -77,7 +80,8 @@ result<std::uint64_t> node_streams::offset_at(const queue_definition& stream, st
 result<std::vector<http::stream_entry>> node_streams::read(const queue_definition& stream,
                                                            std::uint64_t offset,
                                                            std::size_t count_max) const {
-  const auto& port = port_of(stream);
+  const working_port working{stream};
+  const auto& port = *working;
   const auto found = load_from_stream(port, offset, count_max);
   if (!found) return found.error();
   std::vector<http::stream_entry> out;

@@ -1,6 +1,7 @@
 #include "gateway/queue_page.hpp"
 
 #include "actors/durable/actor_registry.hpp"
+#include "actors/queues/working_port.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -122,7 +123,8 @@ void queue_page::offer(std::string_view vhost, std::string_view name, const queu
   if (end_ == 0) return;
   entry one{0, vhost, name, queue};
   if (key_of_)
-    one.key = key_of_(queue, queue != nullptr && !queue->of_actor && queue->port ? &port_of(*queue) : awake);
+    one.key =
+        key_of_(queue, queue != nullptr && !queue->of_actor && queue->port ? &*working_port{*queue} : awake);
   if (!text_field_.empty())
     one.text = text_field_ == "state" ? state_of_(one, awake) : text_key_of(one, text_field_, rules_);
   if (is_cut_ && !comes_before(one, kept_[end_ - 1])) return;

@@ -5,6 +5,7 @@
 #include "actors/node_events.hpp"
 #include "actors/queues/repair_order.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/working_port.hpp"
 
 #include <algorithm>
 #include <string>
@@ -86,10 +87,12 @@ void erase_bin_entry(broker& node, const message_bin::claim& which, std::functio
   const auto where = vhost ? vhost->snapshot() : nullptr;
   const auto* queue = where ? where->find_queue(entry->queue) : nullptr;
   if (queue != nullptr && (*queue)->id == entry->mailbox) {
+    const working_port port{**queue};
+    if (port->is_proxy()) return done(overloaded(port->described + " gets another leader: try again"));
     auto answer = [which, done = std::move(done)](const result<repair_outcome>& outcome) {
       done(outcome ? result<void>{} : outcome.error());
     };
-    return post_repair(port_of(**queue), erase_binned{std::move(*entry)}, std::move(answer));
+    return post_repair(*port, erase_binned{std::move(*entry)}, std::move(answer));
   }
   // The queue is deleted, so that no actor writes for its mailbox any more.
   write_batch erasure;

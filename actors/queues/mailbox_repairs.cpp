@@ -10,11 +10,15 @@ mailbox_repairs::~mailbox_repairs() {
 }
 
 void mailbox_repairs::add(std::shared_ptr<repair_order> order) {
-  if (const auto* wanted = std::get_if<look_into>(&order->what))
-    return order->answer(repair_outcome{look(*wanted)});
-  if (const auto* through = std::get_if<write_through>(&order->what); through && through->with_transient)
-    of_.box.store_ready();
+  // A look is open, too, while it reads: the lead may end then.
+  const auto& what = order->what;
   open_.push_back({std::move(order), {of_.port.last_sequence.load(std::memory_order_relaxed)}});
+  if (const auto* wanted = std::get_if<look_into>(&what)) {
+    open_.back().order->answer(repair_outcome{look(*wanted)});
+    return open_.pop_back();
+  }
+  if (const auto* through = std::get_if<write_through>(&what); through && through->with_transient)
+    of_.box.store_ready();
 }
 
 message_page mailbox_repairs::look(const look_into& order) const {

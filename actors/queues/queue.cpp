@@ -7,6 +7,7 @@
 #include "actors/queues/mailbox_actor.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/simulation.hpp"
+#include "persist/replicas.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -26,6 +27,7 @@ public:
     if (!records_) return;
     requests_ = std::make_unique<led_requests>(port);
     had_consumer_ = records_->had_consumer();
+    if (!recovered.binned.empty()) list_bin();
   }
 
   void begin(worker_actor::pointer self, bool after_failure) override {
@@ -328,6 +330,7 @@ private:
       self_->send(w.from, reply{w.token, messages_removed{count}});
     answer_cancellations();
     if (requests_) requests_->answer_as_removed();
+    unlist_bin();
     remove();
   }
 
@@ -383,6 +386,19 @@ private:
         holder, which, [this](const load_request& request) { return writer_.load(request); }, node_.now());
   }
 
+  // The node's bin lists the entries of the queues that it leads.
+  void list_bin() {
+    const auto entries = node_.store.replicas().bin_of(port_.id);
+    if (!entries)
+      return node_.on_fatal("cannot read from the store: " + port_.described + ": " + entries.error().text);
+    node_.bin.remove_all_of(port_.id);
+    for (const auto& entry : *entries) node_.bin.add(entry);
+    has_listed_bin_ = true;
+  }
+  void unlist_bin() {
+    if (records_ && (has_listed_bin_ || repairs_)) node_.bin.remove_all_of(port_.id);
+  }
+
   void handle(finish_queue& message) {
     if (is_open()) return mailbox_actor::handle(message);
     if (writer_.finish(message)) self_->quit();
@@ -390,13 +406,14 @@ private:
 
   void handle(journal_lead_lost& message) {
     if (requests_) requests_->drop();
+    unlist_bin();
     mailbox_actor::handle(message);
   }
 
   std::unique_ptr<led_requests> requests_;  // null: the queue is not replicated
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
-  bool had_consumer_ = false;
+  bool had_consumer_ = false, has_listed_bin_ = false;
   struct watched_delivery {
     consumer_id by{};  // none: nothing is watched
     sequence at{};

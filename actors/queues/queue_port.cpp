@@ -103,15 +103,10 @@ std::optional<sequence> queue_port::reserve() {
   return sequence{last_sequence.fetch_add(1, std::memory_order_relaxed) + 1};
 }
 
-void queue_port::take_reserved(std::vector<loaded_message>& stored) {
+void queue_port::take_reserved(const std::vector<loaded_message>& stored) {
   if (stored.empty()) return;
-  {
-    const std::lock_guard guard{reserved_mutex};
-    reserved_count -= static_cast<std::uint32_t>(stored.size());
-  }
-  if (counted_up_to == sequence{}) [[likely]]
-    return;
-  std::erase_if(stored, [this](const loaded_message& m) { return m.at <= counted_up_to; });
+  const std::lock_guard guard{reserved_mutex};
+  reserved_count -= static_cast<std::uint32_t>(stored.size());
 }
 
 void queue_port::close_to_others() {

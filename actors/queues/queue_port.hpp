@@ -108,8 +108,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   void post(queue_message message);
   // A sequence for a message that another actor will store here. Nothing: the mailbox is closed.
   [[nodiscard]] std::optional<sequence> reserve();
-  // Messages have come for which sequences were reserved. Leaves those that the actor does not know yet. By its actor.
-  void take_reserved(std::vector<loaded_message>& stored);
+  // Messages have come for which sequences were reserved. By its actor.
+  void take_reserved(const std::vector<loaded_message>& stored);
   [[nodiscard]] mailbox_logic& logic() noexcept { return *state; }
   // When the mailbox is removed, by its actor. From the first call on, no sequence is reserved; from the second on, the port
   // itself answers all messages, those included that the actor has not handled.
@@ -126,8 +126,6 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   inbox<queue_message> in;
   actor_status status;
   std::unique_ptr<mailbox_logic> state;  // used by its actor only; null before the first one
-  // The journal has another leader, and `state` is thrown away before the next actor starts. Set by the last one.
-  bool is_outdated = false;
 
   // False: there is nothing to do yet, and it has no actor. Changes once, by the first message.
   std::atomic<bool> is_wanted{true};
@@ -171,8 +169,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::mutex reserved_mutex;         // guards the three below
   std::uint32_t reserved_count = 0;  // sequences that were reserved, and whose messages have not come
   bool closed = false;
-  bool is_in_store = true;   // false: the store does not know yet whose it is, and its actor stays awake
-  sequence counted_up_to{};  // `state` was made while the node ran, from the messages up to here
+  bool is_in_store = true;  // false: the store does not know yet whose it is, and its actor stays awake
 
   // It is only a way to an actor (see make_forwarding_port).
   [[nodiscard]] bool is_forwarding_port() const noexcept { return origin == nullptr; }

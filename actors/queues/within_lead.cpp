@@ -20,7 +20,9 @@ public:
   }
   void on(queue_message& message) override {
     if (std::holds_alternative<journal_lead_lost>(message)) return end();
-    while_leading([&] { inner_->on(message); });
+    if (!has_ended_ && !port_.origin->journal.is_over()) return attempt([&] { inner_->on(message); });
+    port_.drop_silently(message);
+    end();
   }
   void discard(queue_message& message) override {
     while_leading([&] { inner_->discard(message); });

@@ -56,8 +56,15 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach {{ $labels.member }}, whose queues cannot be used"
+          summary: "{{ $labels.instance }} does not reach {{ $labels.member }}: queues that only it has cannot be used"
           description: "`posthorn cluster status` shows the nodes. One that starts again joins by itself"
+      - alert: PosthornGroupHasNoLeader
+        expr: posthorn_cluster_groups_without_leader > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of {{ $value }} groups: their queues and actors cannot be used"
+          description: "`posthorn cluster status` shows their replicas. Start a majority of them"
       - alert: PosthornClusterHasNoMajority
         expr: posthorn_cluster_majority == 0
         for: 1m

@@ -1,5 +1,6 @@
 // A client as others see it: the management API lists connections, channels and consumers.
 #include "actors/broker_events.hpp"
+#include "actors/queues/working_port.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/session.hpp"
 #include "mailbox/consumer_arguments.hpp"
@@ -27,7 +28,8 @@ std::int64_t timeout_of(const channel_holder& h) {
 }
 
 consumer_report report_of(const channel_holder& h) {
-  const auto& port = port_of(*h.queue);
+  const working_port working{*h.queue};
+  const auto& port = *working;
   const auto only = port.active_consumer.load(std::memory_order_relaxed);
   return {.tag = h.tag,
           .queue = h.queue->name,

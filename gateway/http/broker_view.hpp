@@ -56,6 +56,9 @@ struct queue_summary {
   std::uint64_t consumers = 0;
   std::uint64_t memory = 0;  // bytes that the queue holds in memory
   std::optional<stream_summary> stream;
+  std::uint64_t group = 0;  // 0: it is not replicated
+  std::vector<std::string> members{},
+      online{};  // the nodes of its voting replicas, and those of them that run
 };
 
 // All messages of the node since the start, in the order of its figures.

@@ -1,9 +1,10 @@
 // The health checks that concern a cluster: 200, or 503 with the reason.
 //
-//   node-is-quorum-critical                  this node's stop would end the majority, or a quorum queue or stream
+//   node-is-quorum-critical                  this node's stop would end the majority of the cluster or of a group
 //   reached-target-cluster-size              a member does not run
-//   quorum-queues-without-elected-leaders/…  the home of a quorum queue is down: all-vhosts or vhost/V, then pattern/P or nothing
+//   quorum-queues-without-elected-leaders/…  a quorum queue has no leader: all-vhosts or vhost/V, then pattern/P or nothing
 #include "access/pattern.hpp"
+#include "gateway/http/groups.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/members.hpp"
@@ -50,15 +51,25 @@ response check_quorum(const call& asked) {
   if (other_members(asked).empty())
     return json_response(json::object{{"status", "ok"}, {"reason", "single node cluster"}});
   const auto name = asked.node.broker.node_name();
+  auto cluster = asked.node.cluster->summary();
+  take_leaders_word(cluster);
+  const auto stops = [&](const group_summary& group) {
+    return group.stops_without(asked.node.cluster->self());
+  };
   auto queues = queues_that(asked, [&](const queue_summary& queue) {
+    if (const auto* const group = cluster.find(group_id{queue.group})) return stops(*group);
     return queue.node == name && (queue.type == "quorum" || queue.type == "stream");
   });
-  const auto cluster = asked.node.cluster->summary();
   if (const auto* const self = cluster.find(name);
       self != nullptr && self->votes && cluster.spare_voters() < 1)
     return failed_for_queues("the cluster has no majority without this node", std::move(queues));
-  if (queues.empty()) return check_service(asked);
-  return failed_for_queues("this node has the only replica of quorum queues or streams", std::move(queues));
+  const auto stops_actors = [&](const group_summary& group) {
+    return stops(group) && !asked.access->kinds_of(group.id).empty();
+  };
+  if (queues.empty() && std::none_of(cluster.groups.begin(), cluster.groups.end(), stops_actors))
+    return check_service(asked);
+  return failed_for_queues("replicated queues or actors have no majority without this node",
+                           std::move(queues));
 }
 
 // Anybody may ask, so the answer names no node.
@@ -69,7 +80,7 @@ response check_cluster_size(const call& asked) {
 }
 
 response check_leaders(const call& asked) {
-  if (do_all_members_run(asked)) return check_service(asked);
+  if (if_member(asked.node.cluster) == nullptr) return check_service(asked);
   constexpr std::size_t scope = 4;  // segments stand before "all-vhosts" or "vhost"
   const auto path = path_segments(asked.request.path).value_or(std::vector<std::string>{});
   const bool has_vhost = path.size() > scope + 1 && path[scope] == "vhost";
@@ -80,7 +91,7 @@ response check_leaders(const call& asked) {
            (!has_vhost || queue.vhost == path[scope + 1]) && wanted->matches(queue.name);
   });
   if (queues.empty()) return check_service(asked);
-  return failed_for_queues("the only replica of some quorum queues is down", std::move(queues));
+  return failed_for_queues("some quorum queues have no leader", std::move(queues));
 }
 
 }  // namespace posthorn::http

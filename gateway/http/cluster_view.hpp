@@ -6,6 +6,7 @@
 
 #include "gateway/client_report.hpp"
 #include "gateway/http/broker_view.hpp"
+#include "gateway/http/group_summary.hpp"
 #include "gateway/http/message.hpp"
 #include "mailbox/ids.hpp"
 
@@ -41,6 +42,7 @@ struct member_report {
   std::vector<link_summary> links{};
   std::vector<problem_summary> problems{};
   std::map<scoped_name, std::array<figure, 3>> exchanges{};  // in, out and unroutable
+  std::vector<group_summary> led_groups{};
 };
 
 struct member_summary {
@@ -58,12 +60,29 @@ struct cluster_summary {
   std::optional<std::string> leader;
   std::uint64_t term = 0;
   std::vector<member_summary> members;  // the oldest comes first
+  std::vector<group_summary> groups{};
 
   // Null: no member has this name.
   [[nodiscard]] const member_summary* find(std::string_view name) const {
     const auto found =
         std::find_if(members.begin(), members.end(), [name](const auto& one) { return one.name == name; });
     return found == members.end() ? nullptr : &*found;
+  }
+  [[nodiscard]] const member_summary* find(std::optional<node_number> number) const {
+    const auto found = std::find_if(members.begin(), members.end(),
+                                    [number](const auto& one) { return one.number == number; });
+    return found == members.end() ? nullptr : &*found;
+  }
+  [[nodiscard]] const group_summary* find(group_id group) const {
+    const auto found =
+        std::find_if(groups.begin(), groups.end(), [group](const auto& one) { return one.id == group; });
+    return found == groups.end() ? nullptr : &*found;
+  }
+  // A mailbox is lost when that node is gone for good. As long as nobody has told of its replicas, it counts as its founder's.
+  [[nodiscard]] bool is_lost_without(node_number node, mailbox_id mailbox, group_id in) const {
+    const auto* const group = find(in);
+    return group == nullptr || group->replicas.empty() ? home_of(mailbox) == node
+                                                       : group->is_lost_without(node);
   }
   // So many more voters may stop before the schema cannot change any more; below 0, it cannot now.
   [[nodiscard]] int spare_voters() const noexcept {
@@ -111,6 +130,8 @@ public:
   virtual void add_clients(std::vector<client_report> own,
                            std::function<void(std::vector<client_report>)> answer) = 0;
   virtual void forget(node_number who, std::function<void(const result<void>&)> done) = 0;
+  // This node leads the group. `done` is called when the other one does.
+  virtual void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) = 0;
 };
 
 // Gives the cluster, or null while the node belongs to none.

@@ -36,6 +36,9 @@ response show_replicas(const call& asked);
 response change_replicas(const call& asked);
 response rebalance_queues(const call& asked);
 
+// groups.cpp
+void transfer_lead(const call& asked, const responder& answer);
+
 // cluster_checks.cpp
 response check_quorum(const call& asked);
 response check_cluster_size(const call& asked);

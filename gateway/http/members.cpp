@@ -1,7 +1,8 @@
-//   GET    /api/cluster                        the members, their leader and their links
+//   GET    /api/cluster                        the members, their leader, their links and the groups
 //   DELETE /api/cluster/nodes/NAME?force=true  forgets a node that is gone for good
 #include "gateway/http/members.hpp"
 
+#include "gateway/http/groups.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/topology_order.hpp"
@@ -75,11 +76,12 @@ cluster_summary summary_of_node_alone(const call& asked) {
 }
 
 // Says which queues would go with the node; nothing: none would.
-std::optional<response> refusal_to_lose_queues(const call& asked, const member_summary& who) {
+std::optional<response> refusal_to_lose_queues(const call& asked, const cluster_summary& cluster,
+                                               const member_summary& who) {
   constexpr std::size_t named_max = 10;
   std::vector<scoped_name> lost;
   each_declared_queue(asked, [&](const std::string& vhost, const queue_definition& queue) {
-    if (home_of(queue.id) == who.number) lost.emplace_back(vhost, queue.name);
+    if (cluster.is_lost_without(who.number, queue.id, queue.group)) lost.emplace_back(vhost, queue.name);
   });
   if (lost.empty()) return std::nullopt;
   std::sort(lost.begin(), lost.end());
@@ -126,9 +128,9 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
   for (const auto& one : cluster.members) {
     if (one.is_self) continue;
     if (!one.is_running) {
-      out.push_back({"node_down", one.name, "it has stopped or is cut off, and its queues cannot be used",
-                     "start it again; if it is gone for good, see `posthorn cluster forget --help`",
-                     one.down_since});
+      out.push_back(
+          {"node_down", one.name, "it has stopped or is cut off, and queues that only it has cannot be used",
+           "start it again; if it is gone for good, see `posthorn cluster forget --help`", one.down_since});
     }
     for (const auto& alarm : one.alarms) {
       out.push_back({alarm,
@@ -141,6 +143,7 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
                      one.name});
     }
   }
+  for (auto& one : problems_of_groups(cluster)) out.push_back(std::move(one));
   return out;
 }
 
@@ -149,10 +152,19 @@ response show_cluster(const call& asked) {
   auto now = cluster == nullptr ? summary_of_node_alone(asked) : cluster->summary();
   std::sort(now.members.begin(), now.members.end(),
             [](const auto& a, const auto& b) { return a.name < b.name; });
+  take_leaders_word(now);
   std::map<node_number, std::uint64_t> queues;
+  std::map<group_id, std::uint64_t> replicated;
   each_declared_queue(asked, [&](const std::string&, const queue_definition& queue) {
-    ++queues[cluster == nullptr ? node_number{} : home_of(queue.id)];
+    if (queue.group != group_id{}) {
+      ++replicated[queue.group];
+    } else {
+      ++queues[cluster == nullptr ? node_number{} : home_of(queue.id)];
+    }
   });
+  for (const auto& group : now.groups) {
+    if (const auto home = group.home()) queues[*home] += replicated[group.id];
+  }
   json::object out;
   out["clustered"] = cluster != nullptr;
   out["id"] = cluster == nullptr ? json::value(nullptr) : json::value(text_of(now.id));
@@ -162,6 +174,8 @@ response show_cluster(const call& asked) {
   out["majority"] = now.spare_voters() >= 0;
   auto& nodes = out["nodes"].emplace_array();
   for (const auto& one : now.members) nodes.push_back(member_as_json(one, queues[one.number]));
+  auto& groups = out["groups"].emplace_array();
+  for (const auto& group : now.groups) groups.push_back(group_as_json(group, now, replicated[group.id]));
   return json_response(out);
 }
 
@@ -179,7 +193,7 @@ void forget_node(const call& asked, const responder& answer) {
   if (now.spare_voters() < 0)
     return answer(
         error_response(503, "only a majority can forget a node: start more of the voting nodes first"));
-  if (auto no = has_flag(asked, "force") ? std::nullopt : refusal_to_lose_queues(asked, *who))
+  if (auto no = has_flag(asked, "force") ? std::nullopt : refusal_to_lose_queues(asked, now, *who))
     return answer(std::move(*no));
   cluster->forget(who->number, [answer](const result<void>& outcome) {
     if (outcome) return answer(done());

@@ -1,5 +1,6 @@
 #include "gateway/http/placement.hpp"
 
+#include "gateway/http/groups.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
 #include "gateway/http/members.hpp"
@@ -53,8 +54,12 @@ using found_home = std::optional<node_number>;
 found_home home_of_queue(const call& asked, const std::string& vhost, const std::string& name) {
   const auto where = find_topology(asked, vhost);
   const auto* const queue = where ? where->find_queue(name) : nullptr;
-  if (queue != nullptr && !(*queue)->of_actor) return home_of((*queue)->id);
-  return vhost == "/" ? asked.node.cluster->home_of_actor(name) : std::nullopt;
+  if (queue == nullptr || (*queue)->of_actor)
+    return vhost == "/" ? asked.node.cluster->home_of_actor(name) : std::nullopt;
+  if ((*queue)->group == group_id{}) return home_of((*queue)->id);
+  const auto now = asked.node.cluster->summary();
+  const auto* const group = now.find((*queue)->group);
+  return group != nullptr ? group->home() : std::nullopt;
 }
 
 found_home home_of_exchange(const call& asked, const std::string& vhost, const std::string& name) {
@@ -234,6 +239,10 @@ void run_in_its_place(const route& line, const call& asked, const responder& ans
     case answered::surveyed: return run_after_survey(*cluster, line, asked, answer);
     case answered::home:
     case answered::home_or_here: return run_at(home_named_by(asked), line, asked, answer);
+    case answered::group_leader: {
+      const auto group = group_named_by(asked);
+      return run_at(group ? group->leader : std::nullopt, line, asked, answer);
+    }
     case answered::named_node: return run_at_named_node(line, asked, answer);
     case answered::everywhere:
     case answered::joined: return run_on_all(*cluster, line, asked, answer);

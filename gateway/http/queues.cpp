@@ -67,7 +67,12 @@ json::object to_json(const queue_summary& queue, const json::storage_ptr& memory
   out["messages_dead_waiting"] = queue.messages_dead_waiting;
   out["message_bytes"] = queue.message_bytes;
   out["message_bytes_ready"] = queue.message_bytes;
-  if (queue.type == "quorum" || queue.type == "stream") {
+  if (queue.group != 0) {
+    out["group"] = queue.group;
+    out["leader"] = queue.state == "down" ? json::value(nullptr) : json::value(text_of(queue.node));
+    out["members"] = list_of(queue.members);
+    out["online"] = list_of(queue.online);
+  } else if (queue.type == "quorum" || queue.type == "stream") {
     // One replica, on its home node.
     out["leader"] = queue.node;
     out["members"] = json::array{text_of(queue.node)};

@@ -90,6 +90,11 @@ result<std::pair<queue_ptr, stream_report>> stream_in_path(const call& asked, st
   const auto where = asked.node.streams == nullptr ? nullptr : find_topology(asked, asked["vhost"]);
   const auto* const queue = where ? where->find_queue(asked["stream"]) : nullptr;
   auto report = queue == nullptr ? std::nullopt : asked.node.streams->describe(**queue, readers_max);
+  if (const auto shown =
+          report ? std::nullopt : asked.node.broker.show_queue(asked["vhost"], asked["stream"]);
+      shown && shown->stream)
+    return overloaded("the stream " + in_quotes(asked["stream"]) +
+                      " has no leader just now: ask again in a moment");
   if (!report) return error{errc::unreachable, "there is no stream " + in_quotes(asked["stream"])};
   return std::pair{*queue, std::move(*report)};
 }

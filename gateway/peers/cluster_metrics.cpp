@@ -3,6 +3,31 @@
 #include "actors/runtime/metrics_text.hpp"
 
 namespace posthorn::peers {
+namespace {
+
+void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) {
+  std::uint64_t led = 0, leaderless = 0, lacking = 0, lag_max = 0, terms = 0;
+  for (const auto& group : cluster.groups) {
+    terms += group.term;
+    if (!group.leader) ++leaderless;
+    if (group.lacks_replicas()) ++lacking;
+    if (const auto* const leader = cluster.find(group.leader); leader == nullptr || !leader->is_self)
+      continue;
+    ++led;
+    for (const auto& one : group.replicas) lag_max = std::max(lag_max, one.lag);
+  }
+  out.gauge("posthorn_cluster_groups", "Groups of replicated queues and actors.", cluster.groups.size());
+  out.gauge("posthorn_cluster_groups_led", "Groups that this node leads.", led);
+  out.gauge("posthorn_cluster_groups_without_leader", "Groups of which this node knows no leader.",
+            leaderless);
+  out.gauge("posthorn_cluster_groups_short_of_replicas", "Groups with a voting replica that does not answer.",
+            lacking);
+  out.gauge("posthorn_cluster_group_terms", "Grows with each election of a group's leader.", terms);
+  out.gauge("posthorn_cluster_replica_lag_max",
+            "Entries that the slowest replica lacks, in the groups that this node leads.", lag_max);
+}
+
+}  // namespace
 
 std::string cluster_metrics(const http::cluster_summary& cluster, const http::member_report& own) {
   metrics_text out;
@@ -19,6 +44,7 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
             own.schema_index);
   out.gauge("posthorn_cluster_outbox_messages",
             "Messages that wait here for queues and actors of other nodes.", own.outbox);
+  add_group_metrics(cluster, out);
   using link = http::link_summary;
   const auto of_links = [&](const char* name, const char* type, const char* help, auto field) {
     out.begin(name, type, help);

@@ -80,6 +80,23 @@ struct Management {  # topic management: a question, or the answer with its id
     exchanges @16 :List(Exchange);
     queues @17 :List(Queue);  # have changed since the version that was asked for
     queuesVersion @18 :UInt64;
+    ledGroups @19 :List(Group);
+  }
+
+  struct Group {
+    id @0 :UInt64;
+    term @1 :UInt64;
+    committed @2 :UInt64;
+    replicas @3 :List(Replica);
+  }
+
+  struct Replica {
+    node @0 :UInt64;
+    name @1 :Data;
+    votes @2 :Bool;
+    running @3 :Bool;
+    getsCopy @4 :Bool;
+    lag @5 :UInt64;  # entries
   }
 
   struct Listener {

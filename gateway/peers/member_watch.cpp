@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/node_events.hpp"
+#include "gateway/peers/group_summaries.hpp"
 #include "gateway/peers/wire_values.hpp"
 
 #include <algorithm>
@@ -64,6 +65,10 @@ http::cluster_summary member_watch::summary() const {
     if (roster->leader == one.number && shown.is_running) out.leader = one.name;
   }
   if (out.spare_voters() < 0) out.leader.reset();
+  out.groups = group_summaries(part_, [&out](node_number who) {
+    const auto* const member = out.find(who);
+    return member != nullptr && member->is_running;
+  });
   return out;
 }
 

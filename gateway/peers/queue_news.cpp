@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/queues/queue_port.hpp"
+#include "actors/queues/working_port.hpp"
 
 #include <utility>
 
@@ -55,11 +56,11 @@ void show_in(queue_port& proxy, const queue_reading& told, const node_context& n
 }
 
 template <class Visit>
-void each_queue_at(node_number home, const broker& running, const Visit& visit) {
+void each_queue_with_port(const broker& running, const Visit& visit) {
   for (const auto& vhost : running.vhosts()) {
     const auto where = vhost->snapshot();
     where->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor && queue->port && home_of(queue->id) == home) visit(where->vhost(), *queue);
+      if (!queue->of_actor && queue->port) visit(where->vhost(), *queue);
     });
   }
 }
@@ -79,11 +80,14 @@ std::vector<queue_news> queue_changes::since(std::uint64_t known_version, const 
   const auto now = node.now();
   std::vector<queue_news> out;
   ++version_;
-  each_queue_at(node.number, running, [&](const std::string& vhost, const queue_definition& queue) {
-    auto read = reading_of(port_of(queue), node, now);
-    if (read == queue_reading{} && !entries_.contains(queue.id)) return;
+  each_queue_with_port(running, [&](const std::string& vhost, const queue_definition& queue) {
+    const working_port port{queue};
+    if (port->is_proxy()) return;
+    auto read = reading_of(*port, node, now);
+    // The proxies of a replicated queue may still show what another leader has told.
+    if (read == queue_reading{} && !port->is_replicated() && !entries_.contains(queue.id)) return;
     auto& its = entries_[queue.id];
-    if (its.last != read) its = {std::move(read), version_};
+    if (its.last != read || its.lead.lock() != port->lead) its = {std::move(read), port->lead, version_};
     its.seen_in = version_;
     if (its.changed_in > known_version) out.push_back({vhost, queue.name, queue.id, its.last});
   });
@@ -91,11 +95,11 @@ std::vector<queue_news> queue_changes::since(std::uint64_t known_version, const 
   return out;
 }
 
-bool show_in_proxies(const std::vector<queue_news>& all, const broker& running) {
+bool show_in_proxies(node_number from, const std::vector<queue_news>& all, const broker& running) {
   bool knows_all = true;
   for (const auto& one : all) {
     const auto queue = queue_named(running, one.vhost, one.name);
-    if (queue && queue->id == one.id && port_of(*queue).is_proxy()) {
+    if (queue && queue->id == one.id && port_of(*queue).is_proxy() && port_of(*queue).home() == from) {
       show_in(port_of(*queue), one.now, running.context());
     } else {
       knows_all = false;
@@ -105,9 +109,10 @@ bool show_in_proxies(const std::vector<queue_news>& all, const broker& running) 
 }
 
 void clear_proxies(node_number home, const broker& running) {
-  each_queue_at(home, running, [&](const std::string&, const queue_definition& queue) {
+  each_queue_with_port(running, [&](const std::string&, const queue_definition& queue) {
     auto& port = port_of(queue);
-    if (port.is_proxy() && port.known_figures() != nullptr) show_in(port, {}, running.context());
+    if (port.is_proxy() && port.home().value_or(home) == home && port.known_figures() != nullptr)
+      show_in(port, {}, running.context());
   });
 }
 
@@ -116,7 +121,8 @@ void complete_consumers(client_report& client, const broker& running) {
     for (auto& consumer : channel.consumers) {
       const auto queue = queue_named(running, client.vhost, consumer.queue);
       if (!queue) continue;
-      const auto& port = port_of(*queue);
+      const working_port working{*queue};
+      const auto& port = *working;
       const std::uint64_t only = port.active_consumer;
       consumer.is_active = only == 0 || only == consumer.id;
       consumer.has_more = (port.stream ? port.stream->lag_max : port.ready) != 0;

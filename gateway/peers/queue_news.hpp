@@ -11,6 +11,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -18,6 +19,7 @@
 namespace posthorn {
 
 class broker;
+class journal;
 
 namespace peers {
 
@@ -46,14 +48,16 @@ public:
 private:
   struct entry {
     queue_reading last;
+    std::weak_ptr<journal> lead;  // under which a replicated queue was read
     std::uint64_t changed_in = 0, seen_in = 0;
   };
   std::unordered_map<mailbox_id, entry> entries_;
   std::uint64_t version_ = 0;
 };
 
-// False: this node does not know all of these queues yet, and has to hear of them again.
-[[nodiscard]] bool show_in_proxies(const std::vector<queue_news>& all, const broker& running);
+// False: this node does not know all of these queues or their leader yet, and has to hear of them again.
+[[nodiscard]] bool show_in_proxies(node_number from, const std::vector<queue_news>& all,
+                                   const broker& running);
 // The queues of a node that is down show zeros.
 void clear_proxies(node_number home, const broker& running);
 // Fills in whether each consumer is the active one and has more to take, by the figures that this node has of its queue.

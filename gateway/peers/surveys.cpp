@@ -55,7 +55,7 @@ void surveys::on_report(node_number from, Management::Report::Reader told) {
   get(told, *report);
   get_all(told.getQueues(), queues);
   auto& its = nodes_[from];
-  if (show_in_proxies(queues, broker_)) its.version = told.getQueuesVersion();
+  if (show_in_proxies(from, queues, broker_)) its.version = told.getQueuesVersion();
   members_.on_report(from, std::move(report));
   for (const auto& waiting : std::exchange(its.present, {})) waiting();
   if (!its.next.empty()) ask(from);
@@ -83,6 +83,9 @@ void surveys::answer(http::member_report own, std::uint64_t known_version, const
                             one.since, one.count, one.vhost});
   }
   add_used_exchanges(broker_, own);
+  own.led_groups = members_.summary().groups;
+  std::erase_if(own.led_groups,
+                [this](const auto& group) { return group.leader != broker_.context().number; });
   auto queues = changes_.since(known_version, broker_);
   reply([own = std::move(own), queues = std::move(queues),
          version = changes_.version()](Management::Builder root) {

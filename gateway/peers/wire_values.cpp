@@ -245,6 +245,36 @@ void get(Management::Queue::Reader from, queue_news& to) {
   get_all(from.getLags(), to.now.lags);
 }
 
+void put(Management::Replica::Builder to, const http::replica_summary& from) {
+  to.setNode(from.node.value);
+  to.setName(as_data(from.name));
+  to.setVotes(from.votes);
+  to.setRunning(from.is_running);
+  to.setGetsCopy(from.gets_copy);
+  to.setLag(from.lag);
+}
+void get(Management::Replica::Reader from, http::replica_summary& to) {
+  to.node.value = from.getNode();
+  to.name = text_of(from.getName());
+  to.votes = from.getVotes();
+  to.is_running = from.getRunning();
+  to.gets_copy = from.getGetsCopy();
+  to.lag = from.getLag();
+}
+
+void put(Management::Group::Builder to, const http::group_summary& from) {
+  to.setId(from.id.value);
+  to.setTerm(from.term);
+  to.setCommitted(from.committed);
+  put_all(to.initReplicas(length_of(from.replicas)), from.replicas);
+}
+void get(Management::Group::Reader from, http::group_summary& to) {
+  to.id.value = from.getId();
+  to.term = from.getTerm();
+  to.committed = from.getCommitted();
+  get_all(from.getReplicas(), to.replicas);
+}
+
 void put(Management::Report::Builder to, const http::member_report& from) {
   to.setVersion(as_data(from.totals.product_version));
   to.setUptime(from.totals.uptime_ms);
@@ -260,6 +290,7 @@ void put(Management::Report::Builder to, const http::member_report& from) {
   put_all(to.initPassed(length_of(from.totals.passed)), from.totals.passed);
   put_all(to.initChurn(length_of(from.totals.churn)), from.totals.churn);
   put_all(to.initListeners(length_of(from.totals.listeners)), from.totals.listeners);
+  put_all(to.initLedGroups(length_of(from.led_groups)), from.led_groups);
   put_all(to.initLinks(length_of(from.links)), from.links);
   put_all(to.initProblems(length_of(from.problems)), from.problems);
   put_all(to.initExchanges(length_of(from.exchanges)), from.exchanges);
@@ -279,6 +310,7 @@ void get(Management::Report::Reader from, http::member_report& to) {
   get_all(from.getPassed(), to.totals.passed);
   get_all(from.getChurn(), to.totals.churn);
   get_all(from.getListeners(), to.totals.listeners);
+  get_all(from.getLedGroups(), to.led_groups);
   get_all(from.getLinks(), to.links);
   get_all(from.getProblems(), to.problems);
   std::vector<exchange_counts> exchanges;

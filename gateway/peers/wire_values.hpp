@@ -39,6 +39,10 @@ void put(Management::Exchange::Builder to, const exchange_counts& from);
 void get(Management::Exchange::Reader from, exchange_counts& to);
 void put(Management::Queue::Builder to, const queue_news& from);
 void get(Management::Queue::Reader from, queue_news& to);
+void put(Management::Replica::Builder to, const http::replica_summary& from);
+void get(Management::Replica::Reader from, http::replica_summary& to);
+void put(Management::Group::Builder to, const http::group_summary& from);
+void get(Management::Group::Reader from, http::group_summary& to);
 void put(Management::Report::Builder to, const http::member_report& from);
 void get(Management::Report::Reader from, http::member_report& to);
 

@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/working_port.hpp"
 #include "gateway/repair/looking.hpp"
 #include "gateway/repair/moved_copy.hpp"
 #include "mailbox/dead_letter.hpp"
@@ -37,6 +38,10 @@ result<void> check_move(const queue_handle& source, const http::move_order& orde
     return refused(name + " is a stream: it keeps its messages");
   if (!source.definition && (removes || order.kind == move_kind::empty))
     return refused(name + " is a durable actor: park its messages instead");
+  if (removes && source.port->is_replicated() && !order.erases)
+    return refused(
+        name +
+        " is replicated, and the bin cannot keep it: delete it for good with --erase (\"erase\": true)");
   if (order.kind == move_kind::park && source.name == parking_queue)
     return refused("they are parked already");
   const auto where = source.vhost.port->snapshot();
@@ -248,12 +253,13 @@ private:
     for (const auto& target : pick.targets) {
       if (!target || (target->is_forwarding_port() && !target->is_proxy()))
         return refused("its target cannot be reached");
-      if (is_full(*target)) return refused(target->described + " is full");
+      if (is_full(*working_port{*target})) return refused(target->described + " is full");
     }
     for (const auto& target : pick.targets) ++coming_[target->id];
     if (pick.targets.size() != 1) return pick;
-    if (const auto& target = *pick.targets.front(); !target.stream && !target.delays && !target.is_proxy())
-      targets_.try_emplace(target.origin->name, sequence{target.last_sequence + 1});
+    if (const working_port target{*pick.targets.front()};
+        !target->stream && !target->delays && !target->is_proxy())
+      targets_.try_emplace(target->origin->name, sequence{target->last_sequence + 1});
     return pick;
   }
 
@@ -338,7 +344,8 @@ private:
       return {};
     };
     const auto target = queue_handle::open(source_.vhost, name);
-    if (!target || !target->port) return tell("unknown");
+    // Between two journals, the copy or its dead letter may be on its way.
+    if (!target || !target->port || target->port->group != source_.port->group) return tell("unknown");
     const auto until = std::chrono::steady_clock::now() + fate_time;
     for (;;) {
       const auto copy = find_copy(*target, targets_.begin()->second);

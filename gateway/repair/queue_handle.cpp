@@ -2,6 +2,7 @@
 
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/working_port.hpp"
 #include "gateway/asker.hpp"
 
 #include <algorithm>
@@ -42,7 +43,7 @@ result<void> vhost_handle::remove(queue_removal removal) const {
 result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::string& name) {
   const auto where = vhost.port->snapshot();
   if (const auto* found = where->find_queue(name); found != nullptr && !(*found)->of_actor)
-    return queue_handle{vhost, name, (*found)->id, *found, port_of(**found).shared_from_this()};
+    return queue_handle{vhost, name, (*found)->id, *found, working_port{**found} -> shared_from_this()};
   auto& node = vhost.node();
   if (node.actors_vhost.lock() == vhost.port && name.find('/') != std::string::npos) {
     if (const auto awake = node.actors->find_awake(name))
@@ -56,6 +57,8 @@ result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::st
 
 result<repair_outcome> queue_handle::ask(repair_order::command what) const {
   if (!port) return refused("this program does not run the actor " + quoted_name(name));
+  if (port->is_proxy() && port->is_replicated())
+    return overloaded(quoted_name(name) + " has no leader just now: ask again in a moment");
   if (port->is_proxy()) return overloaded(quoted_name(name) + " lives on another node by now: ask again");
   return vhost.waits->await<repair_outcome>(
       [&](const auto& answer) { post_repair(*port, std::move(what), answer); });
@@ -95,7 +98,7 @@ result<bool> queue_handle::read(sequence_range places, std::size_t at_once, cons
 }
 
 sequence queue_handle::last_place() const noexcept {
-  return port ? sequence{port->last_sequence} : sequence_end;
+  return port && !port->is_proxy() ? sequence{port->last_sequence} : sequence_end;
 }
 
 std::uint64_t queue_handle::waiting_count() const noexcept { return port ? port->ready + port->delayed : 0; }

@@ -77,6 +77,28 @@ exit_code leave_the_cluster(const command_context& context, const cluster_change
                      *former);
 }
 
+struct lead_transfer {
+  std::string vhost = "/", queue, to;
+  std::int64_t group = 0;
+};
+
+exit_code transfer_a_lead(const command_context& context, const lead_transfer& given) {
+  if (given.queue.empty() && given.group == 0) {
+    context.err
+        << "posthorn: name a queue, or a group with --group: posthorn cluster transfer QUEUE --to NODE\n";
+    return exit_code::wrong_usage;
+  }
+  boost::json::object body{{"vhost", given.vhost}, {"to", given.to}};
+  if (given.group != 0) {
+    body["group"] = given.group;
+  } else {
+    body["queue"] = given.queue;
+  }
+  const auto what = given.group != 0 ? "group " + std::to_string(given.group)
+                                     : given.queue + " and the other queues of its group";
+  return order(context, "POST", "/api/cluster/transfer", body, given.to + " leads " + what);
+}
+
 }  // namespace
 
 void add_cluster(CLI::App& app, command_context& context) {
@@ -84,6 +106,17 @@ void add_cluster(CLI::App& app, command_context& context) {
   group->require_subcommand(1);
   group->fallthrough();
   add_cluster_status(*group, context);
+
+  const auto [transfer, lead] =
+      add_verb(*group, context, "transfer", "Let another node lead a replicated queue", transfer_a_lead);
+  auto* const queue =
+      transfer->add_option("QUEUE", lead->queue, "All queues of its group go with it")->option_text(" ");
+  transfer->add_option("--to", lead->to, "A node that has a replica of it")->required()->option_text("NODE");
+  transfer->add_option("--vhost", lead->vhost, "The virtual host (/)")->option_text("NAME");
+  transfer->add_option("--group", lead->group, "A group instead, as `cluster status` shows it")
+      ->option_text("ID")
+      ->check(CLI::PositiveNumber)
+      ->excludes(queue);
 
   const auto [join, joining] =
       add_verb(*group, context, "join", "Make a node without queues a member of a cluster", join_a_cluster);

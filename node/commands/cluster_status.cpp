@@ -56,6 +56,32 @@ std::string members_as_text(const json::value& all, const terminal& screen) {
   return head.to_string() + '\n' + table.to_string(screen);
 }
 
+std::string replica_in_words(const json::value& replica) {
+  if (part(replica, "node").is_null()) return "(forgotten)";
+  const auto lag = number_at(replica, "lag");
+  return text_at(replica, "node") + (part(replica, "running") != true     ? " (down)"
+                                     : part(replica, "gets_copy") == true ? " (gets a copy)"
+                                     : part(replica, "votes") != true     ? " (no vote)"
+                                     : lag != 0 ? " (" + with_thousands(lag) + " behind)"
+                                                : "");
+}
+
+std::string groups_as_text(const json::array& groups, const terminal& screen) {
+  if (groups.empty()) return {};
+  constexpr auto right = text_table::align::right;
+  text_table table{{{"group"}, {"leader"}, {"term", right}, {"queues", right}, {"replicas"}}};
+  for (const auto& group : groups) {
+    std::string replicas;
+    for (const auto& one : items_at(group, "replicas"))
+      replicas += (replicas.empty() ? "" : ", ") + replica_in_words(one);
+    table.add_row({std::to_string(number_at(group, "id")),
+                   part(group, "leader").is_null() ? "none" : text_at(group, "leader"),
+                   std::to_string(number_at(group, "term")), with_thousands(number_at(group, "queues")),
+                   replicas});
+  }
+  return '\n' + table.to_string(screen);
+}
+
 }  // namespace
 
 exit_code print_cluster_status(const command_context& context) {
@@ -64,7 +90,8 @@ exit_code print_cluster_status(const command_context& context) {
   if (context.is_json) {
     context.out << json::serialize(*all) << '\n';
   } else if (part(*all, "clustered") == true) {
-    context.out << members_as_text(*all, context.screen);
+    context.out << members_as_text(*all, context.screen)
+                << groups_as_text(items_at(*all, "groups"), context.screen);
   } else {
     context.out
         << "This node is alone. Started with --cluster, it founds a cluster and keeps all that it has.\n"
@@ -74,7 +101,7 @@ exit_code print_cluster_status(const command_context& context) {
 }
 
 void add_cluster_status(CLI::App& group, command_context& context) {
-  group.add_subcommand("status", "Nodes and leader; ends with 1 without a majority")->callback([&context] {
+  group.add_subcommand("status", "Nodes and groups; ends with 1 without a majority")->callback([&context] {
     context.action = [&context] { return print_cluster_status(context); };
   });
   const auto name = std::make_shared<std::string>();

@@ -244,7 +244,7 @@ def test_a_silent_node_is_named_and_holds_up_no_list(t):
 
 def test_a_node_that_is_down_comes_back_or_is_forgotten(t):
     mq1, mq2, mq3 = group = formed(t)
-    declare_on(mq3, "far", {"x-queue-type": "quorum"})
+    declare_on(mq3, "far", {"x-queue-type": "quorum", "x-quorum-initial-group-size": 1})
     fill(mq1.connect().channel(), "far", 2)
     checks = ["health/checks/" + each for each in ("node-is-quorum-critical", "reached-target-cluster-size",
                                                    "quorum-queues-without-elected-leaders/all-vhosts/")]
@@ -258,10 +258,10 @@ def test_a_node_that_is_down_comes_back_or_is_forgotten(t):
 
     mq3.terminate()
     mq1.wait_down(mq3)
-    equal(columns(mq1, "queues", "node", "state", "messages", "online"), [("mq3", "down", 0, [])])
+    poll("the queue is down", lambda: columns(mq1, "queues", "node", "state", "messages", "online") == [("mq3", "down", 0, [])])
     equal((mq1.api("GET", "queues/%2F/far")["state"], mq1.api("GET", "nodes/mq3")["running"]), ("down", False))
     equal(mq1.api("GET", "queues/%2F/far/messages", status=503)["reason"], "the node 'mq3' is down")
-    equal(columns(mq1, "problems", "code", "path"), [("node_down", "mq3")])
+    equal(columns(mq1, "problems", "code", "path"), [("node_down", "mq3"), ("no_leader", "cluster")])
     equal(metric(mq1, "rabbitmq_unreachable_cluster_peers_count"), 1)
     for path in checks:
         mq1.api("GET", path, status=503)
@@ -283,4 +283,4 @@ def test_a_node_that_is_down_comes_back_or_is_forgotten(t):
     require(refused.returncode != 0 and "'far'" in refused.stderr and "--force" in refused.stderr, refused.stderr)
     equal(mq1.posthorn("cluster", "forget", "mq3", "--force").returncode, 0)
     poll("the node and its queue are gone", lambda: (columns(mq2, "nodes", "name"), mq2.api("GET", "queues")) == ([("mq1",), ("mq2",)], []))
-    equal(mq1.api("GET", "problems"), [])
+    poll("nothing is wrong", lambda: mq1.api("GET", "problems") == [])

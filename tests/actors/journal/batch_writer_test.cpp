@@ -154,13 +154,13 @@ TEST_CASE("what others had of a batch does not go to them again with what is lef
   CHECK(next.empty());
 }
 
-TEST_CASE("an actor whose mailbox another node leads ends, and says so", "[journal]") {
+TEST_CASE("an actor whose mailbox another node leads ends, and closes its port", "[journal]") {
   writer_bench w;
   w.fake->next = {answer::lead_lost};
   w.logic->writer.write(writer_bench::batch_of(1));
-  w.port->post(journal_written{});  // a message for its successor, as all that come now
+  w.port->post(journal_written{});  // nobody hears this any more
   CHECK(w.heard() == texts{"lead lost"});
-  CHECK(w.port->is_outdated);
+  CHECK(w.port->is_closed());
 }
 
 TEST_CASE("only the actor that is asked to finish does", "[journal]") {

@@ -21,8 +21,7 @@ public:
     unwritten,
     only_appends_unwritten,  // the rest is durable, and others have what is theirs
     lead_lost,
-    lead_lost_but_written,  // the other leader has committed it
-    none,                   // until `answer_held`
+    none,  // until `answer_held`
   };
 
   explicit fake_journal(std::unique_ptr<journal> own) : own_{std::move(own)} {}
@@ -80,7 +79,6 @@ private:
         return write_silently(std::move(batch), journal_unwritten{std::move(rest), true});
       }
       case answer::lead_lost: return from->post(journal_lead_lost{});
-      case answer::lead_lost_but_written: return write_silently(std::move(batch), journal_lead_lost{});
       case answer::none: return held_.push_back(std::move(batch));
     }
   }
