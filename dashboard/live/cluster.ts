@@ -31,6 +31,23 @@ export interface Member {
   links: Link[];
 }
 
+export interface Replica {
+  /** A node that is forgotten has no name. */
+  node: string | null;
+  votes: boolean;
+  running: boolean;
+  gets_copy: boolean;
+  lag: number | null;
+}
+
+export interface Group {
+  id: number;
+  leader: string | null;
+  term: number;
+  queues: number;
+  replicas: Replica[];
+}
+
 export interface ClusterState {
   clustered: boolean;
   name: string;
@@ -38,6 +55,7 @@ export interface ClusterState {
   term: number;
   majority: boolean;
   nodes: Member[];
+  groups: Group[];
 }
 
 /** Counts the changes of the schema that the foremost node has and this one has not. */
@@ -50,7 +68,7 @@ export function troubleOf(member: Member): { kind: Severity; text: string } | nu
   return member.answers ? null : { kind: 'trying', text: 'not answering' };
 }
 
-export function verdictOf({ nodes, leader, majority }: ClusterState): {
+export function verdictOf({ nodes, groups, leader, majority }: ClusterState): {
   kind: Severity | 'calm';
   title: string;
   detail: string;
@@ -58,7 +76,10 @@ export function verdictOf({ nodes, leader, majority }: ClusterState): {
   const voters = nodes.filter(one => one.votes);
   const spare = voters.filter(one => one.running).length - Math.floor(voters.length / 2) - 1;
   const down = nodes.filter(one => !one.running);
-  const lost = down.reduce((sum, one) => sum + one.queues, 0);
+  const leaderless = groups.filter(one => one.leader === null);
+  // The queues of a group with one voter count at its node.
+  const shared = leaderless.filter(one => one.replicas.filter(replica => replica.votes).length > 1);
+  const lost = [...down, ...shared].reduce((sum, one) => sum + one.queues, 0);
   const queues = lost > 0 ? `${counted(lost, 'queue')} cannot be used. ` : '';
   if (!majority) {
     return {
@@ -77,6 +98,8 @@ export function verdictOf({ nodes, leader, majority }: ClusterState): {
   const worst = down[0] ?? nodes.find(troubleOf);
   const trouble = worst && troubleOf(worst);
   if (trouble) return { kind: trouble.kind, title: `${shortened(worst.name, 40)} is ${trouble.text}`, detail };
+  if (leaderless.length > 0)
+    return { kind: 'bad', title: `No leader for ${counted(leaderless.length, 'group')}`, detail };
   const title =
     nodes.length === 1 ? 'The only node runs' : nodes.length === 2 ? 'Both nodes run' : `All ${nodes.length} nodes run`;
   return { kind: leader === null ? 'trying' : 'calm', title, detail };

@@ -18,6 +18,10 @@ export interface QueueRow {
   consumers: number;
   policy: string | null;
   exclusive?: boolean;
+  /** Only a replicated queue has a group. Its `node` is its leader. */
+  group?: number;
+  members?: string[];
+  online?: string[];
   oldest_message_since: number | null;
   message_stats: { publish_details: Rate; deliver_get_details: Rate };
 }
@@ -27,6 +31,7 @@ export const queueColumns = [
   'vhost',
   'type',
   'node',
+  'group',
   'state',
   'messages',
   'messages_ready',

@@ -59,7 +59,7 @@ export function EmptyQueue({ queue, filter = '' }: { queue: QueueRow; filter?: s
 }
 
 export function DeleteQueue({ queue }: { queue: QueueRow }) {
-  const [erase, setErase] = useState(false);
+  const [erase, setErase] = useState(queue.group !== undefined);
   const messages = counted(queue.messages, 'message');
   return (
     <Sheet
@@ -77,7 +77,11 @@ export function DeleteQueue({ queue }: { queue: QueueRow }) {
         It goes with its bindings and <b>{`${messages}, ${bytes(queue.message_bytes)}`}</b>.
         {queue.consumers > 0 && ` ${counted(queue.consumers, 'consumer')} will be told that it is gone.`}
       </p>
-      <Keeping erases={erase} onChange={setErase} />
+      {queue.group ? (
+        <p>This cannot be undone: the bin does not keep a replicated queue.</p>
+      ) : (
+        <Keeping erases={erase} onChange={setErase} />
+      )}
     </Sheet>
   );
 }

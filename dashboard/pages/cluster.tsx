@@ -3,11 +3,12 @@
 import { apiPath, ask } from '../app/api';
 import { isAdministrator } from '../app/session';
 import { isNarrow } from '../app/settings';
-import { type ClusterState, lagOf, type Member, troubleOf, verdictOf } from '../live/cluster';
+import { type ClusterState, type Group, lagOf, type Member, type Replica, troubleOf, verdictOf } from '../live/cluster';
 import { usePath } from '../live/polled';
 import { hello } from '../live/socket';
 import { Open } from '../parts/act';
 import { Strip } from '../parts/figures';
+import { NodeIsDown, NoLeader } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
@@ -53,10 +54,13 @@ function Members({ cluster }: { cluster: ClusterState }) {
           <Card key={one.number} member={one} cluster={cluster} />
         ))}
       </ul>
+      {cluster.groups.length > 0 && <Groups groups={cluster.groups} />}
       <p class="hint">
         The cluster is called {shortened(cluster.name)}, and is in term {count(cluster.term)}. <b>Outbox</b> counts dead
         letters and other messages that wait for another node. <b>Schema lag</b> counts the changes to queues,
         exchanges, users and policies that a node has yet to follow.
+        {cluster.groups.length > 0 &&
+          ' Replicated queues and actors live in groups, which work while a majority of their replicas runs.'}
       </p>
     </div>
   );
@@ -146,6 +150,59 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
   );
 }
 
+function Groups({ groups }: { groups: Group[] }) {
+  return (
+    <table class="plain groups" aria-label="Groups">
+      <thead>
+        <tr>
+          <th>Group</th>
+          <th>Leader</th>
+          <th class="number">Queues</th>
+          {!isNarrow.value && <th class="number">Term</th>}
+          <th>Replicas</th>
+        </tr>
+      </thead>
+      <tbody>
+        {groups.map(one => (
+          <tr key={one.id}>
+            <td>{one.id}</td>
+            <td>{one.leader === null ? <NoLeader /> : shortened(one.leader, 30)}</td>
+            <td class="number">{count(one.queues)}</td>
+            {!isNarrow.value && <td class="number">{count(one.term)}</td>}
+            <td>
+              <ul>
+                {one.replicas.map((replica, index) => (
+                  <li key={index}>
+                    <ReplicaState replica={replica} />
+                  </li>
+                ))}
+              </ul>
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+function ReplicaState({ replica }: { replica: Replica }) {
+  if (replica.node === null) return <span class="muted">a forgotten node</span>;
+  if (!replica.running) return <NodeIsDown node={replica.node} />;
+  const note = replica.gets_copy
+    ? 'gets a copy'
+    : !replica.votes
+      ? 'no vote'
+      : replica.lag
+        ? `${count(replica.lag)} behind`
+        : '';
+  return (
+    <>
+      {shortened(replica.node, 30)}
+      {note && <span class="tag">{note}</span>}
+    </>
+  );
+}
+
 const namedMax = 10;
 
 function Forget({ member }: { member: Member }) {
@@ -173,7 +230,8 @@ function Forget({ member }: { member: Member }) {
         {member.queues > 0 ? <b>{queues} will be deleted with all messages</b> : 'No queue lives on it'}
         {named.length > 0 && `: ${named.join(', ')}`}
         {named.length > 0 && member.queues > named.length && ` and ${count(member.queues - named.length)} more`}.
-        Durable actors and delayed messages that it keeps are lost.
+        Durable actors and delayed messages that only it keeps are lost. Replicated queues go on with their other
+        replicas.
       </p>
     </Sheet>
   );

@@ -36,8 +36,12 @@ function Down({ queue }: { queue: QueueDetail }) {
   return (
     <>
       <h1 class="name">{shortened(queue.name, 120)}</h1>
-      <Empty title={`Its node ${shortened(queue.node, 40)} is down`}>
-        <p>The queue lives there, and nobody can use it until that node is back.</p>
+      <Empty title={queue.group ? 'It has no leader' : `Its node ${shortened(queue.node, 40)} is down`}>
+        <p>
+          {queue.group
+            ? `Nobody can use the queue until a majority of its replicas runs: ${replicasOf(queue)}.`
+            : 'The queue lives there, and nobody can use it until that node is back.'}
+        </p>
         {isMonitoring.value && (
           <a class="button" href="/cluster">
             See the cluster
@@ -66,6 +70,11 @@ function Shown({ queue }: { queue: QueueDetail }) {
         <div>
           <h1>{shortened(name, 120)}</h1>
           <p class="muted">{about(queue)}</p>
+          {queue.group && (
+            <p class="muted">
+              Led by {shortened(queue.node, 30)}, with replicas on {replicasOf(queue)}
+            </p>
+          )}
         </div>
         <Actions queue={queue} />
       </div>
@@ -99,6 +108,9 @@ function Shown({ queue }: { queue: QueueDetail }) {
   );
 }
 
+const replicasOf = ({ members = [], online = [] }: QueueDetail): string =>
+  members.map(one => shortened(one, 30) + (online.includes(one) ? '' : ' (down)')).join(', ');
+
 function about(queue: QueueDetail): string {
   const kinds = [
     queue.durable ? '' : 'transient',
@@ -108,7 +120,7 @@ function about(queue: QueueDetail): string {
   ];
   const kind = kinds.filter(Boolean).join(' ');
   const consumers = queue.consumers === 0 ? 'no consumers' : counted(queue.consumers, 'consumer');
-  return `${kind[0]?.toUpperCase()}${kind.slice(1)}${queue.vhost === '/' ? '' : ` in ${shortened(queue.vhost, 40)}`}${onNode(queue.node)}, ${consumers}`;
+  return `${kind[0]?.toUpperCase()}${kind.slice(1)}${queue.vhost === '/' ? '' : ` in ${shortened(queue.vhost, 40)}`}${queue.group ? '' : onNode(queue.node)}, ${consumers}`;
 }
 
 function Actions({ queue }: { queue: QueueDetail }) {

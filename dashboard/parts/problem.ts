@@ -59,6 +59,9 @@ export function tell(problem: Problem): ToldProblem {
   const inCluster = { detail: printable(problem.reason), href: '/cluster', look: 'See the cluster', restart: null };
   if (problem.code === 'no_majority') return { ...inCluster, title: 'The cluster has no majority' };
   if (problem.code === 'node_down') return { ...inCluster, title: `${shortened(problem.path ?? '', 40)} is down` };
+  const groups = counted(problem.count ?? 1, 'group');
+  if (problem.code === 'no_leader') return { ...inCluster, title: `No leader for ${groups}` };
+  if (problem.code === 'few_replicas') return { ...inCluster, title: `Replicas are missing in ${groups}` };
   const told = tellOfNode(problem);
   if (!problem.node || problem.vhost) return told;
   // Only the other node's own dashboard has its tree of actors.
@@ -163,6 +166,7 @@ export function summary(problems: Problem[]): string {
   const parts = [
     sum('no_majority') > 0 && 'no majority',
     down > 0 && `${counted(down, 'node')} ${down === 1 ? 'is' : 'are'} down`,
+    sum('no_leader') > 0 && 'queues have no leader',
     sum('journal') > 0 && 'the store cannot write',
     sum('memory', 'disk') > 0 && 'publishers have to wait',
     ended > 0 && `${counted(ended, 'actor')} ${ended === 1 ? 'is' : 'are'} given up`,

@@ -92,6 +92,7 @@ json::object live_row_of(const queue_summary& queue, const live_viewer& viewer) 
   out["type"] = json_of_text(queue.type);
   out["state"] = json_of_text(queue.state);
   out["node"] = json_of_text(queue.node);
+  if (queue.group != 0) out["group"] = queue.group;
   out["durable"] = queue.durable;
   out["exclusive"] = queue.exclusive;
   out["ready"] = queue.messages_ready;

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
 import { checkFitness, markup } from './fitness';
-import { closeBrowser, closePages, look, TestNode, visit } from './node';
+import { closeBrowser, closePages, look, TestNode, until, visit } from './node';
 
 afterEach(closePages);
 after(closeBrowser);
@@ -45,5 +45,33 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
   await mq2.stop();
   await page.getByRole('heading', { name: 'No majority: 1 of 2 nodes within reach' }).waitFor();
   assert.equal(await page.getByRole('button', { name: 'Forget…' }).count(), 0);
+  await closePages();
+});
+
+test('a replicated queue shows its leader and replicas, and the page Cluster its group', async t => {
+  const nodes = await TestNode.startCluster(3);
+  t.after(() => Promise.all(nodes.map(one => one.end())));
+  const [mq1, mq2, mq3] = nodes as [TestNode, TestNode, TestNode];
+  await mq3.declare('orders', { 'x-queue-type': 'quorum' });
+  await mq3.publish('orders', ['one', 'two']);
+  await until(async () => (await mq1.ask<{ online: string[] }>('GET', 'queues/%2F/orders')).online.length === 3);
+
+  const { page } = await look(mq1, '/queues/%2F/orders');
+  await page.getByText(/Led by mq., with replicas on mq1, mq2, mq3$/).waitFor();
+  await page.getByRole('button', { name: 'Delete…' }).click();
+  await page.getByText('the bin does not keep a replicated queue').waitFor();
+  assert.ok(await page.getByRole('button', { name: /^Delete it/ }).isDisabled());
+  await page.keyboard.press('Escape');
+
+  await visit(page, '/cluster');
+  await mq3.stop();
+  await page.getByRole('row', { name: /mq[12] 1 \d+ mq1 mq2 mq3 is down/ }).waitFor();
+  await checkFitness(page);
+
+  await mq2.stop();
+  await page.getByText(/^1 queue cannot be used/).waitFor();
+  await visit(page, '/queues');
+  await page.getByRole('gridcell', { name: 'no leader' }).click();
+  await page.getByText('a majority of its replicas runs: mq1, mq2 (down), mq3 (down)').waitFor();
   await closePages();
 });
