@@ -21,6 +21,7 @@
 #include "actors/runtime/supervisor.hpp"
 #include "mailbox/readable_text.hpp"
 #include "persist/file_system.hpp"
+#include "persist/replica_writer.hpp"
 
 #include <malloc.h>
 
@@ -181,6 +182,11 @@ result<void> broker::open_store() {
                              read_ahead_max, std::move(on_progress)});
   if (!opened) return opened.error();
   store_ = std::move(*opened);
+  // The copy of a member's store has no such file.
+  if (std::error_code unknown;
+      !std::filesystem::exists(s.data_directory / member_file, unknown) && !unknown) {
+    if (auto alone = store_->replicas().writer().dissolve(); !alone) return alone;
+  }
   if (const auto remote = network_file_system(s.data_directory); remote && s.log) {
     s.log(node_context::severity::warning,
           "the data directory " + s.data_directory.string() + " is on a network file system (" +

@@ -4,6 +4,7 @@
 #include "actors/queues/queue.hpp"
 #include "actors/queues/working_port.hpp"
 #include "actors/runtime/metrics_text.hpp"
+#include "persist/replica_writer.hpp"
 
 #include <algorithm>
 #include <array>
@@ -247,6 +248,14 @@ std::string broker::metrics() const {
   lines.gauge("posthorn_store_log_failed",
               "1 when the store's log could not be made or written: small commits take longer.",
               log.fault.empty() ? 0 : 1);
+  if (const auto& copies = store_->replicas().writer(); shared().others != nullptr) {
+    lines.gauge("posthorn_store_replicas_waiting_bytes",
+                "Committed changes of journal groups that wait in memory for the store.",
+                copies.waiting_size());
+    out.begin("posthorn_store_replicas_written_total", "counter",
+              "Replicated messages that stayed long enough to reach the store's tables.");
+    out.add(copies.written_count());
+  }
   lines.gauge("posthorn_store_removals_wait",
               "1 while acknowledgements and the like find no room on the disk.",
               shared().removals_wait ? 1 : 0);

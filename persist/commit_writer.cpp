@@ -4,6 +4,7 @@
 #include "persist/keys.hpp"
 #include "persist/message_record.hpp"
 #include "persist/record.hpp"
+#include "persist/replica_tables.hpp"
 
 #include <variant>
 #include <vector>
@@ -65,6 +66,9 @@ result<void> commit_writer::write_change(const std::string& vhost, const exchang
 result<void> commit_writer::write_change(const std::string& vhost, const queue_added& change) {
   const auto& queue = *change.queue;
   if (!queue.durable) return {};
+  if (queue.group != group_id{}) {
+    if (auto r = put_group_index(txn_, tables_, {}, 0); !r) return r;
+  }
   return put_definition(tables_.queues, id_key{queue.id.value}, queue.id.value, encode(vhost, queue));
 }
 
@@ -75,7 +79,12 @@ result<void> commit_writer::write_change(const std::string&, const queue_removed
   }
   if (auto r = tables_.deliveries.forget(txn_, queue.id, erased_at_once_max); !r) return r;
   if (auto r = tables_.receipts.erase(txn_, queue.id); !r) return r;
-  if (change.into_bin) return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
+  const auto standing = replica_tables{txn_.handle(), tables_}.standing(queue.id);
+  if (!standing) return standing.error();
+  // Only its group's log erases a replica, or puts it into the bin.
+  if (standing->group != group_id{}) return {};
+  if (change.into_bin && queue.group == group_id{})
+    return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
   if (auto r = tables_.bin.erase(txn_, queue.id); !r) return r;
   return erasures_.add_mailbox(txn_, queue.id);
 }

@@ -13,7 +13,6 @@ namespace posthorn {
 struct group_change {
   std::span<const mailbox_write> mailboxes{};
   std::span<const mailbox_id> dropped{};  // these go afterwards, with all that they have
-  std::uint64_t schema_index = 0;         // the leader knew the schema up to here
   std::int64_t clock_ahead = 0;  // makes dates of the leader's times, since each node has a clock of its own
 };
 

@@ -1,9 +1,11 @@
 # LMDB: environment, group commit, tables, backup, verify.
 definitions_capnp = custom_target('schema.capnp', input: 'schema.capnp',
   output: ['schema.capnp.c++', 'schema.capnp.h'], command: capnp_cpp)
-persist_schema = static_library('persist_schema', definitions_capnp, include_directories: root_inc,
+group_change_capnp = custom_target('group_change.capnp', input: 'group_change.capnp',
+  output: ['group_change.capnp.c++', 'group_change.capnp.h'], command: capnp_cpp)
+persist_schema = static_library('persist_schema', definitions_capnp, group_change_capnp, include_directories: root_inc,
   dependencies: capnp_dep, override_options: warnings_off, cpp_args: '-w')
-persist_schema_dep = declare_dependency(link_with: persist_schema, sources: definitions_capnp[1],
+persist_schema_dep = declare_dependency(link_with: persist_schema, sources: [definitions_capnp[1], group_change_capnp[1]],
   include_directories: root_inc, dependencies: capnp_dep)
 
 persist = static_library('persist',
@@ -13,6 +15,8 @@ persist = static_library('persist',
   'recovery.cpp', 'recovery_definitions.cpp', 'recovery_messages.cpp', 'seen_table.cpp', 'store.cpp', 'store_copy.cpp', 'store_file.cpp',
   'store_full_disk.cpp', 'store_log.cpp', 'store_reading.cpp', 'store_room.cpp', 'store_tables.cpp', 'transaction.cpp',
   'tree_events.cpp', 'trial_read.cpp', 'verify.cpp', 'compaction.cpp',
+  'backup_gate.cpp', 'decoded_change.cpp', 'group_change.cpp', 'replica_adoption.cpp', 'replica_copy.cpp', 'replica_tables.cpp',
+  'replica_transaction.cpp', 'replica_view.cpp', 'replica_writer.cpp', 'replicas.cpp', 'unwritten_group.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
 persist_dep = declare_dependency(link_with: persist, include_directories: root_inc,

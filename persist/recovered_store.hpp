@@ -53,7 +53,7 @@ struct recovered_store {
   void count_in(mailbox_id id) noexcept {
     if (source_of(id) == id_source::outbox) return;
     last_mailbox = std::max(last_mailbox, id);
-    if (source_of(id) == id_source::node)
+    if (source_of(id) == id_source::node && home_of(id).value <= node_number_max)
       mailbox_count = std::max(mailbox_count, id.value & mailbox_count_max);
   }
 };

@@ -3,6 +3,7 @@
 #include "mailbox/past_deliveries.hpp"
 #include "persist/keys.hpp"
 #include "persist/read_ahead.hpp"
+#include "persist/replica_tables.hpp"
 #include "persist/store.hpp"
 
 #include <memory>
@@ -59,6 +60,10 @@ result<void> store::restore_deliveries(past_deliveries_table::content known, rec
       if (auto r = tables_.deliveries.clear(txn); !r) return r;
       for (auto& [mailbox, its] : known) {
         if (!out.mailboxes.contains(mailbox)) continue;
+        // A group that has adopted the mailbox has its counts, too.
+        const auto standing = replica_tables{txn.handle(), tables_}.standing(mailbox);
+        if (!standing) return standing.error();
+        if (standing->group != group_id{}) its.returned.clear();
         // Some messages did not survive the restart.
         std::vector<past_deliveries::returned_message> left;
         for (const auto& m : its.returned) {

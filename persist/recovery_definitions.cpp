@@ -8,6 +8,7 @@
 #include "persist/definitions.hpp"
 #include "persist/keys.hpp"
 #include "persist/record.hpp"
+#include "persist/replica_tables.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -126,9 +127,13 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
       found->second.used = std::max(found->second.used, last);
     }
   }
-  const auto last_actor = tables.actors.last_mailbox(txn.handle());
-  if (!last_actor) return last_actor.error();
-  out.count_in(*last_actor);
+  // The replicas of other nodes' actors may stand behind those that this node has counted.
+  for (mailbox_id end{UINT64_MAX}; end != mailbox_id{};) {
+    const auto last_actor = tables.actors.last_mailbox(txn.handle(), end);
+    if (!last_actor) return last_actor.error();
+    out.count_in(*last_actor);
+    end = {last_actor->value & ~mailbox_count_max};
+  }
   const auto last_event = tables.events.last_number(txn.handle());
   if (!last_event) return last_event.error();
   out.last_event = *last_event;
@@ -138,7 +143,11 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
 result<void> recover_bin(const read_transaction& txn, const store_tables& tables, recovered_store& out) {
   auto entries = tables.bin.read(txn.handle());
   if (!entries) return entries.error();
-  out.bin = std::move(*entries);
+  for (auto& entry : *entries) {
+    const auto standing = replica_tables{txn.handle(), tables}.standing(entry.mailbox);
+    if (!standing) return standing.error();
+    if (standing->group == group_id{}) out.bin.push_back(std::move(entry));
+  }
   for (const auto& entry : out.bin) {
     out.count_in(entry.mailbox);
     const auto found = out.mailboxes.find(entry.mailbox);

@@ -3,6 +3,7 @@
 
 #include "persist/keys.hpp"
 #include "persist/message_record.hpp"
+#include "persist/replica_tables.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -40,6 +41,13 @@ public:
       if ((*item)->key.size() < sizeof(std::uint64_t)) return odd_key();
       const auto mailbox = message_key::mailbox_of((*item)->key);
       out_.count_in(mailbox);
+      const auto standing = replica_tables{txn_.handle(), tables_}.standing(mailbox);
+      if (!standing) return standing.error();
+      if (standing->group != group_id{}) {
+        // The leader of its group reads it.
+        item = c->seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
+        continue;
+      }
       const auto found = find_mailbox(mailbox);
       if (!found) return found.error();
       if (*found != nullptr || !bin_of(mailbox).empty()) {

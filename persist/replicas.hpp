@@ -62,8 +62,6 @@ public:
   [[nodiscard]] result<std::string> record(mailbox_id mailbox, std::string_view key) const;
   // Gives the mailbox's entries of the bin, and counts their messages. A start does not report them.
   [[nodiscard]] result<std::vector<bin_entry>> bin_of(mailbox_id mailbox) const;
-  // This is the highest one among the changes that were carried out.
-  [[nodiscard]] std::uint64_t schema_index(group_id group) const;
   // Reads all that the group has. Nothing: some of it is not written yet, which takes two seconds at most.
   [[nodiscard]] result<std::optional<group_digest>> digest(group_id group) const;
 

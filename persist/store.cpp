@@ -4,6 +4,7 @@
 #include "persist/environment.hpp"
 #include "persist/lock_file.hpp"
 #include "persist/message_record.hpp"
+#include "persist/replica_writer.hpp"
 #include "persist/store_file.hpp"
 
 #include <sys/statvfs.h>
@@ -64,6 +65,8 @@ result<std::unique_ptr<store>> store::open(const store_settings& settings) {
     return made->erasures_.open(txn);
   });
   if (!opened) return opened.error();
+  made->replicas_ = std::make_shared<posthorn::replicas>(*made);
+  if (auto r = made->replicas_->writer().open(); !r) return r.error();
   if (auto r = made->open_log(); !r) return r.error();
   return made;
 }

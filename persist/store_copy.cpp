@@ -1,5 +1,6 @@
 #include "persist/store_copy.hpp"
 
+#include "persist/backup_gate.hpp"
 #include "persist/environment.hpp"
 #include "persist/store.hpp"
 #include "persist/transaction.hpp"
@@ -200,6 +201,8 @@ private:
 
 result<std::uint64_t> copy_tables(const fs::path& directory, std::uint64_t rate_max, const copy_sink& take,
                                   const std::function<void(std::uint64_t)>& on_progress) {
+  auto whole = ask_for_whole_tables(directory);
+  if (!whole) return whole.error();
   auto source = copy_source::start(directory);
   if (!source) return source.error();
   std::vector<std::byte> buffer(piece);
@@ -207,6 +210,7 @@ result<std::uint64_t> copy_tables(const fs::path& directory, std::uint64_t rate_
   const auto begin = std::chrono::steady_clock::now();
   for (;;) {
     const auto size = read_full(source->get(), buffer);
+    release_tables(*whole);  // the copy has its transaction by now
     if (!size) return size.error();
     if (*size == 0) break;
     if (auto r = take(std::span{buffer}.first(*size)); !r) return r.error();

@@ -5,6 +5,8 @@
 
 #include "mailbox/result.hpp"
 
+#include <unistd.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>

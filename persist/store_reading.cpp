@@ -3,6 +3,7 @@
 
 #include "persist/keys.hpp"
 #include "persist/message_record.hpp"
+#include "persist/replicas.hpp"
 
 #include <string>
 
@@ -46,9 +47,19 @@ private:
   std::size_t next_ = 0;
 };
 
+result<std::vector<loaded_message>> unless_lost(result<std::vector<loaded_message>> found, mailbox_id mailbox,
+                                                const load_request& request) {
+  if (!found || !found->empty() || request.may_find_none) return found;
+  return corrupted("message " + std::to_string(request.where.first.value) + " of mailbox " +
+                   std::to_string(mailbox.value) + " is not in the store any more");
+}
+
 }  // namespace
 
 result<std::vector<loaded_message>> store::load(mailbox_id mailbox, const load_request& request) const {
+  const auto group = replicas_->group_of(mailbox);
+  if (!group) return group.error();
+  if (*group != group_id{}) return unless_lost(replicas_->load(mailbox, request), mailbox, request);
   std::vector<loaded_message> out;
   // First, so that what comes into the tables meanwhile is seen twice, and not never.
   recent_part recent{recent_mutex_, recent_, mailbox, request.where,
@@ -86,11 +97,7 @@ result<std::vector<loaded_message>> store::load(mailbox_id mailbox, const load_r
   }
   if (!item) return item.error();
   recent.visit_rest(add_recent);
-  if (out.empty() && !request.may_find_none) {
-    return corrupted("message " + std::to_string(request.where.first.value) + " of mailbox " +
-                     std::to_string(mailbox.value) + " is not in the store any more");
-  }
-  return out;
+  return unless_lost(std::move(out), mailbox, request);
 }
 
 result<receipt> store::read_receipt(mailbox_id outbox, node_number from) const {
@@ -100,6 +107,9 @@ result<receipt> store::read_receipt(mailbox_id outbox, node_number from) const {
 }
 
 result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox empty) const {
+  const auto group = replicas_->group_of(mailbox);
+  if (!group) return group.error();
+  if (*group != group_id{}) return replicas_->survey(mailbox, sequence_end, std::move(empty));
   recent_part recent{recent_mutex_, recent_, mailbox, {{0}, {UINT64_MAX}}, SIZE_MAX};
   auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();

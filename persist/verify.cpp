@@ -16,6 +16,7 @@
 #include "persist/receipt_table.hpp"
 #include "persist/recent_changes.hpp"
 #include "persist/record.hpp"
+#include "persist/replica_tables.hpp"
 #include "persist/seen_table.hpp"
 #include "persist/store_tables.hpp"
 #include "persist/transaction.hpp"
@@ -75,6 +76,7 @@ public:
     read_deliveries();
     read_bin();
     read_receipts();
+    read_replicas();
     read_messages();
     return std::move(report_);
   }
@@ -321,10 +323,26 @@ private:
     });
   }
 
+  void read_replicas() {
+    for (const auto* name : {"groups", "group_members", "replica_notes"}) {
+      each(name, [&](const cursor::item& item) {
+        if (const auto r = read_replica_record(name, item); !r) problem(r.error().text);
+      });
+    }
+    const auto members = table("group_members");
+    each("replicas", [&](const cursor::item& item) {
+      const auto r = read_replica_record("replicas", item);
+      if (!r) return problem(r.error().text);
+      const auto mailbox = id_key::read(item.key);
+      if (!look_up(members, as_key(key_under(id_key::read(*r), replica_key::mailbox, mailbox))))
+        problem("mailbox " + std::to_string(mailbox) + ": its journal group does not name it");
+    });
+  }
+
   void read_messages() {
-    const auto actors = table("actors");
+    const auto actors = table("actors"), replicated = table("replicas");
     std::optional<mailbox_id> current;
-    bool known = false;
+    bool known = false, is_replica = false;
     std::optional<std::pair<mailbox_id, sequence>> last;
     each("messages", [&](const cursor::item& item, cursor& c) {
       if (item.key.size() != message_key::size && item.key.size() != part_key::size) {
@@ -344,12 +362,13 @@ private:
       if (!r) return problem(where + r.error().text);
       if (current != mailbox) {
         current = mailbox;
-        known = mailboxes_.contains(mailbox) || source_of(mailbox) == id_source::outbox ||
+        is_replica = look_up(replicated, id_key{mailbox.value}).has_value();
+        known = is_replica || mailboxes_.contains(mailbox) || source_of(mailbox) == id_source::outbox ||
                 look_up(actors, id_key{mailbox.value}).has_value();
       }
       if (covers(erasures_, mailbox, at) || is_erased_in_log(mailbox, at) || !known) {
         ++report_.to_be_erased;
-      } else if (r->transient) {
+      } else if (r->transient && !is_replica) {
         ++report_.transient;
       } else {
         ++report_.messages;

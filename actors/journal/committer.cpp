@@ -8,6 +8,7 @@
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/run_here.hpp"
+#include "persist/replica_writer.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -85,6 +86,7 @@ public:
       commit(true);
     } while (!batches_.empty() && !no_room_);
     stop_unless_room(node_.store.empty_log());
+    stop_unless_room(node_.store.replicas().writer().flush());
     self_->quit();
   }
 
@@ -551,6 +553,7 @@ private:
       return space.room_on_disk() < node_.disk_free_min ||
              space.room_in_map() < std::min(node_.disk_free_min, space.map_size / 20);
     };
+    if (node_.store.replicas().writer().is_short_of_room()) return true;
     return is_short(node_.store.space(false)) && is_short(node_.store.space(true));
   }
 

@@ -1,0 +1,273 @@
+#include "cluster/store/stored_replicas.hpp"
+
+#include "actors/node_context.hpp"
+#include "persist/replica_writer.hpp"
+
+#include <algorithm>
+#include <deque>
+#include <mutex>
+#include <set>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// The committer answers by this, also when the cluster is gone.
+class way_back {
+public:
+  explicit way_back(links& network) : network_{&network} {}
+
+  void post(std::function<void()> work) {
+    const std::lock_guard guard{mutex_};
+    if (network_ != nullptr) network_->post(std::move(work));
+  }
+  void close() {
+    const std::lock_guard guard{mutex_};
+    network_ = nullptr;
+  }
+
+private:
+  std::mutex mutex_;
+  links* network_;
+};
+
+// The committer runs this.
+result<flush_report> flush_and_take_room(node_context& node, const flush_request& request,
+                                         std::uint64_t margin) {
+  auto& writer = node.store.replicas().writer();
+  auto report = writer.flush(request);
+  if (!report) return report;
+  writer.take_room(margin);
+  if (report->lacked_room) node.counters.commit_failures->inc();
+  return report;
+}
+
+class stored_replicas final : public replica_store {
+public:
+  stored_replicas(node_context& node, links& network, const replica_store_limits& limits)
+      : node_{node},
+        network_{network},
+        writer_{node.store.replicas().writer()},
+        limits_{limits},
+        back_{std::make_shared<way_back>(network)} {
+    // A small disk has a small reserve, and then less waits for it.
+    const auto reserve = node.store.space(false).reserve;
+    const auto planned = std::min<std::uint64_t>(limits.waiting_max, 2 * reserve);
+    crowded_size_ = planned / 8 * 7;
+    margin_ = node.simulated != nullptr ? 0 : 2 * planned;
+    network_.post([this] { on_tick(); });
+  }
+  ~stored_replicas() override { back_->close(); }
+
+  [[nodiscard]] std::uint64_t stored_index(group_id group) const override {
+    return writer_.stored_index(group);
+  }
+  [[nodiscard]] bool has_room() const override { return writer_.waiting_size() < limits_.waiting_max; }
+  [[nodiscard]] bool is_full() const override { return node_.disk_low || writer_.is_short_of_room(); }
+  void on_progress(std::function<void()> told) override { listeners_.push_back(std::move(told)); }
+
+  void carry_out(group_id group, std::uint64_t index, std::shared_ptr<const std::string> change) override {
+    const bool had_room = has_room();
+    if (change) passed_size_ += change->size();
+    const auto serial = writer_.carry_out(group, index, std::move(change), node_.clock.date_of(0));
+    if (!serial) {
+      return node_.on_fatal("entry " + std::to_string(index) + " of journal group " +
+                            std::to_string(group.value) + ": " + serial.error().text);
+    }
+    last_ = *serial;
+    if (!had_room && has_room()) network_.post([this] { tell(); });
+    flush_if_needed();
+  }
+
+  void when_readable(group_id group, std::function<void()> done) override {
+    readers_.push_back({group, last_, std::move(done)});
+    if (writer_.has_turns_up_to(group, last_)) return flush_if_needed();
+    network_.post([this] { answer_readers(); });
+  }
+
+  void read_slice(group_id group, std::string name, std::function<void(slice)> done) override {
+    const auto read = [group, name = std::move(name),
+                       size_max = limits_.slice_size](node_context& node) -> result<group_slice> {
+      const auto stored = node.store.replicas().writer().snapshot();
+      if (!stored) return stored.error();
+      return read_group_slice(*stored, group, name, size_max, node.clock.date_of(0));
+    };
+    // No store takes a slice without data, so a copy that names no place fails.
+    ask(read, [done = std::move(done)](result<group_slice>& made) {
+      done(made ? slice{std::move(made->data), std::move(made->next)} : slice{});
+    });
+  }
+
+  void write_slice(group_id group, std::string data, std::function<void(bool)> done) override {
+    // An older end or erasure of the group still waits for room, and would come behind this slice.
+    if (unfinished_.contains(group)) return network_.post([done = std::move(done)] { done(false); });
+    const auto write = [group, bytes = std::make_shared<const std::string>(std::move(data)),
+                        margin = margin_](node_context& node) {
+      auto& writer = node.store.replicas().writer();
+      writer.take_room(margin);
+      return writer.write_slice(group, bytes, node.clock.date_of(0));
+    };
+    ask(write, [done = std::move(done)](const result<void>& written) { done(written.has_value()); });
+  }
+
+  void end_copy(group_id group, std::uint64_t index, std::function<void()> done) override {
+    insist(
+        group, [group, index](replica_writer& writer) { return writer.end_copy(group, index); },
+        std::move(done));
+  }
+  void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::function<void()> done) override {
+    insist(
+        group,
+        [group, all = std::move(mailboxes)](replica_writer& writer) { return writer.adopt(group, all); },
+        std::move(done));
+  }
+  void erase(group_id group, std::function<void()> done) override {
+    insist(
+        group, [group](replica_writer& writer) { return writer.erase(group); }, std::move(done));
+  }
+
+private:
+  struct reader {
+    group_id group;
+    change_serial last;
+    std::function<void()> done;
+  };
+  struct group_job {
+    std::function<result<void>(replica_writer&)> work;
+    std::function<void()> done;
+  };
+
+  // The committer runs `work`, and `then` gets its result on the cluster's thread.
+  template <class Work, class Then>
+  void ask(Work work, Then then) {
+    is_serving_ = true;
+    node_.to_committer(write_replicas{
+        [&node = node_, back = back_, work = std::move(work), then = std::move(then)]() mutable {
+          auto made = work(node);
+          if (!made && made.error().code == errc::corrupted)
+            return node.on_fatal("cannot keep the replicas in the store: " + made.error().text);
+          back->post([answer = std::move(then), outcome = std::move(made)]() mutable { answer(outcome); });
+        }});
+  }
+
+  // The jobs of a group are done in order, and each is tried until it finds room.
+  void insist(group_id group, std::function<result<void>(replica_writer&)> work, std::function<void()> done) {
+    auto& jobs = unfinished_[group];
+    jobs.push_back({std::move(work), std::move(done)});
+    if (jobs.size() == 1) try_job(group);
+  }
+
+  void try_job(group_id group) {
+    const auto run = [work = unfinished_.at(group).front().work](node_context& node) {
+      return work(node.store.replicas().writer());
+    };
+    ask(run, [this, group](const result<void>& written) {
+      if (!written) return network_.after(limits_.delay, [this, group] { try_job(group); });
+      auto& jobs = unfinished_.at(group);
+      const auto done = std::move(jobs.front().done);
+      jobs.pop_front();
+      if (jobs.empty()) {
+        unfinished_.erase(group);
+      } else {
+        try_job(group);
+      }
+      if (done) done();
+      tell();
+    });
+  }
+
+  // Every second tick writes the messages that were there at the tick before.
+  void on_tick() {
+    network_.after(std::max(limits_.delay / 2, std::chrono::milliseconds{1}), [this] { on_tick(); });
+    if (was_full_ != is_full()) tell();
+    const auto older = std::exchange(at_tick_, last_);
+    if (++ticks_ % 2 != 0 || (!is_serving_ && last_ == 0)) return;
+    due_ = older;
+    is_time_ = true;
+    flush_if_needed();
+  }
+
+  void flush_if_needed() {
+    if (is_flushing_) return;
+    const bool is_crowded = writer_.waiting_size() > crowded_size_;
+    // The log forgets only what lies before the stored index, so that moves even if no message is left to write.
+    const bool is_behind = has_more_ || is_crowded || passed_size_ > limits_.waiting_max;
+    const bool is_awaited = std::any_of(readers_.begin(), readers_.end(), [this](const reader& one) {
+      return one.last > tried_ && writer_.has_turns_up_to(one.group, one.last);
+    });
+    // The first change takes the room for those that follow.
+    if (is_serving_ && !is_time_ && !is_awaited && (!is_behind || lacked_room_)) return;
+    is_flushing_ = true;
+    tried_ = last_;
+    passed_size_ = 0;
+    const flush_request request{due_, is_crowded ? crowded_size_ / 4 * 3 : SIZE_MAX, crowded_size_ / 3};
+    const bool serves_backups =
+        (std::exchange(is_time_, false) || !is_serving_) && node_.simulated == nullptr;
+    const auto flush = [request, serves_backups,
+                        margin = margin_](node_context& node) -> result<flush_report> {
+      if (auto r = serves_backups ? node.store.replicas().writer().serve_backups() : result<void>{}; !r)
+        return r.error();
+      return flush_and_take_room(node, request, margin);
+    };
+    ask(flush, [this](const result<flush_report>& report) { on_flushed(report); });
+  }
+
+  void on_flushed(const result<flush_report>& report) {
+    if (!report) return node_.on_fatal("cannot write to the store: " + report.error().text);
+    is_flushing_ = false;
+    has_more_ = report->has_more;
+    lacked_room_ = report->lacked_room;
+    tell();
+    flush_if_needed();
+  }
+
+  void tell() {
+    was_full_ = is_full();
+    answer_readers();
+    for (const auto& told : listeners_) told();
+  }
+
+  // The committer goes on meanwhile, but no reader overtakes an older one of its group.
+  void answer_readers() {
+    std::vector<std::function<void()>> ready;
+    std::set<group_id> waiting;
+    for (auto& one : std::exchange(readers_, {})) {
+      if (waiting.contains(one.group) || writer_.has_turns_up_to(one.group, one.last)) {
+        waiting.insert(one.group);
+        readers_.push_back(std::move(one));
+      } else {
+        ready.push_back(std::move(one.done));
+      }
+    }
+    for (const auto& done : ready) done();
+  }
+
+  // These are fixed after the start.
+  node_context& node_;
+  links& network_;
+  replica_writer& writer_;
+  const replica_store_limits limits_;
+  const std::shared_ptr<way_back> back_;
+  std::size_t crowded_size_ = 0;  // messages are written early while more than this waits
+  std::uint64_t margin_ = 0;      // the store holds so much of the disk for the changes that are under way
+
+  std::vector<std::function<void()>> listeners_;
+  std::vector<reader> readers_;
+  std::map<group_id, std::deque<group_job>> unfinished_;
+  // The last change: of all, at the last tick, among those whose messages are due, and when the last flush was asked for.
+  change_serial last_ = 0, at_tick_ = 0, due_ = 0, tried_ = 0;
+  std::size_t passed_size_ = 0;  // octets that were carried out since then
+  unsigned ticks_ = 0;
+  bool is_serving_ = false;  // the committer was asked before, so it exists
+  bool is_flushing_ = false, is_time_ = false, was_full_ = false;
+  bool has_more_ = false, lacked_room_ = false;  // the last flush reported these
+};
+
+}  // namespace
+
+std::unique_ptr<replica_store> make_replica_store(node_context& node, links& network,
+                                                  const replica_store_limits& limits) {
+  return std::make_unique<stored_replicas>(node, network, limits);
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,98 @@
+#include "persist/replica_view.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+
+result<sequence_set> replica_view::gone() const {
+  if (is_dropped_) return sequence_set{{{0}, sequence_end}};
+  const auto graves = stored_.erasures.of_mailbox(stored_.txn, id_);
+  if (!graves) return graves.error();
+  auto out = unwritten_.delta.erased;
+  for (const auto& range : *graves) out.add({range.first, std::min(range.last, sequence_end)});
+  return out;
+}
+
+result<void> replica_view::each_message(sequence_range where, const visitor& visit) const {
+  const auto erased = gone();
+  if (!erased) return erased.error();
+  auto c = cursor::open(stored_.txn.handle(), stored_.tables.messages);
+  if (!c) return c.error();
+  const auto& young = unwritten_.messages;
+  auto next =
+      std::partition_point(young.begin(), young.end(), [&](const auto& one) { return one.at < where.first; });
+  auto item = c->seek(message_key{id_, where.first});
+  while (item) {
+    if (*item && (*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
+    const bool is_its = *item && message_key::mailbox_of((*item)->key) == id_;
+    const auto at = is_its ? message_key::sequence_of((*item)->key) : sequence_end;
+    bool is_replaced = false;
+    for (; next != young.end() && next->at <= std::min(at, where.last); ++next) {
+      auto message = envelope::read(next->bytes);
+      if (!message) return message.error();
+      message_record made{false, next->expires_at, std::move(*message)};
+      if (!visit(next->at, made)) return {};
+      is_replaced = next->at == at;
+    }
+    if (!is_its || where.last < at) return {};
+    if (const auto kept = erased->first_outside(at); kept != at) {
+      item = c->seek(message_key{id_, kept});
+      continue;
+    }
+    if (!is_replaced && (*item)->key.size() == message_key::size) {
+      auto message = read_message(*c, **item);
+      if (!message) {
+        return corrupted("message " + std::to_string(at.value) + " of mailbox " + std::to_string(id_.value) +
+                         ": " + message.error().text);
+      }
+      if (!visit(at, *message)) return {};
+    }
+    item = c->next();
+  }
+  return item.error();
+}
+
+result<sequence> replica_view::used() const {
+  if (is_dropped_) return unwritten_.delta.used;
+  const auto standing = stored_.read().standing(id_);
+  if (!standing) return standing.error();
+  return std::max(standing->used, unwritten_.delta.used);
+}
+
+result<std::map<sequence, past_deliveries::returned_message>> replica_view::counts(
+    sequence_range where) const {
+  auto out = unwritten_.delta.counts;
+  if (!is_dropped_) {
+    const auto written = stored_.read().counts(id_, where);
+    if (!written) return written.error();
+    for (const auto& one : *written) out.try_emplace(one.at, one);
+  }
+  std::erase_if(out, [](const auto& one) { return one.second.is_nothing(); });
+  return out;
+}
+
+result<std::map<std::string, std::string>> replica_view::records() const {
+  auto out = stored_.read().records(id_);
+  if (!out) return out;
+  if (is_dropped_) out->clear();
+  for (const auto& [key, value] : unwritten_.delta.records) (*out)[key] = value;
+  std::erase_if(*out, [](const auto& one) { return one.second.empty(); });
+  return out;
+}
+
+result<std::vector<bin_entry>> replica_view::bin_parts() const {
+  auto out = stored_.tables.bin.read_parts(stored_.txn.handle(), id_);
+  if (!out) return out;
+  if (is_dropped_) out->clear();
+  for (const auto& step : unwritten_.delta.bin) {
+    const auto* part = std::get_if<bin_entry>(&step);
+    std::erase_if(*out, [&](const bin_entry& known) {
+      if (part == nullptr) return known.id == std::get<bin_id>(step);
+      return known.id == part->id && known.sequences.last() == part->sequences.last();
+    });
+    if (part != nullptr) out->push_back(*part);
+  }
+  return out;
+}
+
+}  // namespace posthorn
