@@ -154,7 +154,7 @@ private:
                              .on_fatal = node.on_fatal};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_);
-    replicas_ = make_replica_store(node, *links_);
+    replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
     groups_ = make_journal_groups({.network = *links_,

@@ -7,6 +7,7 @@
 #include "cluster/consensus/cluster_directory.hpp"
 #include "cluster/groups/group_parts.hpp"
 #include "cluster/links/tcp_links.hpp"
+#include "cluster/store/stored_replicas.hpp"
 
 #include <future>
 
@@ -29,6 +30,7 @@ public:
                                                       std::function<void(const std::string&)> on_fatal);
   [[nodiscard]] virtual std::uint64_t draw_seed() { return draw_id(); }
   [[nodiscard]] virtual group_settings limits() { return {}; }
+  [[nodiscard]] virtual replica_store_limits store_limits() { return {}; }
   // Returns when the cluster's thread has given the answer.
   [[nodiscard]] virtual result<void> await(std::future<result<void>> answer) { return answer.get(); }
 };

@@ -517,8 +517,8 @@ private:
   }
 
   void on_watch_disk() {
-    self_->delayed_send(self_, node_.simulated != nullptr ? watch_interval_simulated : disk_watch_interval,
-                        tick{watch_tick});
+    const bool is_seldom = node_.simulated != nullptr && node_.others == nullptr;
+    self_->delayed_send(self_, is_seldom ? watch_interval_simulated : disk_watch_interval, tick{watch_tick});
     node_.store.forget_dead_readers();
     node_.publishes.look_around();
     node_.uploads.look_around(upload_looks_max);
