@@ -14,8 +14,7 @@
 namespace posthorn::cluster {
 namespace {
 
-constexpr std::uint16_t directory_format = 1;
-constexpr std::size_t log_file_size = 1024 * 1024;
+constexpr std::uint16_t directory_format = 2;
 constexpr std::size_t stored_name_size_max = 1024;
 // The file has two equal copies, which are written one after the other: a crash tears at most one, and no room is needed.
 constexpr const char* standing_file = "identity";
@@ -58,6 +57,12 @@ result<store_standing> standing_in(std::string_view file) {
   if (format > directory_format)
     return refused("a newer version of Posthorn has written the cluster's log: start that version");
   return standing;
+}
+
+// A file has 4 MiB, and down to 1 MiB on a disk of less than 512 MiB.
+std::size_t log_file_size(const std::filesystem::path& path) {
+  std::error_code unknown;
+  return std::clamp<std::size_t>(std::filesystem::space(path, unknown).capacity >> 27U, 1, 4) << 20U;
 }
 
 // A first start that was cut short leaves one file with one write. Anything more belongs to a store that has lost its id.
@@ -125,8 +130,25 @@ result<void> cluster_directory::write(const directory_write& what) {
       if (auto written = folder_->overwrite(standing_file, offset, copy); !written) return written;
     }
   }
-  if (what.groups.empty()) return {};
-  return log_.append(what.groups);
+  auto written = what.standing || !what.groups.empty() ? append(what.groups) : log_.make_room();
+  is_short_ = !written || log_.is_short();
+  return written;
+}
+
+// A block takes half of a file at most, since a larger one might need a file of its own.
+result<void> cluster_directory::append(const std::vector<group_write>& writes) {
+  while (appended_count_ < writes.size()) {
+    std::vector<group_write> block;
+    for (std::size_t i = appended_count_, size = 0; i < writes.size(); ++i) {
+      for (const auto& entry : writes[i].entries) size += entry->data.size();
+      if (size > log_.file_size() / 2 && !block.empty()) break;
+      block.push_back(writes[i]);
+    }
+    if (auto written = log_.append(block); !written) return written;
+    appended_count_ += block.size();
+  }
+  appended_count_ = 0;
+  return {};
 }
 
 std::uint64_t draw_id() {
@@ -143,7 +165,7 @@ result<std::shared_ptr<cluster_directory>> open_cluster_directory(const std::fil
   }
   if (const auto synced = sync_directory(data_directory); !synced) return synced.error();
   auto opened =
-      cluster_directory::open(folder_on_disk(path), {node_name, {draw_id()}, draw_id()}, log_file_size);
+      cluster_directory::open(folder_on_disk(path), {node_name, {draw_id()}, draw_id()}, log_file_size(path));
   if (!opened && opened.error().code == errc::corrupted)
     return corrupted(path.string() + " cannot be trusted: " + opened.error().text + ". " +
                      start_empty_advice);

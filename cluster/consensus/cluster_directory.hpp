@@ -1,10 +1,11 @@
 // The folder `cluster` of a data directory: who the store is, and the log of its groups (docs/store.md).
 //
-// Threads   `as_opened` from any; all else on one at a time, and it waits for the disk.
+// Threads   `as_opened` and `is_short` from any; all else on one at a time, and it waits for the disk.
 #pragma once
 
 #include "cluster/consensus/flat_log.hpp"
 
+#include <atomic>
 #include <functional>
 #include <utility>
 
@@ -37,7 +38,8 @@ using directory_writer = std::function<void(directory_write, std::function<void(
 // This sentence tells an operator what to do with a store that cannot be a member any more.
 inline constexpr const char* start_empty_advice =
     "Move the data directory away and start the node with an empty one, under the same name and with "
-    "--cluster-nodes: it joins as a new member, without the messages that it kept";
+    "--cluster-nodes: it joins as a new member, gets its replicas back, and lacks the messages that only it "
+    "kept";
 
 class cluster_directory {
 public:
@@ -50,16 +52,24 @@ public:
         log_(*folder_, standing_.salt, file_size) {}
 
   [[nodiscard]] const store_standing& as_opened() const noexcept { return standing_; }
+  // The log had the group at the start, or it was taken since.
+  [[nodiscard]] bool knows(group_id group) const { return recovered_.contains(group); }
   // Gives away what the log had of a group at the start.
   [[nodiscard]] group_state take(group_id group) { return std::exchange(recovered_[group], {}); }
-  // After `overloaded`, the next call brings the same.
+  // An empty write only looks for room. After `overloaded`, the next call brings the same.
   [[nodiscard]] result<void> write(const directory_write& what);
+  // The log writes its last file, and the disk has no room for another.
+  [[nodiscard]] bool is_short() const noexcept { return is_short_; }
 
 private:
+  result<void> append(const std::vector<group_write>& writes);
+
   std::shared_ptr<log_folder> folder_;
   store_standing standing_;
   flat_log log_;
   group_states recovered_;
+  std::size_t appended_count_ = 0;  // so much of a write was durable when the disk refused the rest
+  std::atomic<bool> is_short_{false};
 };
 
 // The system draws it, and it is never 0.

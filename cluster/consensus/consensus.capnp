@@ -13,6 +13,9 @@ struct RaftEntry {  # group_entry
   term @0 :UInt64;
   data @1 :Data;
   replicas @2 :List(RaftReplica);
+  kind @3 :UInt8;
+  rest @4 :UInt64;
+  tailSize @5 :UInt32;  # unless it is 0, the data stands behind the message, after that of the entries before
 }
 
 struct RaftNote {  # raft_note
@@ -32,6 +35,9 @@ struct RaftNote {  # raft_note
   size @13 :UInt64;
   replicas @14 :List(RaftReplica);
   data @15 :Data;
+  neededFrom @16 :UInt64;
+  echo @17 :UInt64;
+  lacksStore @18 :Bool;
 }
 
 # --- on disk ---
@@ -48,6 +54,8 @@ struct RaftRecord {  # group_write. The data of a snapshot has a file of its own
   replacesLog @8 :Bool;
   first @9 :UInt64;
   entries @10 :List(RaftEntry);
+  lacksStore @11 :Bool;
+  carried @12 :Bool;  # the entries come from an older file, and replace no later ones
 }
 
 struct RaftWrite {
@@ -137,5 +145,50 @@ struct PeerFrame {  # peer_message. Any of them may be lost: whoever wants somet
     remove @7 :UInt64;
     removalRefused @8 :RemovalRefused;
     removed @9 :Void;
+  }
+}
+
+# --- between the journal groups of two nodes: cluster/groups/group_frames.hpp ---
+
+struct GroupsFrame {  # groups_frame
+  struct Claim {  # leader_claim
+    groupId @0 :UInt64;
+    term @1 :UInt64;
+    commit @2 :UInt64;
+    replicas @3 :List(RaftReplica);
+    settled @4 :Bool;
+  }
+  sentAt @0 :UInt64;
+  storeBehind @1 :Bool;
+  storeFull @2 :Bool;
+  logShort @3 :Bool;
+  unfit @4 :Bool;
+  leaving @5 :Bool;
+  notes @6 :List(RaftNote);
+  claims @7 :List(Claim);
+}
+
+struct CopyFrame {
+  groupId @0 :UInt64;
+  serial @1 :UInt64;
+  union {
+    request :group {  # copy_request
+      term @2 :UInt64;
+      indexMin @3 :UInt64;
+      carried @4 :UInt64;
+      received @5 :UInt64;
+      name @6 :Data;
+      offset @7 :UInt64;
+    }
+    piece :group {  # copy_piece. Its data stands behind that of the entries.
+      outcome @8 :UInt8;
+      baseIndex @9 :UInt64;
+      baseTerm @10 :UInt64;
+      baseReplicas @11 :List(RaftReplica);
+      size @12 :UInt64;
+      rest @13 :UInt64;
+      next @14 :Data;
+      entries @15 :List(RaftEntry);
+    }
   }
 }

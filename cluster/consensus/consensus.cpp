@@ -13,10 +13,6 @@ constexpr std::size_t held_notes_max = 64;
 // Voters that stand early do so one after the other, so that they do not split the votes.
 constexpr std::chrono::milliseconds standing_distance{20};
 
-bool votes_in(const replica_set& replicas, store_id store) {
-  return std::find(replicas.begin(), replicas.end(), replica{store, true}) != replicas.end();
-}
-
 std::ptrdiff_t voters_only_in(const replica_set& these, const replica_set& others) {
   return std::count_if(these.begin(), these.end(),
                        [&others](const replica& one) { return one.votes && !votes_in(others, one.store); });
@@ -29,16 +25,17 @@ consensus::consensus(group_id group, store_id self, group_state from, time now, 
     : group_(group),
       self_(self),
       settings_(settings),
-      core_(self, from, settings.election_timeout, settings.in_flight_max),
+      core_(self, from, settings.election_timeout, settings.has_store ? 0 : settings.in_flight_max),
       snapshot_(from.snapshot ? from.snapshot : std::make_shared<const group_snapshot>()),
       offset_(snapshot_->index),
       marks_written_(from.marks),
       random_(seed),
-      now_(now) {
+      now_(now),
+      lacks_store_(from.marks.lacks_store) {
   replicas_[offset_] = snapshot_->replicas;
   for (auto& one : from.entries) {
     if (!one->replicas.empty()) replicas_[last_index() + 1] = one->replicas;
-    entries_.push_back(std::move(one));
+    keep(std::move(one));
   }
   expects(commit_index() <= last_index(), "a log has what it calls committed");
   core_.set_replicas(replicas());
@@ -63,12 +60,12 @@ consensus::time consensus::election_pause() const noexcept {
   return settings_.heartbeat * (1 << std::min(election_count_, 5U));
 }
 
-void consensus::stand_soon() {
+void consensus::stand_soon(store_id lost) {
   if (leader() != store_id{} || election_count_ > 0) return;
   auto at = now_;
   for (const auto& one : replicas()) {
     if (one.store == self_) break;
-    if (one.votes) at += standing_distance;
+    if (one.votes && one.store != lost) at += standing_distance;
   }
   deadline_ = std::min(deadline_, at);
 }
@@ -81,9 +78,10 @@ void consensus::on_reached(time now) {
 void consensus::on_lost(store_id other, time now) {
   set_time(now);
   followers_.erase(other);
-  if (other != leader()) return;
+  if (other != (leader() != store_id{} ? leader() : core_.marks().vote)) return;
   core_.forget_leader();
-  stand_soon();
+  election_count_ = 0;
+  stand_soon(other);
 }
 
 void consensus::on_time(time now) {
@@ -97,14 +95,19 @@ void consensus::on_time(time now) {
   }
   wait_at_least(election_pause());
   core_.forget_leader();
-  if (holding_count_ > 0) return;
+  if (!may_stand()) return;
+  if (holding_count_ > 0 || written_index() < last_index()) {
+    deadline_ = now + standing_distance / 2;
+    return;
+  }
+  has_yielded_ = false;
   absorb(core_.stand());
   if (leads()) begin_term();
 }
 
 // --- effects ---
 
-void consensus::absorb(raft_core::outcome made) {
+void consensus::absorb(raft_core::outcome made, bool is_heartbeat) {
   if (made.has_failed) fault_ = fault::is_contradicted;
   const auto marks = core_.marks();
   if (marks.term != marks_written_.term || marks.vote != marks_written_.vote) write({});
@@ -113,7 +116,10 @@ void consensus::absorb(raft_core::outcome made) {
       send_piece(note.peer, 0, 0);
       continue;
     }
-    if (note.what == raft_note::kind::append) fill_append(note);
+    if (note.what == raft_note::kind::append) {
+      if (settings_.has_store && !is_heartbeat && core_.is_flowing(note.peer)) continue;
+      fill_append(note);
+    }
     send(std::move(note));
   }
 }
@@ -134,17 +140,29 @@ void consensus::fill_append(raft_note& note) {
   told = std::max(told, std::min(note.commit, note.index + note.entries.size()));
 }
 
+void consensus::keep(group_entry_ptr entry) {
+  size_sums_.push_back(size_sums_.back() + sizeof(group_entry) + entry->data.size());
+  entries_.push_back(std::move(entry));
+}
+
+void consensus::forget_first() {
+  entries_.pop_front();
+  size_sums_.pop_front();
+  ++offset_;
+}
+
 void consensus::store(std::uint64_t first, std::vector<group_entry_ptr> entries) {
   expects(first > snapshot_->index, "no entry of a snapshot is replaced");
   expects(first <= last_index() + 1, "a log has no gap");
   if (first <= last_index()) {
     entries_.resize(first - offset_ - 1);
+    size_sums_.resize(entries_.size() + 1);
     for (auto& one : pending_) one.last_index = std::min(one.last_index, first - 1);
   }
   bool have_replicas_changed = replicas_.rbegin()->first >= first;
   replicas_.erase(replicas_.lower_bound(first), replicas_.end());
   for (const auto& one : entries) {
-    entries_.push_back(one);
+    keep(one);
     if (one->replicas.empty()) continue;
     replicas_[last_index()] = one->replicas;
     have_replicas_changed = true;
@@ -156,6 +174,7 @@ void consensus::store(std::uint64_t first, std::vector<group_entry_ptr> entries)
 void consensus::write(group_write change) {
   change.group = group_;
   change.marks = core_.marks();
+  change.marks.lacks_store = lacks_store_;
   const bool holds = change.replaces_log || change.marks.term != marks_written_.term ||
                      change.marks.vote != marks_written_.vote;
   marks_written_ = change.marks;
@@ -201,7 +220,7 @@ void consensus::tell_commit() {
 }
 
 consensus::effects consensus::take_effects() {
-  if (leads()) tell_commit();
+  if (leads() && !settings_.has_store) tell_commit();
   if (fault_ != fault::none) effects_.notes.clear();
   return std::exchange(effects_, {});
 }
@@ -221,13 +240,20 @@ void consensus::on_note(raft_note note, time now) {
       return;
     case raft_note::kind::appended:
       if (leads() && note.term == term()) followers_[note.peer].heard_at = now;
-      return absorb(core_.receive(note));
+      absorb(core_.receive(note));
+      if (settings_.has_store && leads() && note.term == term() && note.rejected == 0) resume_flow(note.peer);
+      return;
     default: return on_election_note(note);
   }
 }
 
 void consensus::on_election_note(const raft_note& note) {
   if (now_ - leader_heard_at_ >= settings_.election_timeout) core_.forget_leader();
+  if (note.what != raft_note::kind::ask_vote) {
+    if (!may_stand() || (has_yielded_ && note.is_trial && note.is_granted)) return;
+  } else if (settings_.has_store && note.is_trial) {
+    on_rival(note);
+  }
   const bool has_led = leads();
   const auto before = core_.marks();
   auto made = core_.receive(note);
@@ -260,7 +286,7 @@ void consensus::on_append(raft_note note) {
     note.index = snapshot_->index;
     note.index_term = snapshot_->term;
   }
-  if (is_disk_behind()) note.entries.clear();
+  if (is_disk_behind() || lacks_store_) note.entries.clear();
   auto made = core_.receive(note);
   if (made.first_new != 0) {
     const auto known = static_cast<std::ptrdiff_t>(made.first_new - note.index - 1);
@@ -293,13 +319,17 @@ void consensus::on_piece(raft_note note) {
              .index = is_known ? note.index : 0,
              .index_term = is_known ? note.index_term : 0});
   if (is_known || note.term != term() || holding_count_ > 0 || fault_ != fault::none) return;
+  if (settings_.has_store) {
+    effects_.needs_copy = true;
+    return;
+  }
   if (!download_ || download_->leader_term != note.term || download_->so_far.index < note.index)
     download_ = download{note.term, {note.index, note.index_term, std::move(note.replicas)}};
   if (download_->so_far.index != note.index) return;
   auto& data = download_->so_far.data;
   const bool is_next = note.offset == data.size() && !note.data.empty();
   if (is_next) data += note.data;
-  if (data.size() >= note.size) return install(note.peer);
+  if (data.size() >= note.size) return install(note.peer, std::move(download_->so_far));
   if (!is_next && now_ < download_->ask_again_at) return;
   download_->ask_again_at = now_ + 2 * settings_.heartbeat;
   send({.what = raft_note::kind::fetch,
@@ -309,11 +339,12 @@ void consensus::on_piece(raft_note note) {
         .offset = data.size()});
 }
 
-void consensus::install(store_id leader) {
-  snapshot_ = std::make_shared<const group_snapshot>(std::move(download_->so_far));
+void consensus::install(store_id leader, group_snapshot whole) {
+  snapshot_ = std::make_shared<const group_snapshot>(std::move(whole));
   download_.reset();
   auto made = core_.install(leader, snapshot_->index, snapshot_->term);
   entries_.clear();
+  size_sums_ = {0};
   offset_ = snapshot_->index;
   replicas_ = {{offset_, snapshot_->replicas}};
   core_.set_replicas(replicas());
@@ -331,8 +362,9 @@ void consensus::compact(std::uint64_t index, std::string data) {
   replicas_.erase(replicas_.begin(), std::prev(replicas_.upper_bound(index)));
   snapshot_ = std::make_shared<const group_snapshot>(
       group_snapshot{index, term_of(index), replicas_.begin()->second, std::move(data)});
-  core_.compact(index, settings_.trailing_max);
-  for (; offset_ + settings_.trailing_max < index; ++offset_) entries_.pop_front();
+  const auto trailing = settings_.has_store ? static_cast<unsigned>(index - offset_) : settings_.trailing_max;
+  core_.compact(index, trailing);
+  while (offset_ + trailing < index) forget_first();
   write({.snapshot = snapshot_});
 }
 
@@ -355,16 +387,19 @@ bool consensus::can_submit() const noexcept {
   return leads() && !core_.is_handing_over() && !is_disk_behind() && fault_ == fault::none;
 }
 
-void consensus::submit(std::string data, time now) {
+void consensus::submit(std::string data, time now) { submit_entry({.data = std::move(data)}, now); }
+
+void consensus::submit_entry(group_entry entry, time now) {
   expects(can_submit(), "only a leader with room takes entries");
   set_time(now);
-  append_own({term(), std::move(data)});
+  entry.term = term();
+  append_own(std::move(entry));
 }
 
 bool consensus::can_change_replicas() const noexcept {
   // Guard 1: a change of an earlier leader may still win until an entry of this term is committed.
   if (settings_.changes_replicas_in_own_term && term_of(commit_index()) != term()) return false;
-  return can_submit() && replicas_.rbegin()->first <= commit_index();
+  return can_submit() && are_replicas_committed();
 }
 
 void consensus::change_replicas(replica_set next, std::string data, time now) {

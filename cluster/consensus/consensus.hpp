@@ -8,6 +8,7 @@
 #include "cluster/consensus/group_log.hpp"
 #include "cluster/consensus/raft_core.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <map>
@@ -24,6 +25,9 @@ struct consensus_settings {
   std::size_t piece_size = 128 * 1024;               // a snapshot travels in such pieces
   // Guard 1. Only the test that shows what it prevents turns it off.
   bool changes_replicas_in_own_term = true;
+  // The group's value lies in a store, so snapshots have no data. The owner then sends entries by `feed`, forgets them by
+  // `trim`, and makes the copies. The commit index waits for the next append or heartbeat.
+  bool has_store = false;
 };
 
 class consensus {
@@ -32,6 +36,7 @@ public:
   struct effects {
     std::vector<group_write> writes;  // each is answered by `on_written`, in order
     std::vector<raft_note> notes;     // may be sent at once
+    bool needs_copy = false;          // the leader no longer has the entries that this replica's store lacks
   };
   // After a fault the replica takes no part any more.
   enum class fault : std::uint8_t {
@@ -53,6 +58,8 @@ public:
 
   [[nodiscard]] bool can_submit() const noexcept;
   void submit(std::string data, time now);
+  // The entry gets the leader's term.
+  void submit_entry(group_entry entry, time now);
   [[nodiscard]] bool can_change_replicas() const noexcept;
   // At most one voter comes or goes, and never the leader, which has to hand over first.
   void change_replicas(replica_set next, std::string data, time now);
@@ -62,6 +69,33 @@ public:
   void compact(std::uint64_t index, std::string data);
   // Writes the commit index, unless the disk has it or is busy.
   void keep_commit();
+
+  // These are for a group that has a store, and are in consensus_store.cpp.
+  // A leader sends its heartbeats now, so that many groups share a frame.
+  void beat(time now);
+  // Sends entries while less than `window` octets are on their way to that replica.
+  void feed(store_id to, std::size_t window);
+  // Forgets the entries before this one, as far as the snapshot covers them.
+  void trim(std::uint64_t index);
+  void hand_over_to(store_id voter, time now);
+  void cancel_hand_over() noexcept { core_.cancel_hand_over(); }
+  void learn_commit(std::uint64_t index) noexcept { core_.learn_commit(std::min(index, last_index())); }
+  void stand_at(time at) noexcept { deadline_ = at; }
+  void stand_no_more() noexcept { is_retired_ = true; }
+  // Between these two, the replica votes by the log that it had, takes no entries, and never stands for election.
+  void lose_store();
+  void gain_store(group_snapshot copied, store_id source, time now);
+  [[nodiscard]] bool lacks_store() const noexcept { return lacks_store_; }
+  [[nodiscard]] bool may_stand() const noexcept { return !lacks_store_ && !is_retired_; }
+  [[nodiscard]] bool is_all_written() const noexcept { return pending_.empty(); }
+  [[nodiscard]] std::uint64_t written_index() const noexcept { return core_.stored_index(); }
+  [[nodiscard]] std::uint64_t first_index() const noexcept { return offset_ + 1; }
+  [[nodiscard]] std::uint64_t match_of(store_id other) const noexcept { return core_.match_of(other); }
+  // The entries behind `after` and up to `last` take so much memory.
+  [[nodiscard]] std::size_t size_between(std::uint64_t after, std::uint64_t last) const noexcept;
+  [[nodiscard]] bool are_replicas_committed() const noexcept {
+    return replicas_.rbegin()->first <= commit_index();
+  }
 
   [[nodiscard]] effects take_effects();
 
@@ -102,7 +136,9 @@ private:
   };
 
   void set_time(time now);
-  void absorb(raft_core::outcome made);
+  void absorb(raft_core::outcome made, bool is_heartbeat = false);
+  void keep(group_entry_ptr entry);
+  void forget_first();
   void store(std::uint64_t first, std::vector<group_entry_ptr> entries);
   void write(group_write change);
   void send(raft_note note);
@@ -113,10 +149,13 @@ private:
   void on_election_note(const raft_note& note);
   void on_piece(raft_note note);
   void send_piece(store_id to, std::uint64_t offset, std::size_t size);
-  void install(store_id leader);
+  void install(store_id leader, group_snapshot whole);
+  void resume_flow(store_id to);
+  void on_rival(const raft_note& trial);
+  [[nodiscard]] bool can_follow(std::uint64_t index) const noexcept;
   void tell_commit();
   void wait_at_least(time least);
-  void stand_soon();
+  void stand_soon(store_id lost = {});
   [[nodiscard]] time election_pause() const noexcept;
   [[nodiscard]] std::uint64_t term_of(std::uint64_t index) const noexcept;
   [[nodiscard]] bool is_disk_behind() const noexcept;
@@ -130,6 +169,7 @@ private:
   group_snapshot_ptr snapshot_;
   std::uint64_t offset_;  // the index before the first of `entries_`
   std::deque<group_entry_ptr> entries_;
+  std::deque<std::size_t> size_sums_{0};           // has one for `offset_`, and one for each entry
   std::map<std::uint64_t, replica_set> replicas_;  // by the index from which they hold; never empty
 
   group_marks marks_written_;
@@ -142,6 +182,8 @@ private:
   unsigned election_count_ = 0;  // votes that it gave, also to itself, since it last knew a leader
   std::map<store_id, follower> followers_;
   std::optional<download> download_;
+  bool lacks_store_ = false, is_retired_ = false;
+  bool has_yielded_ = false;  // it lets a rival go first in this attempt
   fault fault_ = fault::none;
 };
 

@@ -8,7 +8,11 @@
 namespace posthorn::cluster {
 namespace {
 
-constexpr std::size_t spare_files_max = 2;
+// These hold all by which the store lags under load, so that no file is made then.
+constexpr std::size_t spare_files_max = 12;
+
+// An entry takes about so much room in a record of its own.
+std::size_t logged_size(const group_entry& entry) noexcept { return entry.data.size() + 160; }
 
 std::string snapshot_file(group_id group, std::uint64_t index) {
   return "snapshot-" + std::to_string(group.value) + "-" + std::to_string(index);
@@ -32,11 +36,11 @@ void find_blocks(const std::string& name, std::string_view content, std::uint64_
 
 }  // namespace
 
-std::string flat_log::encode(const std::vector<record>& records) {
-  return make_flat<wire::RaftWrite>([&records](wire::RaftWrite::Builder root) {
+tailed_message flat_log::encode(const std::vector<record>& records) {
+  return make_tailed<wire::RaftWrite>([&records](wire::RaftWrite::Builder root, wire_tail* tail) {
     auto list = root.initRecords(list_size(records));
     for (unsigned i = 0; i < list.size(); ++i) {
-      const auto& [change, snapshot] = records[i];
+      const auto& [change, snapshot, is_carried] = records[i];
       auto to = list[i];
       to.setGroupId(change.group.value);
       to.setTerm(change.marks.term);
@@ -47,26 +51,30 @@ std::string flat_log::encode(const std::vector<record>& records) {
       to.setSnapshotChecksum(snapshot.checksum);
       to_wire(snapshot.replicas, to.initSnapshotReplicas(list_size(snapshot.replicas)));
       to.setReplacesLog(change.replaces_log);
+      to.setLacksStore(change.marks.lacks_store);
+      to.setCarried(is_carried);
       to.setFirst(change.first);
-      to_wire(change.entries, to.initEntries(list_size(change.entries)));
+      to_wire(change.entries, to.initEntries(list_size(change.entries)), tail);
     }
   });
 }
 
 result<std::vector<flat_log::record>> flat_log::decode(std::string_view content) {
   std::vector<record> records;
-  const auto read = read_flat<wire::RaftWrite>(content, [&records](wire::RaftWrite::Reader root) {
-    for (const auto from : root.getRecords()) {
-      auto& one = records.emplace_back();
-      one.change = {.group = {from.getGroupId()},
-                    .marks = {from.getTerm(), {from.getVote()}, from.getCommit()},
-                    .replaces_log = from.getReplacesLog(),
-                    .first = from.getFirst(),
-                    .entries = from_wire(from.getEntries())};
-      one.snapshot = {from.getSnapshotIndex(), from.getSnapshotTerm(), from.getSnapshotChecksum(),
-                      from_wire(from.getSnapshotReplicas())};
-    }
-  });
+  const auto read =
+      read_tailed<wire::RaftWrite>(content, [&records](wire::RaftWrite::Reader root, std::string_view* tail) {
+        for (const auto from : root.getRecords()) {
+          auto& one = records.emplace_back();
+          one.change = {.group = {from.getGroupId()},
+                        .marks = {from.getTerm(), {from.getVote()}, from.getCommit(), from.getLacksStore()},
+                        .replaces_log = from.getReplacesLog(),
+                        .first = from.getFirst(),
+                        .entries = from_wire(from.getEntries(), tail)};
+          one.is_carried = from.getCarried();
+          one.snapshot = {from.getSnapshotIndex(), from.getSnapshotTerm(), from.getSnapshotChecksum(),
+                          from_wire(from.getSnapshotReplicas())};
+        }
+      });
   if (!read) return read.error();
   return records;
 }
@@ -77,22 +85,79 @@ void flat_log::account(const record& one) {
   head.change.group = group;
   head.change.marks = one.change.marks;
   if (one.snapshot.index > head.snapshot.index) {
-    if (head.snapshot.index != 0) old_snapshots_.push_back(snapshot_file(group, head.snapshot.index));
+    if (head.snapshot.index != 0 && head.snapshot.checksum != log_checksum("", salt_))
+      old_snapshots_.push_back(snapshot_file(group, head.snapshot.index));
     head.snapshot = one.snapshot;
   }
-  if (one.change.entries.empty()) return;
-  auto& highest = files_.back().highest_index[group];
-  highest = std::max(highest, one.change.first + one.change.entries.size() - 1);
+  auto& log = needed_[group];
+  const auto forget = [&log](auto from, auto to) {
+    for (; from != to; from = log.erase(from))
+      from->second.within->needed_size -= logged_size(*from->second.entry);
+  };
+  forget(log.begin(), one.change.replaces_log ? log.end() : log.upper_bound(one.snapshot.index));
+  auto index = one.change.first;
+  for (const auto& entry : one.change.entries) {
+    forget(log.lower_bound(index), one.is_carried ? log.upper_bound(index) : log.end());
+    log[index++] = {entry, &files_.back()};
+    files_.back().needed_size += logged_size(*entry);
+  }
 }
 
 // --- writing ---
 
+// A few entries of a quiet group would keep their file and all later ones, so they are written again with the next block.
+std::vector<flat_log::record> flat_log::carry_forward(std::size_t own_size) const {
+  const auto& oldest = files_.front();
+  const auto end = offset_ + sealed_size(own_size);
+  if (files_.size() < 2 || end >= files_.back().size) return {};
+  std::size_t size = 0, needed_size = 0;
+  for (const auto& one : files_) {
+    size += one.size;
+    needed_size += one.needed_size;
+  }
+  const bool is_cheap = is_short() ? oldest.needed_size <= oldest.size / 2
+                                   : oldest.needed_size <= oldest.size / 16 && end > files_.back().size / 2;
+  if (!is_cheap && size <= 4 * needed_size + 3 * file_size_) return {};
+  std::vector<record> records;
+  std::size_t taken = 0;
+  for (const auto& [group, log] : needed_) {
+    for (const auto& [index, one] : log) {
+      if (one.within != &oldest) continue;
+      if (taken >= file_size_ / 4) return records;
+      taken += logged_size(*one.entry);
+      if (end + taken > files_.back().size) return records;
+      records.push_back({.change = {.group = group,
+                                    .marks = heads_.at(group).change.marks,
+                                    .first = index,
+                                    .entries = {one.entry}},
+                         .is_carried = true});
+    }
+  }
+  return records;
+}
+
+std::string_view flat_log::seal_block(const tailed_message& content) {
+  const auto size = content.size();
+  pages_.resize(std::max(pages_.size(), sealed_size(size) / sizeof(log_page) + 1));
+  auto* const target = reinterpret_cast<char*>(pages_.data());
+  content.copy_to(target + log_header_size);
+  seal_in_place(target, {write_count_ + 1, oldest_needed(), {target + log_header_size, size}}, salt_);
+  return {target, sealed_size(size)};
+}
+
+result<void> flat_log::make_room() {
+  if (prepared_ || !carry_forward(0).empty()) return append({});
+  has_tried_spare_ = false;
+  tidy();
+  return {};
+}
+
 result<void> flat_log::create() {
-  auto content = seal({1, 1, encode({})}, salt_);
+  files_.push_back({"log-0", file_size_, 1});
+  std::string content{seal_block(encode({}))};
   offset_ = content.size();
   write_count_ = 1;
   content.resize(file_size_);
-  files_.push_back({"log-0", file_size_, 1});
   return folder_->create(files_.back().name, content);
 }
 
@@ -114,7 +179,9 @@ result<std::vector<flat_log::record>> flat_log::write_snapshots(const std::vecto
     records.push_back({change});
     const auto snapshot = std::exchange(records.back().change.snapshot, nullptr);
     if (!snapshot) continue;
-    const auto made = folder_->create(snapshot_file(change.group, snapshot->index), snapshot->data);
+    const auto made = snapshot->data.empty()
+                          ? result<void>{}
+                          : folder_->create(snapshot_file(change.group, snapshot->index), snapshot->data);
     // A snapshot of the own log only saves room. On a full disk the entries stay instead, and votes go on.
     if (!made && made.error().code == errc::overloaded && !change.replaces_log) continue;
     if (!made) return made.error();
@@ -128,13 +195,17 @@ result<void> flat_log::prepare(const std::vector<group_write>& writes) {
   auto records = write_snapshots(writes);
   if (!records) return records.error();
   auto content = encode(*records);
+  if (const auto carried = carry_forward(content.size()); !carried.empty()) {
+    records->insert(records->begin(), carried.begin(), carried.end());
+    content = encode(*records);
+  }
   if (offset_ + sealed_size(content.size()) > files_.back().size) {
     for (const auto& [group, head] : heads_) records->insert(records->begin(), head);
     content = encode(*records);
     if (auto begun = begin_file(sealed_size(content.size())); !begun) return begun;
   }
   for (const auto& one : *records) account(one);
-  prepared_ = seal({write_count_ + 1, oldest_needed(), content}, salt_);
+  prepared_ = seal_block(content);
   return {};
 }
 
@@ -166,9 +237,7 @@ result<void> flat_log::begin_file(std::size_t size) {
 
 std::uint64_t flat_log::oldest_needed() const {
   for (const auto& one : files_) {
-    for (const auto& [group, highest] : one.highest_index) {
-      if (highest > heads_.at(group).snapshot.index) return one.first_write;
-    }
+    if (one.needed_size != 0) return one.first_write;
   }
   return files_.back().first_write;
 }
@@ -179,41 +248,27 @@ void flat_log::tidy() {
     spares_.push_back({files_.front().name, files_.front().size});
   for (; spares_.size() > spare_files_max; spares_.pop_back()) folder_->remove(spares_.back().name);
   // The next file is made early, so a disk that fills up finds the log with room. If that fails, `begin_file` says why.
-  if (spares_.empty() && offset_ > files_.back().size / 2 && !std::exchange(has_tried_spare_, true))
-    static_cast<void>(add_spare(file_size_));
+  if (spares_.empty() && !std::exchange(has_tried_spare_, true)) static_cast<void>(add_spare(file_size_));
 }
 
 // --- reading ---
-
-result<void> flat_log::replay(std::string_view content, std::map<group_id, entries_by_index>& entries) {
-  const auto records = decode(content);
-  if (!records) return records.error();
-  for (const auto& one : *records) {
-    account(one);
-    auto& log = entries[one.change.group];
-    log.erase(log.begin(), one.change.replaces_log ? log.end() : log.upper_bound(one.snapshot.index));
-    auto index = one.change.first;
-    if (!one.change.entries.empty()) log.erase(log.lower_bound(index), log.end());
-    for (const auto& entry : one.change.entries) log[index++] = entry;
-  }
-  return {};
-}
 
 result<group_state> flat_log::state_of(const record& head, const entries_by_index& entries) {
   group_state state{head.change.marks};
   auto last = head.snapshot.index;
   if (last != 0) {
     const auto name = snapshot_file(head.change.group, last);
-    auto data = folder_->read(name);
+    auto data = head.snapshot.checksum == log_checksum("", salt_) ? result<std::string>{std::string{}}
+                                                                  : folder_->read(name);
     if (!data) return corrupted(data.error().text);
     if (log_checksum(*data, salt_) != head.snapshot.checksum)
       return corrupted("the file " + name + " is damaged");
     state.snapshot = std::make_shared<const group_snapshot>(
         group_snapshot{last, head.snapshot.term, head.snapshot.replicas, std::move(*data)});
   }
-  for (const auto& [index, entry] : entries) {
+  for (const auto& [index, one] : entries) {
     if (index != ++last) return corrupted("the log lacks entry " + std::to_string(last));
-    state.entries.push_back(entry);
+    state.entries.push_back(one.entry);
   }
   if (state.marks.commit > last) return corrupted("the log lacks entry " + std::to_string(last + 1));
   return state;
@@ -235,7 +290,6 @@ result<group_states> flat_log::recover() {
   write_count_ = last.block.number;
   offset_ = last.end;
 
-  std::map<group_id, entries_by_index> entries;
   for (auto number = last.block.oldest; number <= write_count_; ++number) {
     const auto at = found.find(number);
     if (at == found.end())
@@ -243,11 +297,13 @@ result<group_states> flat_log::recover() {
                        " of the log is damaged, and later ones follow it");
     const auto& name = at->second.file;
     if (files_.empty() || files_.back().name != name) files_.push_back({name, contents[name].size(), number});
-    if (const auto read = replay(at->second.block.content, entries); !read) return read.error();
+    const auto records = decode(at->second.block.content);
+    if (!records) return records.error();
+    for (const auto& one : *records) account(one);
   }
   group_states states;
   for (const auto& [group, head] : heads_) {
-    auto state = state_of(head, entries[group]);
+    auto state = state_of(head, needed_[group]);
     if (!state) return state.error();
     states[group] = std::move(*state);
     std::erase(*names, snapshot_file(group, head.snapshot.index));

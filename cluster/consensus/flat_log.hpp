@@ -12,6 +12,8 @@
 
 namespace posthorn::cluster {
 
+struct tailed_message;
+
 using group_states = std::map<group_id, group_state>;
 
 class flat_log {
@@ -26,6 +28,10 @@ public:
 
   // All become durable with one sync, or none does. After `overloaded`, the next call brings the same writes.
   [[nodiscard]] result<void> append(const std::vector<group_write>& writes);
+  // The disk had no room for the next file. `make_room` tries again, also by emptying the oldest file.
+  [[nodiscard]] bool is_short() const noexcept { return has_tried_spare_ && spares_.empty(); }
+  [[nodiscard]] result<void> make_room();
+  [[nodiscard]] std::size_t file_size() const noexcept { return file_size_; }
 
 private:
   struct snapshot_name {
@@ -35,23 +41,29 @@ private:
   struct record {
     group_write change{};  // lacks its snapshot
     snapshot_name snapshot{};
+    bool is_carried = false;
   };
   struct file {
     std::string name;
     std::size_t size = 0;
     std::uint64_t first_write = 0;
-    std::map<group_id, std::uint64_t> highest_index{};
+    std::size_t needed_size = 0;  // is 0 when no entry needs the file
   };
-  using entries_by_index = std::map<std::uint64_t, group_entry_ptr>;
+  struct needed_entry {
+    group_entry_ptr entry;
+    file* within = nullptr;
+  };
+  using entries_by_index = std::map<std::uint64_t, needed_entry>;
 
-  static std::string encode(const std::vector<record>& records);
+  static tailed_message encode(const std::vector<record>& records);
   static result<std::vector<record>> decode(std::string_view content);
   result<std::vector<record>> write_snapshots(const std::vector<group_write>& writes);
   result<void> prepare(const std::vector<group_write>& writes);
   result<void> add_spare(std::size_t size);
   result<void> begin_file(std::size_t size);
   void account(const record& one);
-  result<void> replay(std::string_view content, std::map<group_id, entries_by_index>& entries);
+  [[nodiscard]] std::vector<record> carry_forward(std::size_t own_size) const;
+  std::string_view seal_block(const tailed_message& content);
   result<group_state> state_of(const record& head, const entries_by_index& entries);
   [[nodiscard]] std::uint64_t oldest_needed() const;
   void tidy();
@@ -64,11 +76,13 @@ private:
       heads_;               // each file begins with these: the marks and the snapshot of every group
   std::deque<file> files_;  // the last one is written
   std::vector<file> spares_;
+  std::map<group_id, entries_by_index> needed_;  // no snapshot covers these
+  std::vector<log_page> pages_;
   std::size_t offset_ = 0;
   std::uint64_t write_count_ = 0;
   bool has_tried_spare_ = false;
-  std::optional<std::string> prepared_;     // this block is accounted for, and not durable yet
-  std::vector<std::string> old_snapshots_;  // they go when it is
+  std::optional<std::string_view> prepared_;  // this block is accounted for, and not durable yet
+  std::vector<std::string> old_snapshots_;    // they go when it is
 };
 
 }  // namespace posthorn::cluster

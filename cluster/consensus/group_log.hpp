@@ -3,6 +3,7 @@
 
 #include "cluster/links/links.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -18,10 +19,27 @@ struct replica {
 };
 using replica_set = std::vector<replica>;
 
+[[nodiscard]] inline bool votes_in(const replica_set& replicas, store_id store) noexcept {
+  return std::find(replicas.begin(), replicas.end(), replica{store, true}) != replicas.end();
+}
+[[nodiscard]] inline bool is_among(const replica_set& replicas, store_id store) noexcept {
+  return std::any_of(replicas.begin(), replicas.end(),
+                     [store](const replica& one) { return one.store == store; });
+}
+
+// Only journal groups tell these apart. The values are stored, and are never used again.
+enum class entry_kind : std::uint8_t {
+  own = 0,
+  change = 1,   // `data` is a change, or a piece of one
+  release = 2,  // no lead before this entry uses its lease any more
+};
+
 struct group_entry {
   std::uint64_t term = 0;
   std::string data{};      // is empty in the entry with which a leader begins its term
   replica_set replicas{};  // if there are any, they are the group from this entry on
+  entry_kind kind = entry_kind::own;
+  std::uint64_t rest = 0;  // so many octets of its change follow in the next entries
 
   friend bool operator==(const group_entry&, const group_entry&) = default;
 };
@@ -39,6 +57,7 @@ struct group_marks {
   std::uint64_t term = 0;
   store_id vote{};
   std::uint64_t commit = 0;  // may lag on disk: it only lets a replica begin with what it knew
+  bool lacks_store = false;  // the replica has given up its content, and has no whole copy yet
 };
 
 // A replica starts from this.
@@ -81,6 +100,10 @@ struct raft_note {
   std::uint64_t offset = 0, size = 0;
   replica_set replicas{};
   std::string data{};
+  // Journal groups add these: a leader says which entries some replica still needs, and a follower answers with the rest.
+  std::uint64_t needed_from = 0;
+  std::uint64_t echo = 0;  // it was still in this term after the leader's frame with this time had come
+  bool lacks_store = false;
 };
 
 }  // namespace posthorn::cluster

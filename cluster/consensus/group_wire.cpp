@@ -2,9 +2,42 @@
 
 #include <kj/exception.h>
 
+#include <algorithm>
 #include <set>
 
 namespace posthorn::cluster {
+namespace {
+
+// The library asserts what is checked here.
+void check_note(const raft_note& note) {
+  require_on_wire(note.what <= raft_note::kind::fetch, "a note is of an unknown kind");
+  if (note.what != raft_note::kind::append && note.what != raft_note::kind::piece) return;
+  require_on_wire(note.term > 0 && note.index_term <= note.term, "a leader's term is too low");
+  require_on_wire((note.index == 0) == (note.index_term == 0), "an index lacks its term");
+  require_on_wire(note.what == raft_note::kind::append || !note.replicas.empty(),
+                  "a snapshot has no replicas");
+  if (note.entries.empty()) return;
+  require_on_wire(note.entries.front()->term >= note.index_term && note.entries.back()->term <= note.term,
+                  "the terms of entries fall");
+}
+
+}  // namespace
+
+std::size_t tailed_message::size() const noexcept {
+  auto sum = head.asBytes().size();
+  for (const auto part : tail) sum += part.size();
+  return sum;
+}
+
+void tailed_message::copy_to(char* target) const {
+  target = std::copy_n(head.asChars().begin(), head.asChars().size(), target);
+  for (const auto part : tail) target += part.copy(target, part.size());
+}
+
+std::string_view take_from(std::string_view* tail, std::size_t size) {
+  require_on_wire(tail != nullptr && size <= tail->size(), "its data is cut short");
+  return std::exchange(*tail, tail->substr(size)).substr(0, size);
+}
 
 void require_on_wire(bool condition, const char* otherwise) {
   if (!condition) throw kj::Exception{kj::Exception::Type::FAILED, "", 0, kj::heapString(otherwise)};
@@ -28,24 +61,83 @@ replica_set from_wire(capnp::List<wire::RaftReplica>::Reader from) {
   return replicas;
 }
 
-void to_wire(const std::vector<group_entry_ptr>& entries, capnp::List<wire::RaftEntry>::Builder to) {
+void to_wire(const std::vector<group_entry_ptr>& entries, capnp::List<wire::RaftEntry>::Builder to,
+             wire_tail* tail) {
   for (unsigned i = 0; i < to.size(); ++i) {
     const auto& entry = *entries[i];
     to[i].setTerm(entry.term);
-    to[i].setData(as_data(entry.data));
+    to[i].setKind(static_cast<std::uint8_t>(entry.kind));
+    to[i].setRest(entry.rest);
+    if (tail != nullptr) {
+      to[i].setTailSize(list_size(entry.data));
+      tail->push_back(entry.data);
+    } else {
+      to[i].setData(as_data(entry.data));
+    }
     if (!entry.replicas.empty()) to_wire(entry.replicas, to[i].initReplicas(list_size(entry.replicas)));
   }
 }
 
-std::vector<group_entry_ptr> from_wire(capnp::List<wire::RaftEntry>::Reader from) {
+std::vector<group_entry_ptr> from_wire(capnp::List<wire::RaftEntry>::Reader from, std::string_view* tail) {
   std::vector<group_entry_ptr> entries;
   for (const auto one : from) {
     require_on_wire(one.getTerm() >= (entries.empty() ? 1 : entries.back()->term),
                     "the terms of entries fall");
+    const auto kind = static_cast<entry_kind>(one.getKind());
+    require_on_wire(kind <= entry_kind::release, "an entry is of an unknown kind");
+    auto data =
+        one.getTailSize() != 0 ? std::string{take_from(tail, one.getTailSize())} : octets_from(one.getData());
     entries.push_back(std::make_shared<const group_entry>(
-        group_entry{one.getTerm(), octets_from(one.getData()), from_wire(one.getReplicas())}));
+        group_entry{one.getTerm(), std::move(data), from_wire(one.getReplicas()), kind, one.getRest()}));
   }
   return entries;
+}
+
+void to_wire(const group_note& sent, wire::RaftNote::Builder to, wire_tail* tail) {
+  const auto& note = sent.note;
+  to.setGroupId(sent.group.value);
+  to.setKind(static_cast<std::uint8_t>(note.what));
+  to.setTerm(note.term);
+  to.setIndex(note.index);
+  to.setIndexTerm(note.index_term);
+  to.setCommit(note.commit);
+  to.setRejected(note.rejected);
+  to.setAcknowledged(note.acknowledged);
+  to.setTrial(note.is_trial);
+  to.setHandedOver(note.is_handed_over);
+  to.setGranted(note.is_granted);
+  to.setOffset(note.offset);
+  to.setSize(note.size);
+  to.setNeededFrom(note.needed_from);
+  to.setEcho(note.echo);
+  to.setLacksStore(note.lacks_store);
+  if (!note.entries.empty()) to_wire(note.entries, to.initEntries(list_size(note.entries)), tail);
+  if (!note.replicas.empty()) to_wire(note.replicas, to.initReplicas(list_size(note.replicas)));
+  if (!note.data.empty()) to.setData(as_data(note.data));
+}
+
+group_note from_wire(wire::RaftNote::Reader from, store_id sender, std::string_view* tail) {
+  raft_note note{.what = static_cast<raft_note::kind>(from.getKind()),
+                 .peer = sender,
+                 .term = from.getTerm(),
+                 .index = from.getIndex(),
+                 .index_term = from.getIndexTerm(),
+                 .commit = from.getCommit(),
+                 .rejected = from.getRejected(),
+                 .acknowledged = from.getAcknowledged(),
+                 .is_trial = from.getTrial(),
+                 .is_handed_over = from.getHandedOver(),
+                 .is_granted = from.getGranted(),
+                 .offset = from.getOffset(),
+                 .size = from.getSize(),
+                 .needed_from = from.getNeededFrom(),
+                 .echo = from.getEcho(),
+                 .lacks_store = from.getLacksStore()};
+  if (from.hasEntries()) note.entries = from_wire(from.getEntries(), tail);
+  if (from.hasReplicas()) note.replicas = from_wire(from.getReplicas());
+  if (from.hasData()) note.data = octets_from(from.getData());
+  check_note(note);
+  return {{from.getGroupId()}, std::move(note)};
 }
 
 void to_wire(const member_start& start, wire::MemberStart::Builder to) {

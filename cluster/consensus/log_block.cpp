@@ -15,6 +15,7 @@ struct block_header {
   std::uint64_t number, oldest, size, content_checksum;
   std::uint64_t checksum;  // covers the four before it
 };
+static_assert(sizeof(block_header) == log_header_size);
 
 std::uint64_t header_checksum(const block_header& header, std::uint64_t salt) noexcept {
   return log_checksum({reinterpret_cast<const char*>(&header), offsetof(block_header, checksum)}, salt);
@@ -30,12 +31,18 @@ std::size_t sealed_size(std::size_t content_size) noexcept {
   return (sizeof(block_header) + content_size + log_sector_size - 1) / log_sector_size * log_sector_size;
 }
 
-std::string seal(const log_block& block, std::uint64_t salt) {
+void seal_in_place(char* target, const log_block& block, std::uint64_t salt) noexcept {
   block_header header{block.number, block.oldest, block.content.size(), log_checksum(block.content, salt), 0};
   header.checksum = header_checksum(header, salt);
+  std::memcpy(target, &header, sizeof header);
+  const auto end = sizeof header + block.content.size();
+  std::memset(target + end, 0, sealed_size(block.content.size()) - end);
+}
+
+std::string seal(const log_block& block, std::uint64_t salt) {
   std::string octets(sealed_size(block.content.size()), '\0');
-  std::memcpy(octets.data(), &header, sizeof header);
-  block.content.copy(octets.data() + sizeof header, block.content.size());
+  block.content.copy(octets.data() + log_header_size, block.content.size());
+  seal_in_place(octets.data(), block, salt);
   return octets;
 }
 

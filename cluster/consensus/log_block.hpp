@@ -8,7 +8,7 @@
 
 namespace posthorn::cluster {
 
-inline constexpr std::size_t log_sector_size = 512;
+inline constexpr std::size_t log_sector_size = 512, log_header_size = 40;
 
 struct log_block {
   std::uint64_t number = 0;  // counts the writes of a log, from 1
@@ -20,6 +20,8 @@ struct log_block {
 [[nodiscard]] std::size_t sealed_size(std::size_t content_size) noexcept;
 // No client knows the salt, so none can send what would pass for a block within an old one.
 [[nodiscard]] std::string seal(const log_block& block, std::uint64_t salt);
+// The content already lies behind the header's place in `target`, which has room for the sealed size.
+void seal_in_place(char* target, const log_block& block, std::uint64_t salt) noexcept;
 // It returns nothing unless the octets begin with a whole block.
 [[nodiscard]] std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept;
 

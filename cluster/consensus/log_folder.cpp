@@ -26,6 +26,14 @@ public:
   [[nodiscard]] bool is_open() const noexcept { return fd_ >= 0; }
   [[nodiscard]] bool sync() const noexcept { return is_open() && ::fsync(fd_) == 0; }
 
+  [[nodiscard]] bool set_direct(bool is_direct) noexcept {
+    if (is_direct != is_direct_ && is_open() && ::fcntl(fd_, F_SETFL, is_direct ? O_DIRECT : 0) != 0)
+      return false;
+    is_direct_ = is_direct;
+    return true;
+  }
+  void drop_cache() const noexcept { ::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED); }
+
   [[nodiscard]] bool write_durably(std::size_t offset, std::string_view content) const noexcept {
     if (!is_open()) return false;
     for (std::size_t done = 0; done < content.size();) {
@@ -52,6 +60,7 @@ public:
 
 private:
   int fd_;
+  bool is_direct_ = false;
 };
 
 class disk_folder final : public log_folder {
@@ -74,6 +83,7 @@ public:
     const opened_file file{path_ / name, O_RDONLY};
     std::string content;
     if (!file.read(content) || !file.sync()) return failure("read", name);
+    file.drop_cache();
     return content;
   }
 
@@ -85,6 +95,7 @@ public:
       ::unlink(unfinished.c_str());
       return why;
     }
+    file.drop_cache();
     if (name == current_name_) current_.reset();
     const opened_file folder{path_, O_RDONLY | O_DIRECTORY};
     if (!folder.sync()) return failure("write", name);
@@ -96,7 +107,13 @@ public:
       current_name_ = name;
       current_.emplace(path_ / name, O_WRONLY);
     }
-    if (!current_->write_durably(offset, content)) return failure("write", name);
+    if (allows_direct_ && reinterpret_cast<std::uintptr_t>(content.data()) % alignof(log_page) == 0) {
+      if (current_->set_direct(true) && current_->write_durably(offset, content)) return {};
+      if (errno != EINVAL) return failure("write", name);
+      allows_direct_ = false;
+    }
+    if (!current_->set_direct(false) || !current_->write_durably(offset, content))
+      return failure("write", name);
     return {};
   }
 
@@ -111,6 +128,7 @@ private:
   }
 
   std::filesystem::path path_;
+  bool allows_direct_ = true;
   // The file that was written last stays open.
   std::string current_name_;
   std::optional<opened_file> current_;

@@ -6,6 +6,7 @@
 
 #include "mailbox/result.hpp"
 
+#include <array>
 #include <filesystem>
 #include <memory>
 #include <string>
@@ -13,6 +14,11 @@
 #include <vector>
 
 namespace posthorn::cluster {
+
+// Whole sectors that lie in such pages are written past the page cache, which takes less processor time (ADR 10).
+struct alignas(4096) log_page {
+  std::array<char, 4096> octets;
+};
 
 class log_folder {
 public:

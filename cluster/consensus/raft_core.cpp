@@ -313,7 +313,26 @@ raft_core::outcome raft_core::hand_over(store_id to) {
   return step(event);
 }
 
+void raft_core::cancel_hand_over() noexcept {
+  if (!leads()) return;
+  raft_->leader_state.transferee = 0;
+  raft_->leader_state.transferring = false;
+}
+
+void raft_core::learn_commit(std::uint64_t index) noexcept {
+  raft_->commit_index = std::max<raft_index>(raft_->commit_index, index);
+}
+
+void raft_core::flow_from(store_id other, std::uint64_t next) noexcept {
+  const auto place = progress_of(other);
+  if (!place) return;
+  progressToPipeline(raft_.get(), *place);
+  progressSetNextIndex(raft_.get(), *place, next);
+}
+
 void raft_core::compact(std::uint64_t index, unsigned trailing) {
+  // The library asserts that the index is another one, and then overwrites this.
+  if (raft_->trail.snapshot.index == index) ++raft_->trail.snapshot.index;
   auto event = event_of(RAFT_SNAPSHOT);
   event.snapshot = {{index, 0, {}, 0}, trailing};
   expects(!step(event).has_failed, "the library takes a snapshot");
@@ -343,6 +362,16 @@ std::optional<unsigned> raft_core::progress_of(store_id other) const noexcept {
 std::uint64_t raft_core::match_of(store_id other) const noexcept {
   const auto place = progress_of(other);
   return place ? progressMatchIndex(raft_.get(), *place) : 0;
+}
+
+std::uint64_t raft_core::next_of(store_id other) const noexcept {
+  const auto place = progress_of(other);
+  return place ? progressNextIndex(raft_.get(), *place) : 0;
+}
+
+bool raft_core::is_flowing(store_id other) const noexcept {
+  const auto place = progress_of(other);
+  return place && progressState(raft_.get(), *place) == PROGRESS__PIPELINE;
 }
 
 bool raft_core::is_probing(store_id other) const noexcept {

@@ -40,6 +40,11 @@ public:
   // The snapshot counts as stored at once: the caller sends nothing until it is.
   outcome install(store_id leader, std::uint64_t index, std::uint64_t index_term);
   outcome hand_over(store_id to);
+  void cancel_hand_over() noexcept;
+  void learn_commit(std::uint64_t index) noexcept;
+  // The other replica gets entries from this index on, without a probe.
+  void flow_from(store_id other, std::uint64_t next) noexcept;
+  // The index may be that of the last call.
   void compact(std::uint64_t index, unsigned trailing);
 
   [[nodiscard]] group_marks marks() const noexcept;
@@ -48,9 +53,11 @@ public:
   [[nodiscard]] bool is_candidate() const noexcept;
   [[nodiscard]] bool is_handing_over() const noexcept;
   [[nodiscard]] std::uint64_t stored_index() const noexcept;
-  // Only a leader knows these two.
+  // Only a leader knows these.
   [[nodiscard]] std::uint64_t match_of(store_id other) const noexcept;
   [[nodiscard]] bool is_probing(store_id other) const noexcept;
+  [[nodiscard]] bool is_flowing(store_id other) const noexcept;
+  [[nodiscard]] std::uint64_t next_of(store_id other) const noexcept;
 
 private:
   struct closer {

@@ -98,8 +98,6 @@ public:
     // The log cannot be trusted: ends the process.
     std::function<void(const std::string&)> on_fatal;
   };
-  // Called before the cluster's thread starts, and destroyed after that has stopped.
-  static result<std::unique_ptr<schema_group>> start(parts with);
 
   schema_group() = default;
   virtual ~schema_group() = default;

@@ -28,6 +28,8 @@ struct group_parts {
   logger log;
   std::function<void(const std::string&)> on_fatal;
   group_settings settings{};
+  // While it says no, the node fetches no copy of that group.
+  std::function<bool(group_id)> may_take_copy{};
 };
 
 // It listens to the links, so it is called before their thread starts or on it, and before they serve. The groups are

@@ -59,6 +59,8 @@ public:
   virtual void serve() = 0;
   // These are all groups of the cluster by now. The founder of one that adopts waits until its store has index 1.
   virtual void define(std::vector<group_definition> all) = 0;
+  // This node has never begun the group, and its store has none of it. It may be asked before the group is defined.
+  [[nodiscard]] virtual bool awaits_adoption(group_id group) const = 0;
 
   [[nodiscard]] virtual bool can_submit(group_id group) const = 0;
   // This node's disk is full, or so many others are that no majority has room. Then `can_submit` does not wait for the store,

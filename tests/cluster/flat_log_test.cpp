@@ -108,10 +108,11 @@ TEST_CASE("files are used again, and the vote of an idle group stays", "[flat_lo
   CHECK(at.state(5).marks.vote == store_id{42});
 }
 
-TEST_CASE("a file stays while any group needs it", "[flat_log]") {
+TEST_CASE("the entries of a quiet group are carried forward, and keep no file", "[flat_log]") {
   small_log at{1};
   for (std::uint64_t index = 1; index <= 40; ++index)
     REQUIRE(at.log.append({entry_write(index, "busy", 5), snapshot_write(index, 5)}));
+  CHECK(at.disk.files.size() <= 1 + 3);
   CHECK(at.state().entries.size() == 1);
 }
 
@@ -119,11 +120,15 @@ TEST_CASE("on a full disk the log uses the room that it has, and then waits", "[
   small_log at{6};
   at.disk.is_full = true;
   REQUIRE(at.log.append({snapshot_write(3)}));
-  for (std::uint64_t index = 7; index < 15; ++index) REQUIRE(at.log.append({entry_write(index)}));
-  CHECK(at.log.append({entry_write(15)}).error().code == errc::overloaded);
+  std::uint64_t index = 7;
+  while (index < 100 && at.log.append({entry_write(index)})) ++index;
+  CHECK(index >= 15);
+  CHECK(at.log.is_short());
+  CHECK(at.log.append({entry_write(index)}).error().code == errc::overloaded);
   at.disk.is_full = false;
-  REQUIRE(at.log.append({entry_write(15)}));
-  CHECK(at.state().entries.size() == 15);
+  REQUIRE(at.log.append({entry_write(index)}));
+  CHECK(!at.log.is_short());
+  CHECK(at.state().entries.size() == index);
 }
 
 TEST_CASE("the log's thread waits for room, and reports a broken disk", "[flat_log]") {

@@ -1,0 +1,37 @@
+// A leader's side of the copy that one replica fetches. Each slice brings along the entries that the store has got meanwhile,
+// so the leader keeps few entries for a copy, however long that takes.
+//
+// Ownership   the leader's; a slice that is read for a source that has gone is dropped.
+// Threads     the cluster's.
+#pragma once
+
+#include "cluster/consensus/consensus.hpp"
+#include "cluster/groups/group_context.hpp"
+
+namespace posthorn::cluster {
+
+class copy_source : public std::enable_shared_from_this<copy_source> {
+public:
+  copy_source(group_context& node, group_id group, consensus& raft, store_id to)
+      : node_{node}, group_{group}, raft_{raft}, to_{to} {}
+
+  void on_request(std::uint64_t serial, copy_request asked);
+  // The replica will need the entries from here on.
+  [[nodiscard]] std::uint64_t needed_from() const noexcept { return asked_.carried; }
+
+private:
+  void send_piece();
+  void send(copy_piece piece);
+
+  group_context& node_;
+  group_id group_;
+  consensus& raft_;
+  store_id to_;
+
+  std::uint64_t serial_ = 0;
+  copy_request asked_;
+  group_snapshot base_;
+  replica_store::slice slice_;
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,43 @@
+// All journal groups of a node share this.
+//
+// Threads   the cluster's.
+#pragma once
+
+#include "cluster/groups/group_parts.hpp"
+#include "cluster/groups/neighbours.hpp"
+
+namespace posthorn::cluster {
+
+struct group_context : group_parts {
+  using time = std::chrono::milliseconds;
+  using outcome = std::function<void(const result<void>&)>;
+
+  explicit group_context(group_parts with)
+      : group_parts{std::move(with)},
+        nodes{network, directory->as_opened().store},
+        window{settings.in_flight_size_max / 2} {}
+
+  neighbours nodes;
+  std::vector<journal_groups::listener> listeners;
+  // The group gets a turn in the next round of the thread.
+  std::function<void(group_id)> wake;
+  std::vector<group_write> writes;  // go to the log together
+  std::size_t window;               // one group may have so much on its way to one replica
+  bool has_news = false;            // the other nodes shall hear this one's claims before the next tick
+
+  template <class Event, class... Arguments>
+  void tell(Event journal_groups::listener::*event, Arguments... arguments) const {
+    for (const auto& one : listeners) {
+      if (one.*event) (one.*event)(arguments...);
+    }
+  }
+  void answer(outcome done, result<void> how) const {
+    if (done) network.post([told = std::move(done), what = std::move(how)] { told(what); });
+  }
+  void say(severity level, group_id group, const std::string& what) const {
+    if (log) log(level, "group " + std::to_string(group.value) + ": " + what);
+  }
+  [[nodiscard]] bool has_defect(std::string_view name) const noexcept { return settings.defect == name; }
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,64 @@
+// The journal groups of two nodes tell each other these things.
+#pragma once
+
+#include "cluster/consensus/peer_message.hpp"
+
+namespace posthorn::cluster {
+
+struct node_condition {
+  bool is_store_behind = false, is_store_full = false, is_log_short = false;
+  bool is_unfit = false;  // it stops, or its disk does not answer
+  bool is_leaving = false;
+
+  [[nodiscard]] bool is_full() const noexcept { return is_store_full || is_log_short; }
+  friend bool operator==(const node_condition&, const node_condition&) = default;
+};
+
+// A leader tells this to all members, also to those without a replica.
+struct leader_claim {
+  group_id group{};
+  std::uint64_t term = 0, commit = 0;
+  replica_set replicas{};
+  bool is_settled = false;  // these replicas are committed
+};
+
+struct groups_frame {
+  std::uint64_t sent_at = 0;  // by the sender's `links::now`
+  node_condition condition{};
+  std::vector<group_note> notes{};
+  std::optional<std::vector<leader_claim>> claims{};  // the sender leads these groups, and no others
+};
+
+// A replica without content asks its leader for the next piece of a copy.
+struct copy_request {
+  std::uint64_t term = 0;
+  std::uint64_t index_min = 0;  // is committed, and the copy must not stand for less
+  // The copy has the changes up to the first, and the entries up to the second. Both are 0 at its beginning.
+  std::uint64_t carried = 0, received = 0;
+  std::string name{};
+  std::uint64_t offset = 0;  // within that slice
+};
+
+struct copy_piece {
+  enum class outcome : std::uint8_t { given = 0, ask_later = 1, begin_anew = 2 };
+  outcome how = outcome::given;
+  std::string data{};
+  std::uint64_t rest = 0;  // so much of the slice follows
+  // These come with the end of a slice. The entries follow `received`, or the base in the first slice.
+  group_snapshot base{};
+  std::string next{};
+  std::vector<group_entry_ptr> entries{};
+};
+
+struct copy_frame {
+  group_id group{};
+  std::uint64_t serial = 0;  // a piece has that of its request
+  std::variant<copy_request, copy_piece> what{};
+};
+
+[[nodiscard]] frame to_frame(const groups_frame& sent);
+[[nodiscard]] frame to_frame(const copy_frame& sent);
+[[nodiscard]] result<groups_frame> read_groups_frame(const frame& from, store_id sender);
+[[nodiscard]] result<copy_frame> read_copy_frame(const frame& from);
+
+}  // namespace posthorn::cluster

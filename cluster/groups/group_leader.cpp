@@ -1,0 +1,308 @@
+#include "cluster/groups/group_leader.hpp"
+
+#include "cluster/groups/replica_plan.hpp"
+
+#include <tuple>
+
+namespace posthorn::cluster {
+namespace {
+
+// The margin covers clocks that differ in pace, and that count whole milliseconds.
+constexpr std::chrono::milliseconds lease_time{150}, lease_margin{5};
+// A successor has the first to catch up, while the lead goes on, and then the second to stand for election.
+constexpr std::chrono::milliseconds catch_up_time_max{2000}, take_over_time_max{500};
+// A leader waits so long before it hands over by itself once more.
+constexpr std::chrono::milliseconds hand_over_rest{2000};
+// A replica that has not got on for so long holds up nobody.
+constexpr std::chrono::milliseconds laggard_patience{250};
+
+}  // namespace
+
+group_leader::group_leader(group_context& node, const group_definition& group, consensus& raft)
+    : node_{node},
+      group_{group},
+      raft_{raft},
+      term_{raft.term()},
+      epoch_{raft.last_index()},
+      trailing_max_{node.settings.trailing_size_max} {
+  // Every lead that ever had a lease has its first entry in this log.
+  const auto before = raft.entry(epoch_ - 1);
+  const bool is_free = epoch_ == 2 || (before && before->kind == entry_kind::release);
+  if (!is_free && !node.has_defect("no_lease_wait"))
+    earlier_leases_end_ = node.network.now() + lease_time + lease_margin;
+  if (!is_free) node.network.after(lease_time + lease_margin, [&node, id = group.id] { node.wake(id); });
+}
+
+// --- events ---
+
+void group_leader::advance(follower& one, std::uint64_t position) {
+  if (position > one.position) one.advanced_at = node_.nodes.awake_time();
+  one.position = std::max(one.position, position);
+}
+
+void group_leader::on_appended(const raft_note& note) {
+  if (!is_current() || note.term != term_ || !is_among(raft_.replicas(), note.peer)) return;
+  auto& one = followers_[note.peer];
+  one.echo = std::max(one.echo, time{static_cast<time::rep>(note.echo)});
+  one.lacks_store = note.lacks_store;
+  advance(one, raft_.match_of(note.peer));
+}
+
+void group_leader::on_request(store_id from, std::uint64_t serial, copy_request asked) {
+  auto& one = followers_[from];
+  if (!one.copy) one.copy = std::make_shared<copy_source>(node_, group_.id, raft_, from);
+  one.copy->on_request(serial, std::move(asked));
+  advance(one, one.copy->needed_from());
+}
+
+void group_leader::on_carried_out(std::uint64_t index, const group_entry& entry) {
+  if (!entry.replicas.empty()) is_plan_due_ = node_.has_news = true;
+  if (phase_ == phase::starting && index == epoch_) {
+    phase_ = phase::leading;
+    node_.tell(&journal_groups::listener::on_begun, group_.id, epoch_);
+  } else if (phase_ == phase::leading && entry.kind == entry_kind::change) {
+    node_.tell(&journal_groups::listener::on_committed, group_.id);
+  }
+}
+
+void group_leader::work() {
+  if (std::exchange(is_plan_due_, false)) follow_roster();
+  if (is_handing_over()) pass_lead_on();
+  if (phase_ != phase::leading) return;
+  renew_lease();
+  append_waiting();
+  const bool is_full_now = is_full();
+  if (std::exchange(was_full_, is_full_now) != is_full_now) has_refused_ = true;
+  if (!has_refused_ || !can_submit()) return;
+  has_refused_ = false;
+  node_.tell(&journal_groups::listener::on_room, group_.id);
+}
+
+void group_leader::end() {
+  lease_end_ = {};
+  waiting_.clear();
+  appended_size_ = 0;
+  if (std::exchange(phase_, phase::released) == phase::leading)
+    node_.tell(&journal_groups::listener::on_ended, group_.id);
+}
+
+void group_leader::renew_lease() {
+  const auto now = node_.network.now();
+  if (now < earlier_leases_end_) return;
+  std::vector<time> answered;
+  for (const auto& one : raft_.replicas()) {
+    if (one.votes) answered.push_back(one.store == node_.nodes.self() ? now : followers_[one.store].echo);
+  }
+  std::sort(answered.begin(), answered.end(), std::greater{});
+  const auto sent_at = std::min(now, answered[answered.size() / 2]);
+  if (sent_at == time{0} || sent_at + lease_time <= std::max(now, lease_end_)) return;
+  lease_end_ = sent_at + lease_time;
+  node_.tell(&journal_groups::listener::on_lease, group_.id);
+}
+
+// --- entries ---
+
+bool group_leader::is_full() const {
+  if (node_.store.is_full() || node_.directory->is_short()) return true;
+  int surplus = 0;
+  bool is_any_full = false;
+  for (const auto& one : raft_.replicas()) {
+    if (!one.votes) continue;
+    const bool is_heard = node_.nodes.hears(one.store);
+    const bool lacks_room = is_heard && node_.nodes.condition_of(one.store).is_full();
+    is_any_full = is_any_full || lacks_room;
+    surplus += is_heard && !lacks_room ? 1 : -1;
+  }
+  return is_any_full && surplus <= 0;
+}
+
+bool group_leader::has_log_room() const {
+  const auto done = std::min(raft_.commit_index(), raft_.written_index());
+  return raft_.can_submit() && raft_.size_between(done, raft_.last_index()) < node_.window;
+}
+
+bool group_leader::can_submit() const {
+  const auto holds_up = [this](const auto& entry) {
+    const follower& one = entry.second;
+    return one.position >= raft_.first_index() &&
+           raft_.size_between(one.position, raft_.commit_index()) > trailing_max_ / 4 * 3 &&
+           node_.nodes.awake_time() - one.advanced_at < laggard_patience;
+  };
+  const bool can = is_current() && phase_ == phase::leading && waiting_.empty() && has_log_room() &&
+                   (node_.store.has_room() || is_full()) &&
+                   std::none_of(followers_.begin(), followers_.end(), holds_up);
+  if (!can) has_refused_ = true;
+  return can;
+}
+
+void group_leader::submit(std::string change) {
+  if (!is_current() || phase_ != phase::leading) return;
+  waiting_.push_back(std::make_shared<std::string>(std::move(change)));
+  append_waiting();
+}
+
+void group_leader::append_waiting() {
+  const auto size_max = node_.settings.entry_size_max;
+  while (!waiting_.empty() && has_log_room()) {
+    auto& change = *waiting_.front();
+    group_entry entry{.kind = entry_kind::change};
+    if (change.size() <= size_max) {
+      entry.data = std::move(change);
+    } else {
+      if (appended_size_ == 0) spread_[raft_.last_index() + 1] = waiting_.front();
+      entry.data = change.substr(appended_size_, size_max);
+      appended_size_ += entry.data.size();
+      entry.rest = change.size() - appended_size_;
+    }
+    if (entry.rest == 0) {
+      waiting_.pop_front();
+      appended_size_ = 0;
+    }
+    raft_.submit_entry(std::move(entry), node_.nodes.awake_time());
+  }
+}
+
+change_ptr group_leader::take_spread(std::uint64_t index) {
+  auto found = spread_.extract(index);
+  return found ? std::move(found.mapped()) : nullptr;
+}
+
+// A full replica is left behind while the others can do without it. If they cannot, the group takes only what makes room.
+bool group_leader::takes_entries(store_id other) const {
+  if (gets_copy(other) || !node_.nodes.has_room(other)) return false;
+  const auto its = node_.nodes.condition_of(other);
+  if (its.is_log_short)
+    return is_full() &&
+           raft_.size_between(raft_.match_of(other), raft_.commit_index()) <= node_.settings.entry_size_max;
+  return !its.is_store_behind || (its.is_store_full && is_full());
+}
+
+void group_leader::feed() {
+  for (const auto& one : raft_.replicas()) {
+    if (one.store != node_.nodes.self() && takes_entries(one.store)) raft_.feed(one.store, node_.window);
+  }
+}
+
+std::uint64_t group_leader::needed_from() const {
+  auto lowest = raft_.commit_index();
+  for (const auto& one : raft_.replicas()) {
+    if (one.store == node_.nodes.self()) continue;
+    const auto found = followers_.find(one.store);
+    if (found == followers_.end()) return 0;
+    const auto& its = found->second;
+    lowest = std::min(lowest, its.lacks_store && its.copy ? its.copy->needed_from() : its.position);
+  }
+  return lowest;
+}
+
+bool group_leader::gets_copy(store_id other) const {
+  const auto found = followers_.find(other);
+  return found != followers_.end() && found->second.lacks_store;
+}
+
+// --- handing over ---
+
+bool group_leader::could_lead(store_id other) const {
+  return other != node_.nodes.self() && votes_in(raft_.replicas(), other) && node_.nodes.hears(other) &&
+         raft_.answers(other, node_.nodes.awake_time()) && !gets_copy(other) &&
+         !node_.nodes.condition_of(other).is_unfit;
+}
+
+store_id group_leader::best_successor() const {
+  const auto rank = [this](store_id other) {
+    const auto its = node_.nodes.condition_of(other);
+    return std::tuple{!its.is_leaving, !its.is_full(), raft_.match_of(other)};
+  };
+  store_id best{};
+  const auto& all = raft_.replicas();
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    // Groups begin at different voters, so that a node's leads are spread.
+    const auto other = all[(i + group_.id.value) % all.size()].store;
+    if (could_lead(other) && (best == store_id{} || rank(other) > rank(best))) best = other;
+  }
+  return best;
+}
+
+result<void> group_leader::hand_over(store_id to) {
+  if (is_handing_over()) {
+    if (to == store_id{} || to == successor_) return {};
+    return overloaded("the lead is being handed to another node: ask again in a moment");
+  }
+  if (to == store_id{}) to = best_successor();
+  if (to == store_id{}) return refused("no other replica that votes is running and has the group's messages");
+  if (!votes_in(raft_.replicas(), to)) return refused("that node has no replica of the group that votes");
+  if (!could_lead(to)) return overloaded("that node is down, stops, or still gets its copy: ask again later");
+  successor_ = to;
+  give_up_at_ = node_.nodes.awake_time() + catch_up_time_max;
+  node_.wake(group_.id);
+  return {};
+}
+
+void group_leader::pass_lead_on() {
+  const auto now = node_.nodes.awake_time();
+  if (now >= give_up_at_ || !could_lead(successor_)) {
+    raft_.cancel_hand_over();
+    if (phase_ == phase::released) {
+      if (!raft_.can_submit()) return;
+      raft_.submit_entry({}, now);
+      epoch_ = raft_.last_index();
+      phase_ = phase::starting;
+    }
+    successor_ = {};
+    rests_until_ = now + hand_over_rest;
+    return;
+  }
+  // The release also speaks for the leads before this one.
+  if (phase_ == phase::released || node_.network.now() < earlier_leases_end_) return;
+  const auto lag = raft_.size_between(raft_.match_of(successor_), raft_.commit_index());
+  if (lag > node_.settings.entry_size_max || !takes_entries(successor_)) return;
+  end();
+  // Without room for the release, the successor waits as after a crash.
+  if (raft_.can_submit()) raft_.submit_entry({.kind = entry_kind::release}, now);
+  raft_.hand_over_to(successor_, now);
+  give_up_at_ = now + take_over_time_max;
+}
+
+// --- replicas ---
+
+void group_leader::follow_roster() {
+  const auto now = node_.nodes.awake_time();
+  const auto& nodes = node_.nodes;
+  const auto own = nodes.condition_of(nodes.self());
+  if (now >= rests_until_ &&
+      (own.is_unfit || (own.is_full() && !nodes.condition_of(best_successor()).is_full())))
+    static_cast<void>(hand_over({}));
+  if (is_handing_over()) return;
+  // No entry may come between the pieces of a change.
+  is_plan_due_ = appended_size_ != 0;
+  if (is_plan_due_ || !raft_.can_change_replicas()) return;
+
+  const auto& all = nodes.members();
+  const auto stays = [&all, &nodes](store_id store) {
+    if (const auto number = nodes.number_of(store))
+      return all.find(*number)->keeps_queues && !nodes.condition_of(store).is_leaving;
+    // The roster may lag behind the group.
+    return std::find(all.removed.begin(), all.removed.end(), store) == all.removed.end();
+  };
+  std::vector<planned_store> stores;
+  for (const auto& [store, votes] : raft_.replicas()) {
+    stores.push_back({store, votes ? planned_store::role::voter : planned_store::role::learner, stays(store),
+                      nodes.hears(store), raft_.has_caught_up(store, now) && !gets_copy(store)});
+  }
+  for (std::size_t i = 0; i < all.members.size(); ++i) {
+    const auto store = all.members[(i + group_.id.value) % all.members.size()].store;
+    if (!is_among(raft_.replicas(), store))
+      stores.push_back({store, planned_store::role::none, stays(store), nodes.hears(store)});
+  }
+  auto next = next_replicas(std::move(stores), group_.size);
+  if (!next) return;
+  if (!votes_in(*next, nodes.self())) {
+    if (now >= rests_until_) static_cast<void>(hand_over({}));
+    return;
+  }
+  std::erase_if(followers_, [&next](const auto& one) { return !is_among(*next, one.first); });
+  raft_.change_replicas(std::move(*next), {}, now);
+  node_.has_news = true;
+}
+
+}  // namespace posthorn::cluster

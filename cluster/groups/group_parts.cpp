@@ -1,0 +1,458 @@
+#include "cluster/groups/group_parts.hpp"
+
+#include "cluster/groups/group_replica.hpp"
+
+#include <mutex>
+#include <set>
+
+namespace posthorn::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto retire_time_max = 450ms, vacate_time_max = 5000ms;
+// A node that has given up its replicas and is still a member after this time takes replicas again.
+constexpr auto vacancy_time = 30'000ms;
+// A node whose log takes longer for one write lets others lead.
+constexpr auto write_time_max = 1000ms;
+// A compaction waits so long for another write to share its sync, and a log without room looks for some so often.
+constexpr auto upkeep_interval = 1000ms;
+constexpr std::size_t early_asks_max = 256;
+
+// All founders write the same.
+group_write founding_of(const group_definition& group) {
+  replica_set replicas;
+  for (const auto store : group.founders) replicas.push_back({store, true});
+  group_write first{.group = group.id, .marks = {.term = 1, .commit = 1}, .first = 1};
+  if (group.adopts) {
+    first.snapshot = std::make_shared<const group_snapshot>(group_snapshot{1, 1, replicas});
+  } else {
+    first.entries = {std::make_shared<const group_entry>(group_entry{1, {}, replicas})};
+  }
+  return first;
+}
+
+bool has_majority(const replica_set& replicas, const std::function<bool(store_id)>& counts) {
+  int surplus = 0;
+  for (const auto& one : replicas) {
+    if (one.votes) surplus += counts(one.store) ? 1 : -1;
+  }
+  return surplus > 0;
+}
+
+// Events only wake their groups. One round then gives each a turn, so that all share one write, and one frame for each node.
+class running_groups final : public journal_groups {
+public:
+  using time = std::chrono::milliseconds;
+
+  explicit running_groups(group_parts with) : node_{std::move(with)} {
+    node_.wake = [this](group_id group) { wake(group); };
+    node_.network.listen(topic::groups,
+                         {.on_frame = [this](node_number from, frame what) { on_frame(from, what); },
+                          .on_up = [this](node_number other) { on_up(other); },
+                          .on_down = [this](node_number other) { on_down(other); },
+                          .on_room = [this](node_number) { wake_all(); },
+                          .on_refused = [this](node_number other) { lose(other); }});
+    node_.network.listen(topic::copies,
+                         {.on_frame = [this](node_number from, frame what) { on_copy(from, what); }});
+  }
+
+  void listen(listener told) override { node_.listeners.push_back(std::move(told)); }
+
+  void serve() override {
+    is_serving_ = true;
+    node_.store.on_progress([this] {
+      start_defined();
+      wake_all();
+    });
+    start_defined();
+  }
+
+  void define(std::vector<group_definition> all) override {
+    defined_.clear();
+    for (auto& one : all) {
+      expects(!one.founders.empty(), "a group has a founder");
+      if (auto* known = find(one.id)) known->redefine(one);
+      defined_[one.id] = one;
+    }
+    start_defined();
+  }
+
+  bool awaits_adoption(group_id group) const override {
+    return !node_.directory->knows(group) && node_.store.stored_index(group) == 0;
+  }
+
+  bool can_submit(group_id group) const override {
+    const auto* leader = leading(group);
+    return leader != nullptr && leader->can_submit();
+  }
+
+  bool is_full(group_id group) const override {
+    const auto* leader = leading(group);
+    return leader != nullptr && leader->is_full();
+  }
+
+  void submit(group_id group, std::string change) override {
+    auto* leader = leading(group);
+    if (leader == nullptr) return;
+    leader->submit(std::move(change));
+    wake(group);
+  }
+
+  time lease_end(group_id group) const override {
+    const auto* leader = leading(group);
+    return leader != nullptr ? leader->lease_end() : time{0};
+  }
+
+  void hand_over(group_id group, std::optional<node_number> to, group_context::outcome done) override {
+    auto* known = find(group);
+    if (known == nullptr) return node_.answer(std::move(done), refused("there is no such group"));
+    const auto store = to ? node_.nodes.store_of(*to) : store_id{};
+    if (to && store == store_id{}) return node_.answer(std::move(done), refused("there is no such member"));
+    known->hand_over(store, std::move(done));
+  }
+
+  void retire(std::function<void()> done) override {
+    is_retired_ = true;
+    for (auto& [id, one] : groups_) one.retire();
+    const auto is_over = [this] {
+      return std::none_of(groups_.begin(), groups_.end(),
+                          [](const auto& one) { return one.second.is_handing_over(); });
+    };
+    await(is_over, node_.network.now() + retire_time_max, [told = std::move(done)](bool) { told(); });
+    wake_all();
+  }
+
+  void vacate(group_context::outcome done) override {
+    const auto all = node_.members();
+    const auto is_heir = [&all](const member& one) { return one.keeps_queues && one.number != all->self; };
+    if (!is_vacant() && std::none_of(all->members.begin(), all->members.end(), is_heir))
+      return node_.answer(std::move(done),
+                          refused("no other member keeps queues, so none can take this node's replicas"));
+    leaves_until_ = node_.nodes.awake_time() + vacancy_time;
+    await([this] { return is_vacant(); }, node_.network.now() + vacate_time_max,
+          [told = std::move(done)](bool is_done) {
+            if (is_done) return told({});
+            told(
+                overloaded("this node's replicas are still being made on other nodes: start those that are "
+                           "down, and ask again"));
+          });
+    wake_all();
+  }
+
+  std::vector<group_id> lost_without(node_number who) const override {
+    const auto remains = [this, who](store_id store) {
+      return node_.nodes.number_of(store).value_or(who) != who;
+    };
+    std::vector<group_id> lost;
+    for (const auto& [id, one] : groups_) {
+      const auto& replicas = one.claim().replicas;
+      if (votes_in(replicas, node_.nodes.store_of(who)) && !has_majority(replicas, remains))
+        lost.push_back(id);
+    }
+    return lost;
+  }
+
+  bool hears(node_number other) const override { return node_.nodes.hears(other); }
+
+  bool hears_majority(group_id group) const override {
+    const auto found = groups_.find(group);
+    // A group that this node does not know yet is about to be founded.
+    return found == groups_.end() || has_majority(found->second.claim().replicas, [this](store_id store) {
+             return node_.nodes.hears(store);
+           });
+  }
+
+  std::optional<node_number> leader_of(group_id group) const override {
+    const std::lock_guard lock{figures_mutex_};
+    for (const auto& one : figures_) {
+      if (one.id == group) return one.leader;
+    }
+    return std::nullopt;
+  }
+
+  std::vector<group_figures> figures() const override {
+    const std::lock_guard lock{figures_mutex_};
+    return figures_;
+  }
+
+private:
+  group_replica* find(group_id group) {
+    const auto found = groups_.find(group);
+    return found != groups_.end() ? &found->second : nullptr;
+  }
+
+  group_leader* leading(group_id group) const {
+    const auto found = groups_.find(group);
+    return found != groups_.end() ? found->second.leading() : nullptr;
+  }
+
+  bool is_vacant() const {
+    return std::all_of(groups_.begin(), groups_.end(), [this](const auto& one) {
+      const group_replica& its = one.second;
+      return !defined_.contains(one.first) || (!votes_in(its.claim().replicas, node_.nodes.self()) &&
+                                               (its.raft().lacks_store() || its.raft().last_index() == 0));
+    });
+  }
+
+  void await(std::function<bool()> is_done, time deadline, std::function<void(bool)> told) {
+    node_.network.after(2ms, [this, is_done, deadline, told] {
+      if (is_done() || node_.network.now() >= deadline) return told(is_done());
+      await(is_done, deadline, told);
+    });
+  }
+
+  // --- the start of a group ---
+
+  void start_defined() {
+    if (!is_serving_) return;
+    node_.nodes.set_roster(node_.members());
+    for (const auto& [id, group] : defined_) {
+      const bool awaits_content =
+          group.adopts && group.founders.front() == node_.nodes.self() && awaits_adoption(id);
+      if (awaits_content || !begun_.insert(id).second) continue;
+      auto state = node_.directory->take(id);
+      if (node_.has_defect("wiped_voter") && state.marks.term != 0 && !group.adopts) {
+        node_.store.erase(id, [this, wiped = group] { start(wiped, {}); });
+      } else {
+        start(group, std::move(state));
+      }
+    }
+    // A cluster without groups may have members that do not know their frames.
+    if (defined_.empty() || std::exchange(is_ticking_, true)) return;
+    node_.nodes.excuse_silence();
+    node_.network.post([this] { on_tick(); });
+  }
+
+  void start(const group_definition& group, group_state state) {
+    if (state.marks.term == 0 &&
+        std::count(group.founders.begin(), group.founders.end(), node_.nodes.self()) != 0) {
+      const auto first = founding_of(group);
+      state = {first.marks, first.snapshot, first.entries};
+      // Nothing waits for this write: a crash before it leads here again.
+      node_.writer({.groups = {first}}, [] {});
+    }
+    const auto stored = node_.store.stored_index(group.id), base = state.snapshot ? state.snapshot->index : 0;
+    if (!state.marks.lacks_store && (stored < base || stored > base + state.entries.size()))
+      return fail(group.id,
+                  "the store and the folder 'cluster' are not of the same time, or the log's end is damaged");
+    auto& made = groups_.try_emplace(group.id, node_, group, std::move(state)).first->second;
+    if (is_retired_) made.retire();
+    if (auto asked = early_asks_.extract(group.id)) made.on_note(std::move(asked.mapped()));
+    node_.has_news = true;
+    wake(group.id);
+  }
+
+  void fail(group_id group, const std::string& why) {
+    if (std::exchange(has_failed_, true)) return;
+    const auto text = "group " + std::to_string(group.value) + ": " + why + ". " + start_empty_advice;
+    directory_write mark;
+    // The next leader would not notice what a replica has lost, so the store remembers it.
+    if (groups_.contains(group)) mark.standing.emplace(node_.directory->as_opened()).is_outdated = true;
+    node_.writer(std::move(mark), [this, text] { node_.on_fatal(text); });
+  }
+
+  // --- events ---
+
+  void on_up(node_number other) {
+    node_.nodes.on_up(other);
+    if (is_serving_) node_.nodes.set_roster(node_.members());
+    for (auto& [id, one] : groups_) one.on_reached();
+    node_.has_news = true;
+    wake_all();
+  }
+
+  void on_down(node_number other) {
+    lose(other);
+    node_.nodes.on_down(other);
+  }
+
+  void lose(node_number other) {
+    const auto store = node_.nodes.store_of(other);
+    if (!is_ticking_ || !node_.nodes.hears(store)) return;
+    node_.nodes.lose(other);
+    for (auto& [id, one] : groups_) one.on_lost(store);
+    publish();
+  }
+
+  void on_frame(node_number from, const frame& what) {
+    const auto store = node_.nodes.store_of(from);
+    if (store == store_id{}) return;
+    auto read = read_groups_frame(what, store);
+    if (!read) return node_.network.drop(from, read.error().text);
+    if (node_.nodes.on_frame(from, *read)) wake_all();
+    for (auto& [id, note] : read->notes) {
+      if (auto* one = find(id)) {
+        const auto before = one->leader();
+        one->on_note(std::move(note));
+        if (one->leader() != before) publish();
+        wake(id);
+      } else if (note.what == raft_note::kind::ask_vote && early_asks_.size() < early_asks_max) {
+        // The home of a new group may hear of it a moment before this node does.
+        early_asks_[id] = std::move(note);
+      }
+    }
+    if (!read->claims) return;
+    for (auto& [id, one] : groups_) {
+      const auto before = one.leader();
+      one.on_claims(store, *read->claims);
+      if (one.leader() != before) publish();
+    }
+  }
+
+  void on_copy(node_number from, const frame& what) {
+    auto read = read_copy_frame(what);
+    if (!read) return node_.network.drop(from, read.error().text);
+    auto* one = find(read->group);
+    if (one == nullptr) return;
+    wake(read->group);
+    one->on_copy(node_.nodes.store_of(from), std::move(*read));
+  }
+
+  void on_tick() {
+    node_.network.after(group_tick, [this] { on_tick(); });
+    start_defined();
+    for (const auto other : node_.nodes.newly_silent()) lose(other);
+    const auto now = node_.nodes.awake_time();
+    if (now < leaves_until_ && !is_vacant()) leaves_until_ = now + vacancy_time;
+    std::size_t trailing = 0, busy_count = 0;
+    for (const auto& [id, one] : groups_) {
+      trailing += one.trailing_size();
+      if (one.raft().leads() && one.raft().last_index() > one.raft().snapshot().index) ++busy_count;
+    }
+    node_.window = node_.settings.in_flight_size_max / std::max<std::size_t>(busy_count, 2);
+    // A group has its share, and what the others do not use.
+    const auto limit = node_.settings.trailing_size_max;
+    for (auto& [id, one] : groups_) {
+      one.on_tick(std::max(limit / groups_.size(), limit - std::min(limit, trailing - one.trailing_size())));
+      woken_.insert(id);
+    }
+    node_.has_news = true;
+    run_round();
+  }
+
+  // --- a round ---
+
+  void wake(group_id group) {
+    woken_.insert(group);
+    if (std::exchange(is_round_posted_, true)) return;
+    node_.network.post([this] {
+      is_round_posted_ = false;
+      run_round();
+    });
+  }
+
+  void wake_all() {
+    for (const auto& [id, one] : groups_) wake(id);
+  }
+
+  void run_round() {
+    const auto woken = std::exchange(woken_, {});
+    for (const auto id : woken) {
+      const auto fault = groups_.at(id).raft().failure();
+      if (fault == consensus::fault::has_lost_entries)
+        fail(id, "this node has less than it once acknowledged");
+      if (fault == consensus::fault::is_contradicted)
+        fail(id, "the leader's log contradicts that of this node");
+    }
+    if (has_failed_) return;
+    // The disk begins before this thread spends time on what is committed.
+    for (const auto id : woken) groups_.at(id).send();
+    write();
+    for (const auto id : woken) {
+      auto& one = groups_.at(id);
+      one.work();
+      one.send();
+      set_alarm(one.deadline());
+    }
+    write();
+    tell_others();
+  }
+
+  void write() {
+    const auto now = node_.nodes.awake_time();
+    const auto is_awaited = [](const group_write& one) {
+      return !one.snapshot || one.replaces_log || one.marks.lacks_store;
+    };
+    const bool is_short = node_.directory->is_short(),
+               is_idle = writing_since_.empty() && now - written_at_ >= upkeep_interval;
+    if (node_.writes.empty()
+            ? !(is_short && is_idle)
+            : !is_short && !is_idle && std::none_of(node_.writes.begin(), node_.writes.end(), is_awaited))
+      return;
+    std::vector<group_id> writers;
+    for (auto& one : node_.writes) {
+      writers.push_back(one.group);
+      if (node_.has_defect("forget_vote")) one.marks.vote = {};
+    }
+    written_at_ = now;
+    writing_since_.push_back(now);
+    std::function<void()> done = [this, all = std::move(writers)] {
+      writing_since_.pop_front();
+      for (const auto id : all) {
+        groups_.at(id).on_written();
+        wake(id);
+      }
+    };
+    if (node_.has_defect("count_before_write")) node_.network.post(std::exchange(done, [] {}));
+    node_.writer({.groups = std::exchange(node_.writes, {})}, std::move(done));
+  }
+
+  void tell_others() {
+    const auto now = node_.nodes.awake_time();
+    const bool is_stuck = !writing_since_.empty() && now - writing_since_.front() > write_time_max;
+    const bool has_changed = node_.nodes.set_condition({!node_.store.has_room(), node_.store.is_full(),
+                                                        node_.directory->is_short(), is_retired_ || is_stuck,
+                                                        now < leaves_until_});
+    if (!std::exchange(node_.has_news, false) && !has_changed) return node_.nodes.flush();
+    std::vector<leader_claim> claims;
+    for (const auto& [id, one] : groups_) {
+      if (one.leading() != nullptr) claims.push_back(one.claim());
+    }
+    node_.nodes.flush(std::move(claims));
+    publish();
+  }
+
+  // The tick serves all later deadlines.
+  void set_alarm(time at) {
+    const auto now = node_.nodes.awake_time();
+    if (at >= alarm_at_ || at >= now + group_tick) return;
+    alarm_at_ = at;
+    node_.network.after(std::max(at - now, time{0}), [this, at] {
+      if (at != alarm_at_) return;
+      alarm_at_ = time::max();
+      wake_all();
+    });
+  }
+
+  void publish() {
+    std::vector<group_figures> all;
+    for (const auto& [id, one] : groups_) {
+      if (defined_.contains(id)) all.push_back(one.figures());
+    }
+    const std::lock_guard lock{figures_mutex_};
+    figures_.swap(all);
+  }
+
+  group_context node_;
+  std::map<group_id, group_definition> defined_;
+  std::map<group_id, group_replica> groups_;  // none is ever removed
+  std::set<group_id> begun_, woken_;
+  std::map<group_id, raft_note> early_asks_;
+  bool is_serving_ = false, is_ticking_ = false, is_retired_ = false, has_failed_ = false,
+       is_round_posted_ = false;
+  // These go by the clock of `awake_time`.
+  time alarm_at_ = time::max(), leaves_until_{0}, written_at_{0};
+  std::deque<time> writing_since_;
+
+  mutable std::mutex figures_mutex_;
+  std::vector<group_figures> figures_;
+};
+
+}  // namespace
+
+std::unique_ptr<journal_groups> make_journal_groups(group_parts with) {
+  return std::make_unique<running_groups>(std::move(with));
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,250 @@
+#include "cluster/groups/group_replica.hpp"
+
+#include "mailbox/random.hpp"
+
+namespace posthorn::cluster {
+namespace {
+
+constexpr std::chrono::seconds hand_over_time_max{4};
+
+consensus_settings raft_settings_of(const group_context& node) {
+  return {.heartbeat = group_tick,
+          .election_timeout = group_silence_max,
+          .in_flight_max = 256,
+          .piece_size = node.settings.entry_size_max,
+          .changes_replicas_in_own_term = !node.has_defect("membership_hole"),
+          .has_store = true};
+}
+
+}  // namespace
+
+group_replica::group_replica(group_context& node, group_definition definition, group_state from)
+    : node_{node},
+      group_{std::move(definition)},
+      raft_{group_.id,
+            node.nodes.self(),
+            std::move(from),
+            node.nodes.awake_time(),
+            next_random(node.seed),
+            raft_settings_of(node)},
+      trailing_max_{node.settings.trailing_size_max},
+      claim_{.group = group_.id, .replicas = raft_.replicas()} {
+  if (claim_.replicas.empty()) {
+    for (const auto store : group_.founders) claim_.replicas.push_back({store, true});
+  }
+  if (raft_.term() == 1 && group_.founders.front() != node.nodes.self())
+    raft_.stand_at(node.nodes.awake_time() + group_silence_max);
+  if (raft_.lacks_store()) {
+    copy_.emplace(node_, group_.id, raft_);
+    return;
+  }
+  joined_ = carried_ = node.store.stored_index(group_.id);
+  raft_.learn_commit(carried_);
+}
+
+// --- events ---
+
+void group_replica::on_note(raft_note note) {
+  if (note.what == raft_note::kind::ask_vote && node_.has_defect("elect_short_log"))
+    note.index_term = note.term;
+  if (node_.has_defect("wiped_voter")) note.acknowledged = 0;
+  if (note.what == raft_note::kind::append && note.term >= raft_.term()) needed_from_ = note.needed_from;
+  if (note.what != raft_note::kind::appended) return raft_.on_note(std::move(note), node_.nodes.awake_time());
+  raft_.on_note(note, node_.nodes.awake_time());
+  if (leader_) leader_->on_appended(note);
+}
+
+void group_replica::on_claims(store_id from, const std::vector<leader_claim>& claims) {
+  const auto found =
+      std::find_if(claims.begin(), claims.end(), [this](const auto& one) { return one.group == group_.id; });
+  if (found == claims.end()) {
+    // A leader that has lost its majority says so, and its followers need not wait for silence.
+    if (from == raft_.leader()) on_lost(from);
+    if (from == claimant_) claimant_ = {};
+  } else if (found->term >= claim_.term) {
+    claim_ = *found;
+    claimant_ = from;
+    const bool is_out =
+        claim_.is_settled && claim_.term >= raft_.term() && !is_among(claim_.replicas, node_.nodes.self());
+    if (is_out && raft_.last_index() > 0 && !raft_.leads() && !leader_)
+      give_up_store("this node is no replica any more");
+  }
+}
+
+void group_replica::on_copy(store_id from, copy_frame what) {
+  auto* request = std::get_if<copy_request>(&what.what);
+  if (request == nullptr) {
+    if (copy_) copy_->on_piece(from, what.serial, std::move(std::get<copy_piece>(what.what)));
+  } else if (leading() != nullptr && request->term == raft_.term() && is_among(raft_.replicas(), from)) {
+    leader_->on_request(from, what.serial, std::move(*request));
+  } else {
+    node_.nodes.send(from, {group_.id, what.serial, copy_piece{copy_piece::outcome::ask_later}});
+  }
+}
+
+void group_replica::on_reached() {
+  if (raft_.term() > 1 || group_.founders.front() == node_.nodes.self())
+    raft_.on_reached(node_.nodes.awake_time());
+}
+
+void group_replica::on_lost(store_id other) {
+  raft_.on_lost(other, node_.nodes.awake_time());
+  if (other == claimant_) claimant_ = {};
+  if (copy_) copy_->on_lost(other);
+  node_.wake(group_.id);
+}
+
+void group_replica::on_tick(std::size_t trailing_max) {
+  trailing_max_ = trailing_max;
+  raft_.beat(node_.nodes.awake_time());
+  if (leader_) leader_->on_tick(trailing_max);
+}
+
+void group_replica::retire() {
+  raft_.stand_no_more();
+  hand_over({}, nullptr);
+}
+
+void group_replica::hand_over(store_id to, group_context::outcome done) {
+  if (to != store_id{} && to == leader()) return node_.answer(std::move(done), {});
+  if (leading() == nullptr)
+    return node_.answer(std::move(done), overloaded("this node does not lead the group: ask its leader"));
+  if (auto begun = leader_->hand_over(to); !begun) return node_.answer(std::move(done), std::move(begun));
+  hand_overs_.push_back({to, node_.nodes.awake_time() + hand_over_time_max, std::move(done)});
+}
+
+// --- a turn ---
+
+void group_replica::follow_role() {
+  if (leader_ && !leader_->is_current()) {
+    std::exchange(leader_, nullptr)->end();
+    node_.say(severity::info, group_.id, "this node leads no more");
+    node_.has_news = true;
+  }
+  if (!raft_.leads()) return;
+  if (!leader_) {
+    leader_ = std::make_unique<group_leader>(node_, group_, raft_);
+    node_.say(severity::info, group_.id, "this node leads, in term " + std::to_string(raft_.term()));
+    node_.has_news = true;
+  }
+  needed_from_ = leader_->needed_from();
+  claimant_ = {};
+  claim_.term = raft_.term();
+  claim_.commit = raft_.commit_index();
+  claim_.replicas = raft_.replicas();
+  claim_.is_settled = raft_.are_replicas_committed();
+}
+
+void group_replica::send() {
+  follow_role();
+  if (leader_) leader_->feed();
+  auto effects = raft_.take_effects();
+  for (auto& one : effects.writes) node_.writes.push_back(std::move(one));
+  for (auto& note : effects.notes) {
+    note.needed_from = needed_from_;
+    note.lacks_store = raft_.lacks_store();
+    if (note.term == raft_.term()) note.echo = node_.nodes.last_sent_at(note.peer);
+    node_.nodes.add({group_.id, std::move(note)});
+  }
+  if (effects.needs_copy && !leader_)
+    give_up_store("this node lacks more than the leader's log has, and gets a copy");
+}
+
+void group_replica::work() {
+  if (!raft_.leads()) raft_.on_time(node_.nodes.awake_time());
+  follow_role();
+  if (copy_) work_on_copy();
+  if (!copy_) carry_out();
+  compact();
+  if (leader_) leader_->work();
+  if (!hand_overs_.empty()) answer_hand_overs();
+}
+
+void group_replica::give_up_store(const std::string& why) {
+  if (copy_) return;
+  node_.say(severity::info, group_.id, why);
+  raft_.lose_store();
+  if (raft_.can_compact(carried_)) raft_.compact(carried_, {});
+  joiner_ = {};
+  copy_.emplace(node_, group_.id, raft_);
+  node_.wake(group_.id);
+}
+
+void group_replica::work_on_copy() {
+  if (!copy_->is_whole()) return copy_->work(is_among(claim_.replicas, node_.nodes.self()));
+  joined_ = carried_ = copy_->reached().index;
+  raft_.gain_store(copy_->reached(), copy_->source(), node_.nodes.awake_time());
+  copy_.reset();
+  node_.say(severity::info, group_.id, "this node has its copy");
+}
+
+// The store gets nothing that the own log lacks, so a start finds the term of the store's index there.
+void group_replica::carry_out() {
+  const auto begin = joined_;
+  while (joined_ < std::min(raft_.commit_index(), raft_.written_index())) {
+    if (raft_.size_between(begin, joined_) > node_.settings.in_flight_size_max) return node_.wake(group_.id);
+    const auto entry = raft_.entry(++joined_);
+    auto change = joiner_.add(entry, leader_ ? leader_->take_spread(joined_) : nullptr);
+    if (entry->rest != 0) continue;
+    carried_ = joined_;
+    node_.store.carry_out(group_.id, carried_, std::move(change));
+    if (leader_) leader_->on_carried_out(carried_, *entry);
+  }
+}
+
+// Followers keep what a slow replica needs, too, since each may be the next leader.
+void group_replica::compact() {
+  if (copy_) return raft_.trim(raft_.last_index());
+  if (const auto stored = node_.store.stored_index(group_.id); raft_.can_compact(stored))
+    raft_.compact(stored, {});
+  auto first = std::max(needed_from_, raft_.first_index());
+  while (raft_.size_between(first, raft_.snapshot().index) > trailing_max_) ++first;
+  raft_.trim(first);
+}
+
+void group_replica::answer_hand_overs() {
+  const bool is_open = leader_ ? leader_->is_handing_over() : leader() == store_id{};
+  for (auto& one : std::exchange(hand_overs_, {})) {
+    if (is_open && node_.nodes.awake_time() < one.give_up_at) {
+      hand_overs_.push_back(std::move(one));
+    } else if (!is_open && !leader_ && (one.to == store_id{} || one.to == leader())) {
+      node_.answer(std::move(one.done), {});
+    } else {
+      node_.answer(std::move(one.done),
+                   overloaded("the other node has not taken the lead in time: ask again"));
+    }
+  }
+}
+
+// --- questions ---
+
+group_replica::time group_replica::deadline() const {
+  const bool would_stand =
+      !raft_.leads() && raft_.may_stand() && votes_in(raft_.replicas(), node_.nodes.self());
+  return would_stand ? raft_.deadline() : time::max();
+}
+
+store_id group_replica::leader() const noexcept {
+  return raft_.leads() || raft_.term() > claim_.term ? raft_.leader() : claimant_;
+}
+
+group_figures group_replica::figures() const {
+  group_figures made{group_.id,
+                     node_.nodes.number_of(leader()),
+                     std::max(raft_.term(), claim_.term),
+                     std::max(raft_.commit_index(), claim_.commit),
+                     copy_ ? 0 : raft_.snapshot().index,
+                     {}};
+  for (const auto& [store, votes] : claim_.replicas) {
+    const auto number = node_.nodes.number_of(store);
+    if (!number) continue;
+    auto& one = made.replicas.emplace_back(group_figures::replica_figures{*number, votes});
+    if (leading() == nullptr) continue;
+    one.answers = raft_.answers(store, node_.nodes.awake_time());
+    one.gets_copy = leader_->gets_copy(store);
+    one.lag = raft_.commit_index() - std::min(raft_.commit_index(), raft_.match_of(store));
+  }
+  return made;
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,56 @@
+// A replica that has given up its content erases it, and fetches a copy if a leader wants it to have one.
+//
+//   stale --the log has the mark; erased--> ready --ask--> asking --a slice is written--> ready, or whole after the last
+//
+// Ownership   the replica's, which keeps it until it is whole.
+// Threads     the cluster's.
+#pragma once
+
+#include "cluster/consensus/consensus.hpp"
+#include "cluster/groups/change_joiner.hpp"
+#include "cluster/groups/group_context.hpp"
+
+namespace posthorn::cluster {
+
+class incoming_copy {
+public:
+  incoming_copy(group_context& node, group_id group, const consensus& raft)
+      : node_{node}, group_{group}, raft_{raft} {}
+
+  void work(bool is_wanted);
+  void on_piece(store_id from, std::uint64_t serial, copy_piece piece);
+  void on_lost(store_id other);
+
+  [[nodiscard]] bool is_whole() const noexcept { return phase_ == phase::whole; }
+  // The store stands for this, once the copy is whole.
+  [[nodiscard]] const group_snapshot& reached() const noexcept { return so_far_.reached; }
+  [[nodiscard]] store_id source() const noexcept { return source_; }
+
+private:
+  enum class phase : std::uint8_t { stale, storing, ready, asking, whole };
+  struct progress {
+    group_snapshot reached{};
+    std::uint64_t received = 0;
+    change_joiner joiner{};
+    std::string name{};
+  };
+
+  void ask();
+  void ask_again(std::chrono::milliseconds pause);
+  void on_written(const copy_piece& piece);
+  void enter(phase next);
+
+  group_context& node_;
+  group_id group_;
+  const consensus& raft_;
+
+  phase phase_ = phase::stale;
+  progress so_far_;
+  std::string slice_;
+  store_id source_{};
+  std::uint64_t serial_ = 0, term_ = 0;
+  std::chrono::milliseconds ask_at_{0};
+  bool has_complained_ = false;
+};
+
+}  // namespace posthorn::cluster

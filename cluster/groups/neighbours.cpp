@@ -1,0 +1,100 @@
+#include "cluster/groups/neighbours.hpp"
+
+namespace posthorn::cluster {
+
+neighbours::time neighbours::awake_time() {
+  const auto now = network_.now();
+  return awake_ += std::min(now - std::exchange(looked_at_, now), 3 * group_tick);
+}
+
+std::optional<node_number> neighbours::number_of(store_id store) const noexcept {
+  for (const auto& one : roster_->members) {
+    if (one.store == store) return one.number;
+  }
+  return std::nullopt;
+}
+
+store_id neighbours::store_of(node_number number) const noexcept {
+  const auto* found = roster_->find(number);
+  return found != nullptr ? found->store : store_id{};
+}
+
+const neighbours::neighbour* neighbours::find(store_id store) const {
+  const auto number = number_of(store);
+  const auto found = number ? up_.find(*number) : up_.end();
+  return found != up_.end() ? &found->second : nullptr;
+}
+
+void neighbours::on_up(node_number node) { up_[node] = {awake_time()}; }
+
+bool neighbours::on_frame(node_number from, const groups_frame& what) {
+  auto& one = up_[from];
+  one.heard_at = awake_time();
+  one.last_sent_at = what.sent_at;
+  const bool was_lost = std::exchange(one.is_lost, false);
+  return std::exchange(one.condition, what.condition) != what.condition || was_lost;
+}
+
+void neighbours::lose(node_number node) {
+  if (const auto found = up_.find(node); found != up_.end()) found->second.is_lost = true;
+}
+
+std::vector<node_number> neighbours::newly_silent() {
+  std::vector<node_number> silent;
+  for (const auto& [number, one] : up_) {
+    if (!one.is_lost && awake_time() - one.heard_at >= group_silence_max) silent.push_back(number);
+  }
+  return silent;
+}
+
+void neighbours::excuse_silence() {
+  for (auto& [number, one] : up_) one.heard_at = awake_time();
+}
+
+bool neighbours::hears(node_number node) const {
+  if (!network_.is_up(node)) return store_of(node) == self_;
+  // Other listeners of the links may ask before `on_up` has come here.
+  const auto found = up_.find(node);
+  return found == up_.end() || !found->second.is_lost;
+}
+
+bool neighbours::hears(store_id store) const {
+  const auto* one = find(store);
+  return one != nullptr ? !one->is_lost : store == self_;
+}
+
+bool neighbours::has_room(store_id store) const {
+  const auto number = number_of(store);
+  return number && network_.has_room(*number, topic::groups);
+}
+
+node_condition neighbours::condition_of(store_id store) const {
+  if (store == self_) return own_;
+  const auto* one = find(store);
+  return one != nullptr ? one->condition : node_condition{};
+}
+
+std::uint64_t neighbours::last_sent_at(store_id store) const {
+  const auto* one = find(store);
+  return one != nullptr ? one->last_sent_at : 0;
+}
+
+void neighbours::add(group_note sent) {
+  const auto number = number_of(sent.note.peer);
+  if (number && up_.contains(*number)) up_[*number].waiting.push_back(std::move(sent));
+}
+
+void neighbours::flush(const std::optional<std::vector<leader_claim>>& claims) {
+  for (auto& [number, one] : up_) {
+    if (one.waiting.empty() && !claims) continue;
+    const auto now = static_cast<std::uint64_t>(network_.now().count());
+    network_.send(number, topic::groups,
+                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims}));
+  }
+}
+
+void neighbours::send(store_id to, const copy_frame& what) {
+  if (const auto number = number_of(to)) network_.send(*number, topic::copies, to_frame(what));
+}
+
+}  // namespace posthorn::cluster
