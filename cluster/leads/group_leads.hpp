@@ -1,6 +1,6 @@
 // The mailboxes of the groups that this node leads.
 //
-//   begun    the store and the schema have all that earlier leads committed. Queues read their messages, and wait
+//   begun    the store shows all that earlier leads committed. Queues read their messages, and wait
 //   opened   the claims are gathered and the first lease has come: the mailboxes work
 //   ended    the ports are thrown away
 //

@@ -18,6 +18,18 @@ constexpr std::chrono::seconds orphan_interval{2};
 // sequences lie behind those of all earlier leads.
 sequence unused_by(std::uint64_t epoch) noexcept { return {epoch << 20U}; }
 
+// The queue gets its claims if it has not worked yet, and the rules of now.
+void let_work(queue_port& proxy, const std::shared_ptr<queue_port>& led, std::shared_ptr<claims> claimed) {
+  if (proxy.led.load() != led) {
+    led->post(take_over{std::move(claimed)});
+    proxy.led = led;
+  }
+  if (const auto rules = proxy.rules(); *rules != *led->rules()) {
+    led->set_rules(*rules);
+    led->post(change_rules{});
+  }
+}
+
 // The actor may read its messages until it has heard of its removal, so they are erased only then.
 template <class Erase>
 void remove_then(const std::shared_ptr<queue_port>& port, Erase erase) {
@@ -99,26 +111,12 @@ void node_leads::open(group_id group, std::map<mailbox_id, std::shared_ptr<claim
     const std::lock_guard guard{mutex_};
     auto& one = leads_.at(group);
     one.now = lead::phase::open;
-    one.early = std::move(gathered);
-    for (const auto& [id, led] : one.queues) let_work(one, *proxies_[group].at(id), led);
+    for (const auto& [id, led] : one.queues) let_work(*proxies_[group].at(id), led, gathered[id]);
     opened = one.journal;
   }
   with_.node.actors->on_lead_opened(opened);
   for (const auto& told : listeners_) {
     if (told.on_opened) told.on_opened(group, opened);
-  }
-}
-
-// The queue gets its claims if it has not worked yet, and the rules of now.
-void node_leads::let_work(lead& of, queue_port& proxy, const port_ptr& led) {
-  if (proxy.led.load() != led) {
-    const auto claimed = of.early.extract(led->id);
-    led->post(take_over{claimed.empty() ? nullptr : claimed.mapped()});
-    proxy.led = led;
-  }
-  if (const auto rules = proxy.rules(); *rules != *led->rules()) {
-    led->set_rules(*rules);
-    led->post(change_rules{});
   }
 }
 
@@ -151,7 +149,7 @@ void node_leads::on_defined(const port_ptr& proxy) {
   auto& led = one.queues[proxy->id];
   if (!led) led = add_led_queue(*proxy, one.journal);
   one.unknown.erase(proxy->id);
-  if (one.now == lead::phase::open) let_work(one, *proxy, led);
+  if (one.now == lead::phase::open) let_work(*proxy, led, nullptr);
 }
 
 void node_leads::on_removed(const port_ptr& proxy) {

@@ -52,8 +52,7 @@ private:
     journal_outboxes outboxes;
     phase now = phase::waits_for_store;
     std::map<mailbox_id, port_ptr> queues{};
-    std::map<mailbox_id, std::shared_ptr<claims>> early{};  // are for queues that this node does not know yet
-    std::set<mailbox_id> unknown{};                         // the store has them, and the topologies do not
+    std::set<mailbox_id> unknown{};  // the store has them, and the topologies do not
   };
 
   void on_won(group_id group, std::uint64_t epoch);
@@ -64,7 +63,6 @@ private:
 
   // These are called under the mutex.
   void take_stock(lead& of);
-  static void let_work(lead& of, queue_port& proxy, const port_ptr& led);
   journal_outboxes& own_outboxes();
 
   const lead_journal::parts with_;
