@@ -167,10 +167,12 @@ private:
                  "consumer");
       return;
     }
-    peers_.consumer_of(peer_of(request.by, request.from), request.holder);
+    peers_.consumer_of(peer_of(request.by, request.from), request.holder).acknowledges = request.acknowledges;
+    // The answer may be lost with the lead, so a replicated queue keeps the message until the client's proxy has it.
+    const bool holds = request.acknowledges || records_;
     fetched answer;
     last_used_ = node_.now();
-    while (!box_.fetch(request.holder, request.acknowledges, fx(), last_used_) && fx().load) load();
+    while (!box_.fetch(request.holder, holds, fx(), last_used_) && fx().load) load();
     if (fx().deliveries.empty()) {
       port_.figures().add(queue_event::found_empty);
     } else {
