@@ -103,7 +103,7 @@ TEST_CASE("a mailbox writes one batch at a time, and others get what is theirs w
   auto& writer = w.logic->writer;
   const auto other = w.b.declare("other");
   outgoing to_others;
-  REQUIRE(to_others.add(*w.b.node.journal, *other, message_of("a copy", true), w.b.node.now()));
+  REQUIRE(to_others.add(other->origin->journal, *other, message_of("a copy", true), w.b.node.now()));
   CHECK(writer.is_free());
   writer.write(writer_bench::batch_of(2), std::move(to_others));
   CHECK_FALSE(writer.is_free());
@@ -122,7 +122,7 @@ TEST_CASE("what a journal had no room for is written again a moment later, and i
   auto& [writer, next, left, heard] = *w.logic;
   const auto other = w.b.declare("other");
   const auto copy = [&](const char* text, outgoing& to) {
-    REQUIRE(to.add(*w.b.node.journal, *other, message_of(text, true), w.b.node.now()));
+    REQUIRE(to.add(other->origin->journal, *other, message_of(text, true), w.b.node.now()));
   };
   w.fake->next = {answer::unwritten};
   outgoing first;
@@ -147,7 +147,7 @@ TEST_CASE("what others had of a batch does not go to them again with what is lef
   const auto other = w.b.declare("other");
   w.fake->next = {answer::only_appends_unwritten};
   outgoing copies;
-  REQUIRE(copies.add(*w.b.node.journal, *other, message_of("a copy", true), w.b.node.now()));
+  REQUIRE(copies.add(other->origin->journal, *other, message_of("a copy", true), w.b.node.now()));
   writer.write(writer_bench::batch_of(3), std::move(copies));
   CHECK(w.heard() == texts{"unwritten 3"});
   CHECK(other->ready == 1);
