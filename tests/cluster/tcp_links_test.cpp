@@ -109,6 +109,19 @@ TEST_CASE("a connection that is silent one way is made anew, and lasting silence
   CHECK(two.comes_to([&] { return two.received[topic::status] == 1 && two.out_of_order == 0; }));
 }
 
+TEST_CASE("a refused connection is told, and the session outlives it", "[links]") {
+  bool is_refused = false;
+  linked_node one{{1}}, two{{2}};
+  one.run([&] { one.net->listen(topic::groups, {.on_refused = [&](node_number) { is_refused = true; }}); });
+  std::optional<relay> between{two.address()};
+  one.dial({between->address});
+  REQUIRE(one.is_connected());
+  between.reset();
+  CHECK(one.comes_to([&] { return is_refused; }));
+  one.dial({two.address()});
+  CHECK((one.is_connected() && one.sees("(+")));
+}
+
 TEST_CASE("nodes that stood still do not take each other for down", "[links]") {
   linked_node one{{.store = 1, .down_after = 1s}}, two{{.store = 2, .down_after = 1s}};
   one.dial({two.address()});

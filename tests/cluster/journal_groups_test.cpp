@@ -1,0 +1,250 @@
+#include "tests/cluster/simulated_groups.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators_range.hpp>
+
+namespace posthorn::cluster::simulated {
+namespace {
+
+using places = std::set<std::size_t>;
+
+// The first three nodes have a group, which the first leads under load.
+struct busy_group : group_world {
+  explicit busy_group(unsigned seed = 1, std::size_t count = 3) : group_world{seed, count} {
+    found({0, 1, 2});
+    load_interval = ms{5};
+    run_for(ms{300} + chance.up_to(50));
+    REQUIRE(has_lease(0));
+  }
+
+  std::size_t confirmed_in(ms time) {
+    const auto before = confirmed_count;
+    run_for(time);
+    return confirmed_count - before;
+  }
+  std::function<void(const result<void>&)> asker() {
+    answer.reset();
+    return [this](const result<void>& how) { answer = how; };
+  }
+  bool succeeds() {
+    REQUIRE(run_until(ms{6000}, [this] { return answer.has_value(); }));
+    return answer->has_value();
+  }
+
+  std::optional<result<void>> answer;
+};
+
+}  // namespace
+
+TEST_CASE("the home of a new group has a lease at once, and every node knows the group", "[groups]") {
+  group_world at{GENERATE(range(0U, 5U)), 4};
+  at.found({2, 0, 1});
+  CHECK(at.run_until(ms{25}, [&at] { return at.has_lease(2); }));
+  REQUIRE(at.calms(3));
+  CHECK(at[3].groups->leader_of(at.first) == node_number{2});
+  CHECK(at[3].groups->figures().at(0).replicas.size() == 3);
+  CHECK(at[3].groups->hears_majority(at.first));
+}
+
+TEST_CASE("idle groups keep their leases, share their frames, and write nothing", "[groups]") {
+  group_world at{1, 3};
+  for (std::size_t i = 0; i < 12; ++i) at.found({i % 3, (i + 1) % 3, (i + 2) % 3});
+  at.run_for(ms{1500});
+  at.frame_count = at.hosts[0].files->overwritten_count = 0;
+  CHECK(!at.run_until(ms{1000}, [&at] { return !at.has_lease(0); }));
+  CHECK(at.frame_count <= 21 * 6 * 2);
+  CHECK(at.hosts[0].files->overwritten_count == 0);
+}
+
+TEST_CASE("a change costs one sync on each node, and files are used again beside a quiet group", "[groups]") {
+  busy_group at;
+  at.found({0, 1, 2});
+  at.load_interval = {};
+  const auto pass = [&at] {
+    for (int i = 0; i < 200; ++i) {
+      REQUIRE(at.submit(0, 400));
+      at.run_for(ms{10});
+    }
+  };
+  at.run_for(ms{50});
+  pass();
+  auto& files = *at.hosts[1].files;
+  files.overwritten_count = files.created_count = 0;
+  pass();
+  CHECK(files.overwritten_count == 200);
+  CHECK(files.created_count == 0);
+}
+
+TEST_CASE("a killed leader has a successor in 0.3 s, also if the first candidate lags", "[groups]") {
+  const auto seed = GENERATE(range(0U, 15U));
+  busy_group at{seed};
+  if (seed % 3 == 1) at.cuts.insert({0, 1});
+  if (seed % 3 == 2) at.hosts[1].sync_time_max = 25;
+  at.run_for(ms{40});
+  at.kill(0);
+  at.run_for(ms{30});
+  CHECK(!at[1].groups->hears({0}));
+  CHECK(at.another_leads_within(0, ms{240}));
+}
+
+TEST_CASE("a leader that is frozen, cut off or deaf has a successor within 2 s", "[groups]") {
+  const auto seed = GENERATE(range(0U, 12U));
+  busy_group at{seed};
+  if (seed % 3 == 0) at.freeze(0, ms{1600});
+  if (seed % 3 == 1) at.isolate(0);
+  if (seed % 3 == 2) at.cuts = {{1, 0}, {2, 0}};
+  CHECK(at.another_leads_within(0, ms{1500}));
+  if (seed % 3 != 0) {
+    CHECK(at[0].leads.empty());
+    CHECK(!at[0].groups->hears_majority(at.first));
+  }
+  at.cuts.clear();
+  CHECK(at.calms(3));
+}
+
+TEST_CASE("nodes that stood still together keep their leader", "[groups]") {
+  busy_group at;
+  for (const auto& one : at.hosts) at.freeze(one.place, ms{3000});
+  at.run_for(ms{3100});
+  CHECK(at.has_lease(0));
+  CHECK(at.histories[at.first].lease_ends.size() == 1);
+}
+
+TEST_CASE("a hand-over needs no wait for the lease", "[groups]") {
+  busy_group at{GENERATE(range(0U, 5U))};
+  SECTION("on request") { at[0].groups->hand_over(at.first, node_number{2}, at.asker()); }
+  SECTION("before a stop") {
+    at[0].groups->retire([told = at.asker()] { told({}); });
+  }
+  CHECK(at.another_leads_within(0, ms{30}));
+  CHECK(at.succeeds());
+}
+
+TEST_CASE("a hand-over that fails begins a new lead", "[groups]") {
+  busy_group at{1, 4};
+  REQUIRE(at.calms(3));
+  at[0].groups->hand_over(at.first, node_number{3}, at.asker());
+  CHECK(!at.succeeds());
+  at.isolate(2);
+  at[0].groups->hand_over(at.first, node_number{2}, at.asker());
+  CHECK(!at.succeeds());
+  at.run_for(ms{20});
+  CHECK(at.has_lease(0));
+  CHECK(at.histories[at.first].lease_ends.size() == 2);
+}
+
+TEST_CASE("a change of a thousand entries does not interrupt the lease", "[groups]") {
+  busy_group at;
+  REQUIRE(at.calms(3));
+  REQUIRE(at.submit(0, 500'000));
+  at.run_until(ms{5000}, [&at] { return !at.has_lease(0) || at[0].leads.at(at.first).submitted.empty(); });
+  CHECK(at.has_lease(0));
+  CHECK(at[0].last_carried.size() >= 500'000);
+  CHECK(at.calms(3));
+}
+
+TEST_CASE("a replica gets entries after a short absence, and a copy under load after a long one",
+          "[groups]") {
+  busy_group at;
+  auto& disk = at.hosts[2].disk;
+  at.kill(2);
+  at.run_for(ms{80});
+  at.start(2);
+  at.run_for(ms{200});
+  CHECK(disk.erase_count == 0);
+  at.kill(2);
+  at.run_for(ms{1000});
+  at.start(2);
+  SECTION("the copy takes longer than the leader keeps entries") {
+    disk.delay = ms{40};
+    CHECK(at.confirmed_in(ms{3000}) > 300);
+    CHECK(disk.erase_count == 1);
+    CHECK(disk.copy_count == 1);
+  }
+  SECTION("half of a copy never leads, and is enough to elect another") {
+    at.run_for(ms{150});
+    REQUIRE(disk.erase_count > disk.copy_count);
+    at.kill(0);
+    at.kill(2);
+    at.start(2);
+    CHECK(at.run_until(ms{2000}, [&at] { return at.has_lease(1); }));
+    at.start(0);
+  }
+  CHECK(at.calms(3));
+}
+
+TEST_CASE("a group that adopts grows by copies, and only onto nodes that keep queues", "[groups]") {
+  group_world at{1, 2};
+  at.histories[at.first].adopted = at.hosts[0].disk.groups[at.first].values = {{"old", "old=message"}};
+  at.found({0}, 3, true);
+  at.run_for(ms{200});
+  REQUIRE(!at.leader());
+  at[0].store.adopt(at.first, {}, [] {});
+  at.join(false);
+  CHECK(at.calms(1));
+  at.join();
+  CHECK(at.calms(3));
+  CHECK(at.calm_voters() == places{0, 1, 3});
+  CHECK(at.hosts[3].disk.groups[at.first].values.contains("old"));
+}
+
+TEST_CASE("every disk may be wiped in turn, and a forgotten node is replaced", "[groups]") {
+  busy_group at;
+  for (const auto& one : at.hosts) {
+    at.wipe(one.place);
+    REQUIRE(at.calms(3));
+  }
+  at.join();
+  at.forget(1);
+  CHECK(at.calms(3));
+}
+
+TEST_CASE("nodes leave down to one, and none takes the majority along", "[groups]") {
+  busy_group at;
+  for (const std::size_t place : {0U, 1U}) {
+    CHECK(at[2].groups->lost_without({place}).size() == place);
+    at[place].groups->vacate(at.asker());
+    REQUIRE(at.succeeds());
+    CHECK(at[place].groups->lost_without({place}).empty());
+    at.forget(place);
+    REQUIRE(at.calms(2 - place));
+  }
+  at.join();
+  at[2].groups->vacate(at.asker());
+  CHECK(at.succeeds());
+  CHECK(at.calms(1));
+  CHECK(at.has_lease(3));
+}
+
+TEST_CASE("a founder that was taken out does not found its group again", "[groups]") {
+  busy_group at;
+  at.found({0}, 1);
+  at.run_for(ms{100});
+  at[0].groups->vacate(at.asker());
+  REQUIRE(at.succeeds());
+  REQUIRE(at.calms(1, {2}));
+  at.kill(0);
+  at.isolate(0);
+  at.start(0);
+  CHECK(!at.run_until(ms{2000}, [&at] { return !at[0].leads.empty(); }));
+  at.cuts.clear();
+  CHECK(at.calms(3));
+}
+
+TEST_CASE("a full leader hands over, and erasures commit when all disks are full", "[groups]") {
+  busy_group at;
+  at.hosts[0].disk.is_full = true;
+  REQUIRE(at.another_leads_within(0, ms{100}));
+  CHECK(!at[*at.leader()].groups->is_full(at.first));
+  for (auto& one : at.hosts) one.disk.is_full = true;
+  CHECK(at.confirmed_in(ms{1000}) > 150);
+  CHECK(at[at.leader().value()].groups->is_full(at.first));
+  for (auto& one : at.hosts) {
+    one.disk.is_full = false;
+    one.files->is_full = true;
+  }
+  CHECK(at.confirmed_in(ms{3000}) > 450);
+  CHECK(at.calms(3));
+}
+
+}  // namespace posthorn::cluster::simulated
