@@ -12,7 +12,8 @@ void incoming_copy::enter(phase next) {
 void incoming_copy::work(bool is_wanted) {
   if (node_.may_take_copy && !node_.may_take_copy(group_)) return;
   const auto leader = raft_.leader();
-  if (phase_ == phase::asking && (leader != source_ || raft_.term() != term_)) ask_again({});
+  const bool is_time = node_.nodes.awake_time() >= ask_at_;
+  if (phase_ == phase::asking && (is_time || leader != source_ || raft_.term() != term_)) ask_again({});
   if (phase_ == phase::ready && so_far_.received != 0 &&
       (!is_wanted || (leader != source_ && leader != store_id{})))
     phase_ = phase::stale;
@@ -33,6 +34,8 @@ void incoming_copy::ask() {
     source_ = raft_.leader();
     term_ = raft_.term();
   }
+  // A leader forgets the request if it takes this replica out for a moment.
+  ask_at_ = node_.nodes.awake_time() + std::chrono::seconds{10};
   serial_ = next_random(node_.seed);
   node_.nodes.send(source_, {group_, serial_,
                              copy_request{term_, raft_.snapshot().index, so_far_.reached.index,
@@ -51,6 +54,7 @@ void incoming_copy::on_lost(store_id other) {
 
 void incoming_copy::on_piece(store_id from, std::uint64_t serial, copy_piece piece) {
   if (phase_ != phase::asking || from != source_ || serial != serial_) return;
+  ask_at_ = {};
   if (piece.how == copy_piece::outcome::begin_anew) return enter(phase::stale);
   if (piece.how != copy_piece::outcome::given) return ask_again(group_tick);
   add_piece(slice_, std::exchange(piece.data, {}), piece.rest);
