@@ -4,6 +4,7 @@
 #include "actors/durable/actor_homes.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/event_exchange.hpp"
+#include "actors/former_member.hpp"
 #include "actors/health_history.hpp"
 #include "actors/journal/committer.hpp"
 #include "actors/node_events.hpp"
@@ -149,6 +150,10 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (auto opened = made->open_store(); !opened) return opened.error();
   auto recovered = made->store_->recover();
   if (!recovered) return recovered.error();
+  if (std::error_code unknown;
+      !std::filesystem::exists(made->data_directory() / member_file, unknown) && !unknown) {
+    if (auto forgotten = forget_groups(*made->store_, *recovered); !forgotten) return forgotten.error();
+  }
   if (auto ready = made->prepare(*recovered); !ready) return ready.error();
   if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
   keep_start(made->context(), made->data_directory());

@@ -4,6 +4,7 @@
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/actors/remote_actors.hpp"
+#include "cluster/adoption/adoptions.hpp"
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/failover/failover.hpp"
 #include "cluster/leads/node_leads.hpp"
@@ -81,6 +82,7 @@ public:
     links_->post([this, &running, told = std::move(on_ready)] {
       on_ready_ = told;
       queues_->attach(running);
+      adoptions_->attach(running);
       schema_->attach(running, [this] { end_waiting(); });
       links_->serve();
       leads_->serve();
@@ -98,9 +100,17 @@ public:
     failover_->detach();
     leads_->detach();
     queues_->detach();
+    adoptions_->detach();
     schema_->detach();
   }
   void let_go() override { leads_->let_go(); }
+
+  void vacate(std::function<void(const result<void>&)> done) override {
+    schema_->let_groups_move([this, done = std::move(done)](const result<void>& how) {
+      if (!how) return done(how);
+      groups_->vacate(done);
+    });
+  }
 
   [[nodiscard]] links& network() noexcept override { return *links_; }
   [[nodiscard]] schema_group& group() noexcept override { return *group_; }
@@ -157,18 +167,21 @@ private:
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
-    groups_ = make_journal_groups({.network = *links_,
-                                   .store = *replicas_,
-                                   .members = [this] { return group_->members(); },
-                                   .directory = *directory,
-                                   .writer = writer,
-                                   .seed = around_->draw_seed(),
-                                   .log = log_,
-                                   .on_fatal = node.on_fatal,
-                                   .settings = std::move(limits)});
+    groups_ = make_journal_groups(
+        {.network = *links_,
+         .store = *replicas_,
+         .members = [this] { return group_->members(); },
+         .directory = *directory,
+         .writer = writer,
+         .seed = around_->draw_seed(),
+         .log = log_,
+         .on_fatal = node.on_fatal,
+         .settings = std::move(limits),
+         .may_take_copy = [this](group_id group) { return adoptions_->may_take_copy(group); }});
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
     leads_ = std::make_unique<node_leads>(lead_journal::parts{node, *links_, *groups_, *replicas_}, *schema_,
                                           queues_->addresses(), recovered);
+    adoptions_ = std::make_unique<adoptions>(adoptions::parts{node, *links_, *schema_, *groups_, *replicas_});
     failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
     return {};
   }
@@ -231,6 +244,7 @@ private:
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;
   std::unique_ptr<node_leads> leads_;
+  std::unique_ptr<adoptions> adoptions_;
   std::unique_ptr<failover> failover_;
   std::shared_ptr<remote_actors> actors_;
 };

@@ -55,6 +55,8 @@ public:
   [[nodiscard]] virtual links& network() noexcept = 0;
   [[nodiscard]] virtual schema_group& group() noexcept = 0;
   [[nodiscard]] virtual journal_groups& groups() noexcept = 0;
+  // Does `journal_groups::vacate` once the schema knows of it. On the cluster's thread.
+  virtual void vacate(std::function<void(const result<void>&)> done) = 0;
   // The broker has followed the schema's log up to here.
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.

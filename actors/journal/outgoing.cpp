@@ -18,7 +18,10 @@ bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& mess
   }
   if (to.shared_outbox) [[unlikely]]
     return add_here(*to.shared_outbox, with_address(to.origin->name, *message), now);
-  return add_here(to, message, now);
+  if (add_here(to, message, now)) [[likely]]
+    return true;
+  const auto successor = to.successor.load().lock();  // it has none in its turn
+  return successor && add(from, *successor, message, now);
 }
 
 bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_t now) {

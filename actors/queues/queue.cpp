@@ -5,6 +5,7 @@
 #include "actors/queues/claims.hpp"
 #include "actors/queues/led_requests.hpp"
 #include "actors/queues/mailbox_actor.hpp"
+#include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/simulation.hpp"
 #include "persist/replicas.hpp"
@@ -41,6 +42,10 @@ public:
       return handle_any(message);
     if (!requests_->holds_back(message, first_awaited())) handle_any(message);
     while (auto next = requests_->take_next(first_awaited())) handle_any(*next);
+  }
+  void on_idle() override {
+    if (is_retiring() && !removed_) [[unlikely]]
+      retire();
   }
   void on_tick(const tick& t) override {
     if (t.number == batch_writer::retry_tick) {
@@ -301,14 +306,15 @@ private:
 
   // An auto-delete queue goes with its last consumer, once it had one [amqp 16].
   [[nodiscard]] bool is_unused() const noexcept {
-    return origin_.auto_delete && had_consumer_ && box_.consumer_count() == 0;
+    return origin_.auto_delete && had_consumer_ && box_.consumer_count() == 0 && !is_retiring();
   }
   void remove_if_unused() {
     if (is_unused()) ask_for_removal();
   }
   // When the queue will have been without use for as long as its rules allow.
   [[nodiscard]] std::optional<std::int64_t> unused_at() const override {
-    if (!rules_->expires || box_.consumer_count() != 0 || removal_asked_) return std::nullopt;
+    if (!rules_->expires || box_.consumer_count() != 0 || removal_asked_ || is_retiring())
+      return std::nullopt;
     return last_used_ + rules_->expires->count();
   }
   void answer_cancellations() {
@@ -341,6 +347,28 @@ private:
     for (const auto& w : std::exchange(deletions_, {})) self_->send(w.from, reply{w.token, message.why});
     answer_cancellations();
     if (node_.schema != nullptr) remove_if_unused();  // until the cluster has a majority again
+  }
+
+  // --- a group adopts the queue: succession.hpp ---
+
+  [[nodiscard]] bool is_retiring() const noexcept { return port_.retires != queue_port::retirement::none; }
+
+  void retire() {
+    const auto consumers = peers_.consumer_ids();
+    noted_.give_all_back(box_);
+    for (const auto id : consumers) box_.cancel_consumer(id);
+    // Acknowledgements that wait in the inbox still count.
+    if (port_.retires == queue_port::retirement::announced || port_.in.depth() != 0) return run();
+    for (const auto id : consumers) {
+      box_.release(id);
+      peers_.send_to_successor(self_, id);
+    }
+    box_.store_ready();
+    box_.store_parked();
+    run();
+    if (!writer_.is_free() || box_.has_unsent() || removal_asked_ || !end_retirement(port_)) return;
+    removed_ = true;
+    remove();
   }
 
   // --- a replicated queue gets its lead, and loses it ---

@@ -78,6 +78,19 @@ void queue_peers::tell_cancelled(worker_actor::pointer self) const {
   }
 }
 
+void queue_peers::send_to_successor(worker_actor::pointer self, consumer_id id) {
+  self->send(consumers_.at(id).of->handle,
+             consumer_cancelled{.consumer = id, .is_lost = true, .may_return = true});
+  forget(id);
+}
+
+std::vector<consumer_id> queue_peers::consumer_ids() const {
+  std::vector<consumer_id> out;
+  for (const auto& [id, one] : consumers_) out.push_back(id);
+  std::sort(out.begin(), out.end());
+  return out;
+}
+
 void queue_peers::clear() {
   consumers_.clear();
   watched_.clear();

@@ -49,6 +49,10 @@ public:
   void clear();
   // The mailbox is removed: each that consumes hears of it.
   void tell_cancelled(worker_actor::pointer self) const;
+  // The mailbox has a new port: the consumer loses what it holds, is forgotten here, and comes back there.
+  void send_to_successor(worker_actor::pointer self, consumer_id id);
+  // They come by id.
+  [[nodiscard]] std::vector<consumer_id> consumer_ids() const;
 
   // Sends all deliveries and settlements, in order, those for one connection together; then `out` has none. Those for a
   // consumer or a publisher that is gone are dropped: the mailbox has heard of that, or will. Deliveries count in `figures`.

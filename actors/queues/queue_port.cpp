@@ -1,6 +1,7 @@
 #include "actors/queues/queue_port.hpp"
 
 #include "actors/queues/removed_queue.hpp"
+#include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/replication.hpp"
 #include "actors/runtime/run_here.hpp"
@@ -74,6 +75,9 @@ void queue_port::post(queue_message message) {
     one.push_back({shared_from_this(), std::move(message)});
     return origin->node.others->forward(std::move(one));
   }
+  if (retires.load(std::memory_order_relaxed) >= retirement::due && pass_to_successor(*this, message))
+      [[unlikely]]
+    return;
   const run_here::brief_ones mark{is_brief.load(std::memory_order_relaxed) && is_small(message)};
   if (in.post(std::move(message))) {
     if (!is_wanted.load(std::memory_order_relaxed)) [[unlikely]]
@@ -81,6 +85,7 @@ void queue_port::post(queue_message message) {
     return;
   }
   if (is_silent_) return drop_silently(message);
+  if (pass_to_successor(*this, message)) return;
   const bool unreachable = elsewhere && !elsewhere(message);
   if (!elsewhere || unreachable) std::visit(removed_queue{described, unreachable}, message);
 }
@@ -120,6 +125,7 @@ bool queue_port::is_closed() {
 }
 
 void queue_port::close() {
+  retires = retirement::over;
   for (const auto& unheard : in.close()) std::visit(removed_queue{described}, unheard);
 }
 
@@ -136,6 +142,7 @@ void queue_port::drop_silently(const queue_message& message) const {
 
 // The batches that `state` was about to send hold other ports, which may hold this one.
 void queue_port::abandon() {
+  if (predecessor) predecessor->abandon();
   elsewhere = nullptr;
   (void)in.close();
   state.reset();

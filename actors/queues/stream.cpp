@@ -6,6 +6,7 @@
 #include "actors/queues/led_requests.hpp"
 #include "actors/queues/queue_peers.hpp"
 #include "actors/queues/removed_queue.hpp"
+#include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
 #include "mailbox/stream_log.hpp"
 
@@ -73,7 +74,10 @@ public:
     while (auto next = requests_->take_next(first_awaited())) std::visit(handle_any, *next);
   }
   void discard(queue_message& message) override { std::visit(removed_queue{port_.described}, message); }
-  void on_idle() override {}
+  void on_idle() override {
+    if (port_.retires == queue_port::retirement::due) [[unlikely]]
+      retire();
+  }
   void on_tick(const tick& t) override {
     switch (t.number) {
       case batch_writer::retry_tick: writer_.on_tick(); break;
@@ -254,6 +258,19 @@ private:
     if (requests_) requests_->answer_as_removed();
     forget_everything();
     port_.close();
+    self_->quit();
+  }
+
+  // A group adopts the stream: succession.hpp. Its readers are cancelled, since their connections do not know their offsets.
+  void retire() {
+    peers_.tell_cancelled(self_);
+    for (const auto id : peers_.consumer_ids()) {
+      log_.remove_reader(id);
+      peers_.forget(id);
+    }
+    if (!writer_.is_free() || log_.has_unsent() || removal_asked_ || !end_retirement(port_)) return;
+    removed_ = true;
+    forget_everything();
     self_->quit();
   }
 

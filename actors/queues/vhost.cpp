@@ -8,6 +8,7 @@
 #include "actors/queues/exchange_histories.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/stateful_exchange.hpp"
+#include "actors/queues/succession.hpp"
 #include "actors/queues/topology_proposer.hpp"
 #include "actors/runtime/snapshot_owner.hpp"
 #include "actors/runtime/supervisor.hpp"
@@ -378,6 +379,7 @@ private:
       if (const auto* removed = std::get_if<queue_removed>(&step_->changes[i]);
           removed && removed->queue->port) {
         step_->removed.push_back(port_of(*removed->queue).shared_from_this());
+        if (auto old = step_->removed.back()->predecessor) step_->removed.push_back(std::move(old));
         if (counts && !removed->queue->of_actor) node_.figures.add(node_event::queue_deleted);
       }
     }
@@ -402,10 +404,7 @@ private:
   void publish(topology_step& s) override {
     for (const auto& change : s.changes) {
       if (const auto* added = std::get_if<queue_added>(&change)) {
-        const auto& q = *added->queue;
-        const auto* still = s.next.find_queue(q.name);
-        if (still == nullptr || (*still)->id != q.id) continue;  // removed again in the same step
-        s.next.attach(q.id, q.name, add_queue(node_, port_->shared_from_this(), q, {}));
+        give_port(*added->queue, s.next);
       } else if (const auto* removed = std::get_if<queue_removed>(&change)) {
         if (removed->queue->owner) forget_owned(*removed->queue->owner, removed->queue->name);
       } else if (const auto* bound = std::get_if<binding_added>(&change)) {
@@ -482,6 +481,15 @@ private:
         s.next.set_alternate(added->exchange.name, alternate_of(added->exchange, vhost_rules->policies));
       }
     }
+  }
+
+  // The same step may have removed the queue again, or have had it adopted. An adopted one has a port already.
+  void give_port(const queue_definition& queue, topology& next) {
+    const auto* still = next.find_queue(queue.name);
+    if (still == nullptr || (*still)->id != queue.id || (*still)->group != queue.group) return;
+    const auto port = add_queue(node_, port_->shared_from_this(), queue, {});
+    if ((*still)->port) succeed(port_of(**still), port);
+    next.attach(queue.id, queue.name, port);
   }
 
   // An exchange that keeps something has an actor of its own.

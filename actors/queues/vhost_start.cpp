@@ -4,6 +4,7 @@
 #include "actors/queues/alternate_exchanges.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/stateful_exchange.hpp"
+#include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/supervisor.hpp"
 
@@ -26,6 +27,19 @@ queue_ptr bound_actor(node_context& node, const binding_definition& binding) {
   return nullptr;
 }
 
+// Messages under the id of another node's queue that a group has adopted since are an outbox, which is still to be delivered.
+std::shared_ptr<queue_port> add_recovered_queue(node_context& node, const std::shared_ptr<vhost_port>& vhost,
+                                                const queue_definition& queue,
+                                                const recovered_mailbox& recovered) {
+  auto port = add_queue(node, vhost, queue, recovered);
+  if (port->is_replicated() && !node.is_home(queue.id) && recovered.count != 0) {
+    auto before = queue;
+    before.group = {};
+    succeed(*add_queue(node, vhost, before, recovered), port);
+  }
+  return port;
+}
+
 }  // namespace
 
 made_vhost make_vhost(node_context& node, const std::string& name, recovered_vhost recovered,
@@ -34,10 +48,7 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
   topology first{name};
   if (node.schema != nullptr) first.prefer_home(node.number);
   for (auto& e : recovered.exchanges) first.restore(std::move(e));
-  for (auto& q : recovered.queues) {
-    if (node.schema == nullptr) q.group = {};  // the store is the backup of a member
-    first.restore(q);
-  }
+  for (const auto& q : recovered.queues) first.restore(q);
   for (const auto& b : recovered.bindings) {
     if (b.kind != destination_kind::queue || first.find_queue(b.destination) != nullptr) continue;
     if (auto actor = bound_actor(node, b)) first.restore(*actor);
@@ -62,8 +73,9 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
   }
   for (const auto& q : recovered.queues) {
     const auto found = mailboxes.find(q.id);
-    first.attach(q.id, q.name,
-                 add_queue(node, port, q, found == mailboxes.end() ? recovered_mailbox{} : found->second));
+    first.attach(
+        q.id, q.name,
+        add_recovered_queue(node, port, q, found == mailboxes.end() ? recovered_mailbox{} : found->second));
   }
   if (const auto vhost_rules = node.access->snapshot()->find_vhost(name)) {
     set_alternates(first, vhost_rules->policies);

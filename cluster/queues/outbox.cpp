@@ -3,6 +3,7 @@
 #include "actors/durable/actor_homes.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
+#include "actors/queues/succession.hpp"
 #include "cluster/queues/courier.hpp"
 #include "mailbox/addressed_message.hpp"
 #include "mailbox/outbox_ids.hpp"
@@ -49,7 +50,10 @@ public:
     if (sent_ || !writer_.is_free()) return;
     while (taken_.empty() && !sent_ && !is_resting_ && !waiting_.empty()) send_next();
     if (waiting_.empty()) set_count(0);
-    if (taken_.empty()) return;
+    if (taken_.empty()) {
+      if (waiting_.empty() && port_.retires == queue_port::retirement::due && end_retirement(port_)) end();
+      return;
+    }
     journal_batch batch;
     batch.erasures = std::exchange(taken_, {});
     writer_.write(std::move(batch));

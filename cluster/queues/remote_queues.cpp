@@ -75,7 +75,9 @@ std::shared_ptr<queue_port> remote_queues::find(const mailbox_address& address) 
     return node.actors->home_of_actor(address.name) == node.number ? node.actors->find(address.name)
                                                                    : nullptr;
   }
-  return node.is_home(address.id) ? addresses_.port_at(address) : nullptr;
+  const auto port = node.is_home(address.id) ? addresses_.port_at(address) : nullptr;
+  // Whoever comes this way to an adopted queue means its old port.
+  return port && port->predecessor ? port->predecessor : port;
 }
 
 // --- other nodes --------------------------------------------------------------------------------------------------

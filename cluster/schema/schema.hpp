@@ -69,7 +69,11 @@ struct replication_change {
   std::map<node_number, std::uint64_t> stores{};  // the snapshot of an older version lacks them
 };
 
-using schema_change = std::variant<schema_image, access_change, vhost_change, replication_change>;
+// The proposing node is about to leave, and moves its replicas to other nodes.
+struct departure_change {};
+
+using schema_change =
+    std::variant<schema_image, access_change, vhost_change, replication_change, departure_change>;
 
 // A node follows the topologies first, and then the records: a virtual host is empty before it goes, and a node that knows
 // an adopting group knows all of its queues.
@@ -134,6 +138,7 @@ private:
 
   // schema_groups.cpp has these.
   void change(const replication_change& asked, node_number from, schema_effects& out);
+  void change(const departure_change&, node_number from, schema_effects& out);
   // Gives a queue that was just added its group, if it is to have one.
   void place(shared_vhost& in, queue_added& declared, const placement& by, schema_effects& out);
   void place_kinds(node_number home, const std::vector<node_number>& up, schema_effects& out);
@@ -141,6 +146,7 @@ private:
   [[nodiscard]] group_record plan_group(node_number home, unsigned size,
                                         const std::vector<node_number>& up) const;
   void keep_group(const group_record& group, schema_effects& out);
+  void note_spread(group_record group, schema_effects& out);
   void note_growth(schema_effects& out);
   std::set<group_id> forget_groups_of(node_number home, schema_effects& out);
   [[nodiscard]] std::vector<node_number> keepers_beside(node_number home) const;

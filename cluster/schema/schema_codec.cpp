@@ -161,6 +161,8 @@ void put_change(wire::SharedChange::Builder root, const replication_change& chan
   });
 }
 
+void put_change(wire::SharedChange::Builder root, const departure_change&) { root.setDeparture(); }
+
 template <class Root>
 std::string written_as(const auto& fill) {
   const auto made = make_frame<Root>(fill);
@@ -279,6 +281,7 @@ schema_image image_in(wire::SharedImage::Reader from) {
 
 schema_change change_in(wire::SharedChange::Reader root) {
   if (root.isFounding()) return image_in(root.getFounding());
+  if (root.isDeparture()) return departure_change{};
   if (root.isReplication()) {
     replication_change out;
     for (const auto one : root.getReplication()) out.stores[{one.getNumber()}] = one.getStore();

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <memory>
 #include <tuple>
+#include <utility>
 
 namespace posthorn::cluster {
 
@@ -162,12 +163,20 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
 
 // --- members come and go ----------------------------------------------------------------------------------------
 
+void schema::note_spread(group_record group, schema_effects& out) {
+  if (std::exchange(group.is_only_at_home, false)) keep_group(group, out);
+}
+
+void schema::change(const departure_change&, node_number from, schema_effects& out) {
+  if (keepers_beside(from).empty()) return;
+  for (const auto& group : access_.groups()) {
+    if (group->home == from) note_spread(*group, out);
+  }
+}
+
 void schema::note_growth(schema_effects& out) {
   for (const auto& group : access_.groups()) {
-    if (!group->is_only_at_home || !can_grow(*group)) continue;
-    auto grown = *group;
-    grown.is_only_at_home = false;
-    keep_group(grown, out);
+    if (can_grow(*group)) note_spread(*group, out);
   }
 }
 

@@ -93,6 +93,7 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     access @1 :Access;
     topology @2 :Topology;
     replication @3 :List(SharedImage.Member);  # only numbers and stores; needs protocol 2
+    departure @4 :Void;                        # needs protocol 2
   }
 
   struct Access {

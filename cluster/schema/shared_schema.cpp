@@ -111,6 +111,12 @@ public:
   std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const override {
     return follower_ && !has_left_ ? truth_.deleted_among(std::move(ids)) : std::vector<mailbox_id>{};
   }
+  void let_groups_move(std::function<void(const result<void>&)> done) override {
+    if (!told_groups_ || told_groups_->empty()) return done({});  // an older member could not read the entry
+    enter({open_change::held{departure_change{}}, {}, [done = std::move(done)](const auto& outcomes) {
+             done(outcomes ? result<void>{} : result<void>{outcomes.error()});
+           }});
+  }
   bool have_others_followed(std::uint64_t index, milliseconds waited) override {
     return others_.end_wait(index, waited);
   }
@@ -358,8 +364,8 @@ private:
         if (auto* asked = std::get_if<vhost_change>(&change)) {
           asked->homes = homes();
           asked->groups_per_node = groups_per_node_;
-        } else {
-          std::get<access_change>(change).up = homes();
+        } else if (auto* records = std::get_if<access_change>(&change)) {
+          records->up = homes();
         }
         tickets_[group_->propose(encode_change(change))] = &one;
         one.phase = open_change::proposed{};

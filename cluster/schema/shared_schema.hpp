@@ -41,6 +41,8 @@ public:
   // `told` gets all journal groups that the broker has durably: within `attach`, and after each change. A new group comes before
   // its queues, and one that adopts comes after them. There may be several listeners, from before `attach`.
   virtual void on_groups(std::function<void(std::vector<group_definition>)> told) = 0;
+  // The groups that live only on this node are about to move, so their queues must not go when it is removed.
+  virtual void let_groups_move(std::function<void(const result<void>&)> done) = 0;
   // The ids belong to queues or exchanges, never to actors. Gives those that are certainly deleted; it looks at every queue.
   [[nodiscard]] virtual std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const = 0;
   // Says whether the other running nodes have followed up to this index, or are not worth more than has been `waited`.

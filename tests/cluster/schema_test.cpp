@@ -387,6 +387,11 @@ TEST_CASE("a replicated queue outlives its home, unless its group can only have 
     CHECK(nodes.where().queue_count() == 0);
     CHECK(nodes.registry().groups().empty());
   }
+  SECTION("the home has moved its replicas before it left") {
+    nodes.apply(departure_change{});
+    nodes.value.on_removed(++nodes.index, first, {});
+    CHECK(nodes.id_of("single") == single);
+  }
   SECTION("a third one has come") {
     nodes.restart({3});
     nodes.restart({4});

@@ -26,7 +26,7 @@ def test_an_old_store_starts_alone_and_then_founds_a_cluster(t):
         equal(first.terminate()[0], 0)
         first.is_clustered = True
         group.start()
-        content.check(group[2].posthorn, group[2])
+        content.check(group[2].posthorn, group[2], is_clustered=True)
         equal({each["node"] for each in group[1].api("GET", "queues")}, {first.name}, "the homes of its queues")
         for node in group:
             equal(node.terminate()[0], 0)
@@ -43,7 +43,7 @@ def test_an_old_store_founds_a_cluster_of_one_that_others_join(t):
     for node in group:
         equal(node.terminate()[0], 0)
     group.start()
-    content.check(group[0].posthorn, group[0])
+    content.check(group[0].posthorn, group[0], is_clustered=True)
 
 
 def test_what_a_killed_node_had_in_its_log_is_there_in_the_cluster(t):
