@@ -81,10 +81,9 @@ result<void> commit_writer::write_change(const std::string&, const queue_removed
   if (auto r = tables_.receipts.erase(txn_, queue.id); !r) return r;
   const auto standing = replica_tables{txn_.handle(), tables_}.standing(queue.id);
   if (!standing) return standing.error();
-  // Only its group's log erases a replica, or puts it into the bin.
+  // Only its group's log erases a replica.
   if (standing->group != group_id{}) return {};
-  if (change.into_bin && queue.group == group_id{})
-    return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
+  if (change.into_bin) return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
   if (auto r = tables_.bin.erase(txn_, queue.id); !r) return r;
   return erasures_.add_mailbox(txn_, queue.id);
 }

@@ -27,4 +27,6 @@ persist_headers = files('access_table.hpp', 'actor_records.hpp', 'actor_tables.h
   'file_system.hpp', 'flat_message.hpp', 'kept_clock.hpp', 'keys.hpp', 'lock_file.hpp', 'message_record.hpp',
   'past_deliveries_table.hpp', 'pending_erasures.hpp', 'read_ahead.hpp', 'receipt_table.hpp', 'recent_changes.hpp', 'record.hpp', 'recovered_store.hpp',
   'recovery.hpp', 'seen_table.hpp', 'store.hpp', 'store_copy.hpp', 'store_file.hpp', 'store_room.hpp', 'store_tables.hpp',
-  'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp', 'compaction.hpp', 'group_change.hpp', 'replicas.hpp')
+  'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp', 'compaction.hpp', 'group_change.hpp', 'replicas.hpp',
+  'backup_gate.hpp', 'decoded_change.hpp', 'replica_copy.hpp', 'replica_tables.hpp', 'replica_transaction.hpp', 'replica_view.hpp',
+  'replica_writer.hpp', 'unwritten_group.hpp')

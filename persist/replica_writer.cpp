@@ -76,6 +76,11 @@ result<void> replica_writer::open() {
   groups_.clear();
   for (const auto& [group, index] : *indices) groups_.try_emplace(group, index);
   is_used_ = !groups_.empty();
+  // The start passes replicas over, and the first lead would get their pages from the disk one by one.
+  whole_file_.reset();
+  constexpr std::uint64_t small_file = std::uint64_t{8} << 20;
+  if (is_used_ && store_.space(false).file_size > small_file)
+    whole_file_.emplace(store_.settings_.directory, store_.settings_.read_ahead_max);
   return {};
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "persist/backup_gate.hpp"
+#include "persist/read_ahead.hpp"
 #include "persist/replica_copy.hpp"
 
 #include <atomic>
@@ -86,6 +87,7 @@ private:
   void count_waiting();
 
   store& store_;
+  std::optional<read_ahead> whole_file_;
   backup_gate gate_;
   bool lacked_room_ = false;  // the last flush did
 

@@ -75,6 +75,12 @@ public:
                             std::to_string(group.value) + ": " + serial.error().text);
     }
     last_ = *serial;
+    // The log forgets only what lies before the stored index, so no message waits while much passes it.
+    if (passed_size_ > limits_.waiting_max) {
+      passed_size_ = 0;
+      due_ = std::max(due_, std::exchange(at_size_, last_));
+      has_more_ = true;
+    }
     if (!had_room && has_room()) network_.post([this] { tell(); });
     flush_if_needed();
   }
@@ -182,7 +188,7 @@ private:
     if (was_full_ != is_full()) tell();
     const auto older = std::exchange(at_tick_, last_);
     if (++ticks_ % 2 != 0 || (!is_serving_ && last_ == 0)) return;
-    due_ = older;
+    due_ = std::max(due_, older);
     is_time_ = true;
     flush_if_needed();
   }
@@ -190,8 +196,7 @@ private:
   void flush_if_needed() {
     if (is_flushing_) return;
     const bool is_crowded = writer_.waiting_size() > crowded_size_;
-    // The log forgets only what lies before the stored index, so that moves even if no message is left to write.
-    const bool is_behind = has_more_ || is_crowded || passed_size_ > limits_.waiting_max;
+    const bool is_behind = has_more_ || is_crowded;
     const bool is_awaited = std::any_of(readers_.begin(), readers_.end(), [this](const reader& one) {
       return one.last > tried_ && writer_.has_turns_up_to(one.group, one.last);
     });
@@ -199,7 +204,7 @@ private:
     if (is_serving_ && !is_time_ && !is_awaited && (!is_behind || lacked_room_)) return;
     is_flushing_ = true;
     tried_ = last_;
-    passed_size_ = 0;
+    has_more_ = false;
     const flush_request request{due_, is_crowded ? crowded_size_ / 4 * 3 : SIZE_MAX, crowded_size_ / 3};
     const bool serves_backups =
         (std::exchange(is_time_, false) || !is_serving_) && node_.simulated == nullptr;
@@ -215,7 +220,7 @@ private:
   void on_flushed(const result<flush_report>& report) {
     if (!report) return node_.on_fatal("cannot write to the store: " + report.error().text);
     is_flushing_ = false;
-    has_more_ = report->has_more;
+    has_more_ = has_more_ || report->has_more;
     lacked_room_ = report->lacked_room;
     tell();
     flush_if_needed();
@@ -254,13 +259,16 @@ private:
   std::vector<std::function<void()>> listeners_;
   std::vector<reader> readers_;
   std::map<group_id, std::deque<group_job>> unfinished_;
-  // The last change: of all, at the last tick, among those whose messages are due, and when the last flush was asked for.
-  change_serial last_ = 0, at_tick_ = 0, due_ = 0, tried_ = 0;
-  std::size_t passed_size_ = 0;  // octets that were carried out since then
+  change_serial last_ = 0;
+  change_serial due_ = 0;  // the messages up to this change are to be written
+  // `last_` had these values at the last tick, when `passed_size_` began, and when the last flush was asked for.
+  change_serial at_tick_ = 0, at_size_ = 0, tried_ = 0;
+  std::size_t passed_size_ = 0;  // counts the octets that are carried out
   unsigned ticks_ = 0;
   bool is_serving_ = false;  // the committer was asked before, so it exists
   bool is_flushing_ = false, is_time_ = false, was_full_ = false;
-  bool has_more_ = false, lacked_room_ = false;  // the last flush reported these
+  bool has_more_ = false;     // the next flush does not wait for its time
+  bool lacked_room_ = false;  // the last one found no room for messages
 };
 
 }  // namespace
