@@ -135,6 +135,11 @@ result<void> cluster_directory::write(const directory_write& what) {
   return written;
 }
 
+void cluster_directory::announce(group_id group, group_snapshot_ptr compaction) {
+  const std::lock_guard lock{announced_mutex_};
+  announced_[group] = std::move(compaction);
+}
+
 // A block takes half of a file at most, since a larger one might need a file of its own.
 result<void> cluster_directory::append(const std::vector<group_write>& writes) {
   while (appended_count_ < writes.size()) {
@@ -144,7 +149,15 @@ result<void> cluster_directory::append(const std::vector<group_write>& writes) {
       if (size > log_.file_size() / 2 && !block.empty()) break;
       block.push_back(writes[i]);
     }
-    if (auto written = log_.append(block); !written) return written;
+    auto written = log_.append(block);
+    if (!written && written.error().code == errc::overloaded) {
+      std::unique_lock held{announced_mutex_};
+      const auto compactions = announced_;
+      held.unlock();
+      if (auto freed = log_.compact_ahead(compactions); !freed) return freed;
+      if (!log_.is_short()) written = log_.append(block);
+    }
+    if (!written) return written;
     appended_count_ += block.size();
   }
   appended_count_ = 0;

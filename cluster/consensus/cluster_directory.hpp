@@ -1,12 +1,13 @@
 // The folder `cluster` of a data directory: who the store is, and the log of its groups (docs/store.md).
 //
-// Threads   `as_opened` and `is_short` from any; all else on one at a time, and it waits for the disk.
+// Threads   `as_opened`, `is_short` and `announce` from any; all else on one at a time, and it waits for the disk.
 #pragma once
 
 #include "cluster/consensus/flat_log.hpp"
 
 #include <atomic>
 #include <functional>
+#include <mutex>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -60,6 +61,8 @@ public:
   [[nodiscard]] result<void> write(const directory_write& what);
   // The log writes its last file, and the disk has no room for another.
   [[nodiscard]] bool is_short() const noexcept { return is_short_; }
+  // A write with this compaction of a journal group will come. A log without room uses it at once, to free a file.
+  void announce(group_id group, group_snapshot_ptr compaction);
 
 private:
   result<void> append(const std::vector<group_write>& writes);
@@ -70,6 +73,8 @@ private:
   group_states recovered_;
   std::size_t appended_count_ = 0;  // so much of a write was durable when the disk refused the rest
   std::atomic<bool> is_short_{false};
+  std::mutex announced_mutex_;
+  std::map<group_id, group_snapshot_ptr> announced_;
 };
 
 // The system draws it, and it is never 0.

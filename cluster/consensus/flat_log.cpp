@@ -105,11 +105,17 @@ void flat_log::account(const record& one) {
 
 // --- writing ---
 
+std::size_t flat_log::end_of_room(bool uses_reserve) const noexcept {
+  const auto size = files_.back().size;
+  return uses_reserve ? size : size - size / 16 / log_sector_size * log_sector_size;
+}
+
 // A few entries of a quiet group would keep their file and all later ones, so they are written again with the next block.
-std::vector<flat_log::record> flat_log::carry_forward(std::size_t own_size) const {
+std::vector<flat_log::record> flat_log::carry_forward(std::size_t own_size, bool uses_reserve) const {
   const auto& oldest = files_.front();
-  const auto end = offset_ + sealed_size(own_size);
-  if (files_.size() < 2 || end >= files_.back().size) return {};
+  const auto end = offset_ + sealed_size(own_size), limit = end_of_room(uses_reserve);
+  if (files_.size() < 2 || end >= limit) return {};
+  if (uses_reserve && end + 2 * oldest.needed_size > limit) return {};
   std::size_t size = 0, needed_size = 0;
   for (const auto& one : files_) {
     size += one.size;
@@ -125,7 +131,7 @@ std::vector<flat_log::record> flat_log::carry_forward(std::size_t own_size) cons
       if (one.within != &oldest) continue;
       if (taken >= file_size_ / 4) return records;
       taken += logged_size(*one.entry);
-      if (end + taken > files_.back().size) return records;
+      if (end + taken > limit) return records;
       records.push_back({.change = {.group = group,
                                     .marks = heads_.at(group).change.marks,
                                     .first = index,
@@ -146,10 +152,23 @@ std::string_view flat_log::seal_block(const tailed_message& content) {
 }
 
 result<void> flat_log::make_room() {
-  if (prepared_ || !carry_forward(0).empty()) return append({});
+  if (prepared_ || !carry_forward(0, false).empty()) return append({});
   has_tried_spare_ = false;
   tidy();
   return {};
+}
+
+result<void> flat_log::compact_ahead(const std::map<group_id, group_snapshot_ptr>& snapshots) {
+  std::vector<group_write> writes;
+  for (const auto& [group, snapshot] : snapshots) {
+    const auto head = heads_.find(group);
+    if (head != heads_.end() && snapshot->index > head->second.snapshot.index)
+      writes.push_back({group, head->second.change.marks, snapshot});
+  }
+  if (prepared_ || (writes.empty() && carry_forward(0, true).empty())) return {};
+  auto written = write_block(writes, true);
+  is_prepared_ahead_ = prepared_.has_value();
+  return written;
 }
 
 result<void> flat_log::create() {
@@ -162,8 +181,16 @@ result<void> flat_log::create() {
 }
 
 result<void> flat_log::append(const std::vector<group_write>& writes) {
+  if (is_prepared_ahead_) {
+    if (auto written = write_block({}, true); !written) return written;
+    is_prepared_ahead_ = false;
+  }
+  return write_block(writes, false);
+}
+
+result<void> flat_log::write_block(const std::vector<group_write>& writes, bool uses_reserve) {
   if (!prepared_) {
-    if (auto made = prepare(writes); !made) return made;
+    if (auto made = prepare(writes, uses_reserve); !made) return made;
   }
   if (auto written = folder_->overwrite(files_.back().name, offset_, *prepared_); !written) return written;
   offset_ += prepared_->size();
@@ -191,15 +218,15 @@ result<std::vector<flat_log::record>> flat_log::write_snapshots(const std::vecto
   return records;
 }
 
-result<void> flat_log::prepare(const std::vector<group_write>& writes) {
+result<void> flat_log::prepare(const std::vector<group_write>& writes, bool uses_reserve) {
   auto records = write_snapshots(writes);
   if (!records) return records.error();
   auto content = encode(*records);
-  if (const auto carried = carry_forward(content.size()); !carried.empty()) {
+  if (const auto carried = carry_forward(content.size(), uses_reserve); !carried.empty()) {
     records->insert(records->begin(), carried.begin(), carried.end());
     content = encode(*records);
   }
-  if (offset_ + sealed_size(content.size()) > files_.back().size) {
+  if (offset_ + sealed_size(content.size()) > end_of_room(uses_reserve)) {
     for (const auto& [group, head] : heads_) records->insert(records->begin(), head);
     content = encode(*records);
     if (auto begun = begin_file(sealed_size(content.size())); !begun) return begun;

@@ -21,6 +21,8 @@ public:
   // The folder outlives the log.
   flat_log(log_folder& folder, std::uint64_t salt, std::size_t file_size)
       : folder_(&folder), salt_(salt), file_size_(file_size) {}
+  flat_log(flat_log&&) = default;
+  flat_log& operator=(flat_log&&) = default;
 
   // One of these two is called first. `corrupted`: more is damaged than the last write.
   [[nodiscard]] result<void> create();
@@ -31,6 +33,8 @@ public:
   // The disk had no room for the next file. `make_room` tries again, also by emptying the oldest file.
   [[nodiscard]] bool is_short() const noexcept { return has_tried_spare_ && spares_.empty(); }
   [[nodiscard]] result<void> make_room();
+  // These snapshots without data overtake a write that has found no room. The end of each file is kept for them.
+  [[nodiscard]] result<void> compact_ahead(const std::map<group_id, group_snapshot_ptr>& snapshots);
   [[nodiscard]] std::size_t file_size() const noexcept { return file_size_; }
 
 private:
@@ -58,11 +62,13 @@ private:
   static tailed_message encode(const std::vector<record>& records);
   static result<std::vector<record>> decode(std::string_view content);
   result<std::vector<record>> write_snapshots(const std::vector<group_write>& writes);
-  result<void> prepare(const std::vector<group_write>& writes);
+  result<void> write_block(const std::vector<group_write>& writes, bool uses_reserve);
+  result<void> prepare(const std::vector<group_write>& writes, bool uses_reserve);
+  [[nodiscard]] std::size_t end_of_room(bool uses_reserve) const noexcept;
   result<void> add_spare(std::size_t size);
   result<void> begin_file(std::size_t size);
   void account(const record& one);
-  [[nodiscard]] std::vector<record> carry_forward(std::size_t own_size) const;
+  [[nodiscard]] std::vector<record> carry_forward(std::size_t own_size, bool uses_reserve) const;
   std::string_view seal_block(const tailed_message& content);
   result<group_state> state_of(const record& head, const entries_by_index& entries);
   [[nodiscard]] std::uint64_t oldest_needed() const;
@@ -81,6 +87,7 @@ private:
   std::size_t offset_ = 0;
   std::uint64_t write_count_ = 0;
   bool has_tried_spare_ = false;
+  bool is_prepared_ahead_ = false;            // `prepared_` is a block of `compact_ahead`
   std::optional<std::string_view> prepared_;  // this block is accounted for, and not durable yet
   std::vector<std::string> old_snapshots_;    // they go when it is
 };

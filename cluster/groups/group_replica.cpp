@@ -139,7 +139,11 @@ void group_replica::send() {
   follow_role();
   if (leader_) leader_->feed();
   auto effects = raft_.take_effects();
-  for (auto& one : effects.writes) node_.writes.push_back(std::move(one));
+  for (auto& one : effects.writes) {
+    if (one.snapshot && !one.replaces_log && !one.marks.lacks_store)
+      node_.directory->announce(group_.id, one.snapshot);
+    node_.writes.push_back(std::move(one));
+  }
   for (auto& note : effects.notes) {
     note.needed_from = needed_from_;
     note.lacks_store = raft_.lacks_store();

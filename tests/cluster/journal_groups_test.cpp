@@ -247,4 +247,15 @@ TEST_CASE("a full leader hands over, and erasures commit when all disks are full
   CHECK(at.calms(3));
 }
 
+TEST_CASE("a log that has used all its files on a full disk goes on when the store has caught up",
+          "[groups]") {
+  busy_group at;
+  for (auto& one : at.hosts) one.disk.is_full = one.files->is_full = true;
+  at.run_for(ms{6000});
+  REQUIRE(at.confirmed_in(ms{500}) == 0);
+  for (auto& one : at.hosts) one.disk.is_full = false;
+  CHECK(at.confirmed_in(ms{3000}) > 100);
+  CHECK(at.calms(3));
+}
+
 }  // namespace posthorn::cluster::simulated
