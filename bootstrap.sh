@@ -48,7 +48,7 @@ list_packages() {
   [[ -z ${CCACHE_DIR:-} ]] || packages+=(ccache)
   [[ $purpose == test ]] || return 0
   packages+=(ccache libclang-rt-dev clang-format clang-tidy shellcheck pylint mypy doxygen)
-  packages+=(amqp-tools btrfs-progs debootstrap iproute2 lintian prometheus python3 python3-pika)
+  packages+=(amqp-tools btrfs-progs debootstrap iproute2 lintian nftables prometheus python3 python3-pika)
   packages+=(python3-celery python3-kombu python3-gevent python3-tornado)
   packages+=(fish lowdown python3-prometheus-client zsh)
   # Only two stages need these, and Go alone takes half a gigabyte.

@@ -43,10 +43,10 @@ def built(t, name, command, **environment):
     return t.suite.built[name]
 
 
-def java(t):
+def java(t, source="Client.java"):
     needed("javac", *JARS)
-    classes = built(t, "Client.java", ["javac", *(f"-J{option}" for option in SMALL_JVM), "-cp", ":".join(JARS), "-d"])
-    return ["java", *SMALL_JVM, "-cp", ":".join([classes, *JARS]), "Client"]
+    classes = built(t, source, ["javac", *(f"-J{option}" for option in SMALL_JVM), "-cp", ":".join(JARS), "-d"])
+    return ["java", *SMALL_JVM, "-cp", ":".join([classes, *JARS]), source.removesuffix(".java")]
 
 
 def go(t):
@@ -64,15 +64,15 @@ def php(_t):
     return ["php", os.path.join(HERE, "client.php")]
 
 
-def node_js(t):
+def node_js(t, source="client.js"):
     needed("node")
     if not t.suite.options.node_modules:
         raise skip("no --node-modules given")
-    return ["env", "NODE_PATH=" + os.path.abspath(t.suite.options.node_modules), "node", os.path.join(HERE, "client.js")]
+    return ["env", "NODE_PATH=" + os.path.abspath(t.suite.options.node_modules), "node", os.path.join(HERE, source)]
 
 
-def python(_t):
-    return ["/usr/bin/python3", os.path.join(HERE, "client.py")]
+def python(_t, source="client.py"):
+    return ["/usr/bin/python3", os.path.join(HERE, source)]
 
 
 LANGUAGES = [java, go, ruby, php, node_js, python]

@@ -130,6 +130,8 @@ def disagreement(names, views):
 class cluster:
     """Nodes mq1, mq2, … that have each other in their lists. `options` and `environment` go to each."""
 
+    member_type = member
+
     def __init__(self, t, count=3, options=(), environment=None, down_after=None, relayed=False, start=True, label="cluster"):
         if t.suite.peer:
             raise skip("needs nodes of its own")
@@ -155,8 +157,8 @@ class cluster:
     def add(self, name=None, options=(), binary=None):
         """Makes one more node, whose list has all so far and itself. It is not started."""
         folder = f"mq{len(self.nodes) + 1}"
-        made = member(binary or self.t.suite.posthornd, os.path.join(self.directory, folder), name or folder, self.secret_file,
-                      options=[*self.options, *options], environment=self.environment)
+        made = self.member_type(binary or self.t.suite.posthornd, os.path.join(self.directory, folder), name or folder, self.secret_file,
+                                options=[*self.options, *options], environment=self.environment)
         if self.relays:
             made.address = f"127.0.0.1:{self.relays.before(made)}"
         self.nodes.append(made)

@@ -1,5 +1,6 @@
-"""The proof with which every run of --across begins holds, and can fail."""
+"""The proofs with which runs of --across and --replicated begin hold, and can fail."""
 import pairs
+import trios
 from harness import require
 
 
@@ -17,3 +18,15 @@ def test_a_front_that_keeps_queues_is_found_out(t):
         require("while the home stood still" in str(found), str(found))
         return
     raise AssertionError("the proof holds for queues that are on the front")
+
+
+def test_a_trio_with_one_replica_is_found_out(t):
+    class lonely(trios.trio):
+        other_options = pairs.pair.front_options
+
+    try:
+        trios.prove(t.suite.posthornd, lonely)
+    except AssertionError as found:
+        require(str(found).startswith("channel.close 404"), str(found))
+        return
+    raise AssertionError("the proof holds for queues that have one replica")

@@ -208,14 +208,15 @@ def test_dispatch_by_policy(t):
 def test_keys_that_do_nothing_are_answered_with_a_warning(t):
     node = t.node()
     ask = api(node)
+    at_work = set() if node.home is node else {"ha-mode", "ha-params"}  # A cluster replicates by them.
     for definition in ({"ha-mode": "all", "ha-sync-mode": "automatic"}, {"ha-mode": "exactly", "ha-params": 2},
                        {"queue-mode": "lazy"}, {"queue-version": 2}):
         status, answer, warnings = ask.policy("old", "^", definition)
         require(status in (201, 204), f"{definition}: {status} {answer}")
-        equal(len(warnings), len([key for key in definition]), f"{definition}: {warnings}")
+        equal(len(warnings), len(set(definition) - at_work), f"{definition}: {warnings}")
         require(all("does nothing" in each for each in warnings), warnings)
     said = order(t, node, "policies", "set", "old", "^", '{"ha-mode": "all"}')
-    require("there are no mirrored queues" in said, said)
+    equal("there are no mirrored queues" in said, not at_work, said)
 
 
 def test_a_wrong_policy_is_refused_with_what_is_wrong(t):

@@ -21,6 +21,7 @@ sys.dont_write_bytecode = True  # an installed tree stays as it was
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import harness  # noqa: E402
 import pairs  # noqa: E402
+import trios  # noqa: E402
 
 TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "live", "following", "closes", "lingering_close",
           "repair", "exchange_types", "behaviours_declaration",
@@ -32,7 +33,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 TOPICS += sorted(name[:-3] for name in os.listdir(HERE) if name.startswith("cluster_") and name.endswith(".py"))
 # With --jobs, tests that begin so still have the machine to themselves: they load it, and judge what it gets done.
 ALONE = ("client_languages.", "pressure.", "transactions.", "streams.", "crash.", "fire.", "bank.", "examples.", "powercut.", "faults.",
-         "disk.", "backup.", "memory.", "cluster_cuts.", "cluster_memory.")
+         "disk.", "backup.", "memory.", "cluster_cuts.", "cluster_memory.", "cluster_rounds.")
 OUTCOMES = ("FAIL", "pass", "skip")
 
 
@@ -42,7 +43,7 @@ class suite:
     def __init__(self, options):
         self.options = options
         self.seed = options.seed
-        self.node_type = pairs.pair if options.across else harness.node
+        self.node_type = pairs.pair if options.across else trios.trio if options.replicated else harness.node
         self.prefix = os.path.abspath(options.prefix) if options.prefix else ""
         self.posthornd = os.path.join(self.prefix, "bin", "posthornd")
         self.posthorn = os.path.join(self.prefix, "bin", "posthorn")
@@ -106,6 +107,9 @@ def run_one(running, name, function):
         for each in context.nodes or [running.shared]:
             if isinstance(each, harness.node):
                 each.check()
+    except KeyboardInterrupt:
+        context.close()
+        raise
     except harness.skip as reason:
         problem, outcome = str(reason), "skip"
     except Exception:  # a test may fail in any way; the others still run
@@ -120,7 +124,10 @@ def run_one(running, name, function):
             tail = each.log_tail() if each is not None else ""
             if tail:
                 print(f"--- last lines of {each.log_path}\n{tail.rstrip()}\n---")
-        print(f"      replay: --filter {name} --seed {running.seed}{' --across' * running.options.across}", flush=True)
+        given = running.options
+        more = [" --across" * given.across, " --replicated" * given.replicated, f" --rounds {given.rounds}" * bool(given.rounds),
+                *(f" --failure {kind}" for kind in given.failure)]
+        print(f"      replay: --filter {name} --seed {running.seed}{''.join(more)}", flush=True)
     context.close()
     if running.shared is not None and running.shared.exited():
         print(f"FAIL  {name}  left the shared node dead ({running.shared.process.returncode})", flush=True)
@@ -170,7 +177,7 @@ def choose(options):
     for start in (*ALONE, *(start for starts in pairs.LEFT_OUT.values() for start in starts)):
         harness.require(any(name.startswith(start) for name, _ in tests), f"a list names {start}, and there is no such test")
     tests = [(name, function) for name, function in tests if (not options.filter or has(name, options.filter))
-             and not has(name, options.skip) and not (options.across and pairs.reason_to_leave_out(name))]
+             and not has(name, options.skip) and not ((options.across or options.replicated) and pairs.reason_to_leave_out(name))]
     return [each for at, each in enumerate(tests) if (at + options.seed) % options.share == 0 or has(each[0], options.always)]
 
 
@@ -197,6 +204,8 @@ def main():
     parser.add_argument("--peer", type=int, metavar="PORT", help="check the tests against a broker that runs already")
     parser.add_argument("--list", action="store_true", help="print the tests' names")
     parser.add_argument("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
+    parser.add_argument("--replicated", action="store_true", help="the node is one of three, which replicate quorum queues and streams")
+    parser.add_argument("--failure", action="append", default=[], metavar="KIND", help="only these kinds of failure in cluster_rounds")
     parser.add_argument("--share", type=int, default=1, metavar="N", help="only every Nth test; the seed says which")
     parser.add_argument("--always", action="append", default=[], metavar="NAME", help="these belong to every share")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="tests at a time, of those that mostly wait")
@@ -207,6 +216,8 @@ def main():
         parser.error("--share and --jobs are 1 or more")
     if options.peer and (options.across or options.jobs > 1):
         parser.error("--peer goes with neither --across nor --jobs")
+    if options.replicated and (options.across or options.peer):
+        parser.error("--replicated goes with neither --across nor --peer")
     if not options.prefix and not options.peer and not options.list:
         parser.error("--prefix is needed")
     chosen = choose(options)
@@ -214,8 +225,8 @@ def main():
         print("\n".join(name for name, _ in chosen))
         return 0
     print(f"seed {options.seed}", flush=True)
-    if options.across:
-        pairs.prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
+    if options.across or options.replicated:
+        (pairs if options.across else trios).prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
     together = [each for each in chosen if options.jobs > 1 and not each[0].startswith(ALONE)]
     outcomes = run_all(options, together, options.jobs) | run_all(options, [each for each in chosen if each not in together], 1)
     counts = {kind: list(outcomes.values()).count(kind) for kind in OUTCOMES}

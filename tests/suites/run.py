@@ -20,6 +20,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "e2e")]
 import harness  # noqa: E402
 import pairs  # noqa: E402
+import trios  # noqa: E402
 
 SUITES = ["celery_workers", "pika_acceptance", "amqplib_suite", "amqplib_programs", "kombu_programs"]
 
@@ -88,7 +89,8 @@ class bench:
         if self.options.peer:
             raise harness.skip("needs a node of its own")
         binary = os.path.join(os.path.abspath(self.options.prefix), "bin", "posthornd")
-        made = (pairs.pair if self.options.across else harness.node)(binary, os.path.join(self.directory, label), **arguments)
+        kind = pairs.pair if self.options.across else trios.trio if self.options.replicated else harness.node
+        made = kind(binary, os.path.join(self.directory, label), **arguments)
         self.nodes.append(made)
         made.start()
         return made
@@ -177,13 +179,14 @@ def main():
                         help="the tests that may fail, with the reason (exceptions); not asked of a peer")
     parser.add_argument("--jobs", type=int, default=len(SUITES), metavar="N", help="suites at a time (all)")
     parser.add_argument("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
+    parser.add_argument("--replicated", action="store_true", help="the node is one of three, which replicate quorum queues and streams")
     options = parser.parse_args()
-    if options.across and options.peer:
-        parser.error("--peer does not go with --across")
+    if options.across + options.replicated + bool(options.peer) > 1:
+        parser.error("give only one of --peer, --across and --replicated")
     if not options.prefix and not options.peer:
         parser.error("--prefix is needed")
-    if options.across:
-        pairs.prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
+    if options.across or options.replicated:
+        (pairs if options.across else trios).prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
     running = tally({} if options.peer else read_exceptions(options.exceptions), options.filter, options.skip)
     running.options = options
     suites = [name for name in SUITES if not options.suite or name in options.suite]
