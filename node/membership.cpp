@@ -2,9 +2,8 @@
 
 #include "actors/durable/actor_registry.hpp"
 #include "actors/other_nodes.hpp"
+#include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/probe.hpp"
-#include "gateway/http/cluster_view.hpp"
-#include "gateway/peers/group_summaries.hpp"
 #include "mailbox/readable_text.hpp"
 #include "node/part_settings.hpp"
 
@@ -14,17 +13,14 @@ namespace posthorn {
 namespace {
 
 // Names what is lost with this node: "the queues 'a', 'b' and durable actors". Empty: there is nothing.
-std::string residents_of(const broker& running, cluster::cluster_node* part, bool durable_only) {
+std::string residents_of(const broker& running, bool has_heir, bool durable_only) {
   constexpr std::size_t named_max = 5;
   const auto& node = running.context();
-  http::cluster_summary known;
-  if (part != nullptr) known.groups = peers::group_summaries(*part, [](node_number) { return true; });
   std::vector<std::string> names;
   for (const auto& vhost : running.vhosts()) {
     vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor &&
-          (part == nullptr || known.is_lost_without(node.number, queue->id, queue->group)) &&
-          (!durable_only || (queue->durable && !queue->owner)))
+      const bool is_lost = queue->group == group_id{} ? node.is_home(queue->id) : !has_heir;
+      if (!queue->of_actor && is_lost && (!durable_only || (queue->durable && !queue->owner)))
         names.push_back(queue->name);
     });
   }
@@ -33,13 +29,7 @@ std::string residents_of(const broker& running, cluster::cluster_node* part, boo
   for (std::size_t i = 0; i < std::min(named_max, names.size()); ++i)
     out += (i != 0 ? ", " : names.size() == 1 ? "the queue " : "the queues ") + in_quotes(names[i]);
   if (names.size() > named_max) out += " and " + std::to_string(names.size() - named_max) + " more";
-  const auto access = running.access();
-  const auto loses_kinds = [&](const http::group_summary& group) {
-    return group.is_lost_without(node.number) && !access->kinds_of(group.id).empty();
-  };
-  if (part != nullptr && access->kinds_without_group(node.number).empty() &&
-      std::none_of(known.groups.begin(), known.groups.end(), loses_kinds))
-    return out;
+  if (has_heir && running.access()->kinds_without_group(node.number).empty()) return out;
   if (const auto actors = node.store.actor_paths(actor_registry::path_of(""), "", 1);
       !actors || !actors->empty())
     out += out.empty() ? "durable actors" : ", and durable actors";
@@ -138,7 +128,7 @@ result<void> node_membership::may_join() const {
   if (part_ != nullptr && part_->group().members()->members.size() > 1)
     return refused(
         "this node is in a cluster with others: `posthorn cluster leave` takes it out of that one");
-  if (const auto own = residents_of(*broker_, part_.get(), false); !own.empty()) {
+  if (const auto own = residents_of(*broker_, /*has_heir=*/false, /*durable_only=*/false); !own.empty()) {
     return refused(
         "this node has " + own +
         ", and a node joins with an empty store: delete what it has, or let the other nodes join this one");
@@ -175,7 +165,12 @@ void node_membership::on_probed(const std::string& address, const result<cluster
 void node_membership::leave(bool is_forced, outcome answer) {
   if (asked_ || next_) return answer(change_under_way());
   if (part_ == nullptr) return answer(refused("this node is alone: there is no cluster to leave"));
-  if (const auto own = residents_of(*broker_, part_.get(), true); !is_forced && !own.empty()) {
+  // Another member that keeps queues takes this node's replicas.
+  const auto all = part_->group().members();
+  const bool has_heir = std::any_of(all->members.begin(), all->members.end(), [&](const auto& one) {
+    return one.keeps_queues && one.number != all->self;
+  });
+  if (const auto own = residents_of(*broker_, has_heir, /*durable_only=*/true); !is_forced && !own.empty()) {
     return answer(refused(
         "this node has " + own +
         ", which would be gone with all messages: delete what it has, or leave with --force (?force=true)"));
@@ -186,13 +181,22 @@ void node_membership::leave(bool is_forced, outcome answer) {
         "--force (?force=true)"));
   }
   asked_ = std::move(answer);
-  part_->network().post([this] {
-    const auto all = part_->group().members();
-    if (all->members.size() == 1) return on_removed();
-    part_->group().remove(all->self, [this](const result<void>& done) {
-      if (done) return on_removed();
+  part_->network().post([this, has_heir] {
+    if (!has_heir || part_->groups().figures().empty()) return remove_self();
+    part_->vacate([this](const result<void>& done) {
+      if (done) return remove_self();
       later_([this, why = done.error()] { refuse(why); });
     });
+  });
+}
+
+// Runs on the cluster's thread.
+void node_membership::remove_self() {
+  const auto all = part_->group().members();
+  if (all->members.size() == 1) return on_removed();
+  part_->group().remove(all->self, [this](const result<void>& done) {
+    if (done) return on_removed();
+    later_([this, why = done.error()] { refuse(why); });
   });
 }
 

@@ -48,6 +48,7 @@ private:
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] result<void> may_join() const;
   void on_probed(const std::string& address, const result<cluster::node_identity>& found);
+  void remove_self();
   void on_removed();
   void refuse(const error& why);
   void change_to(cluster_choice next);
