@@ -29,6 +29,8 @@ public:
     requests_ = std::make_unique<led_requests>(port);
     had_consumer_ = records_->had_consumer();
     if (!recovered.binned.empty()) list_bin();
+    if (recovered.count != 0 && rules_->delivery_limit)
+      recovered_ = std::make_unique<recovered_mailbox>(recovered);
   }
 
   void begin(worker_actor::pointer self, bool after_failure) override {
@@ -107,6 +109,7 @@ private:
   }
 
   void hand_over() override {
+    if (records_) records_->answer(self_, fx().settlements, removed_);
     node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
     peers_.send(self_, fx(), &port_.figures());
   }
@@ -380,6 +383,7 @@ private:
   }
 
   void handle(take_over& message) {
+    if (const auto recovered = std::move(recovered_)) weigh_notes(*recovered, message.of.get());
     if (message.of) {
       auto& holders = message.of->holders;
       if (rules_->single_active)
@@ -389,6 +393,24 @@ private:
     }
     run();
     remove_if_unused();
+  }
+
+  // A message may have ended its consumer's machine, and the leader with it [amqp 49]. So if no consumer is left, the first
+  // deliveries are noted as after a crash; consumers that go on wait for no note. A noted delivery has not failed if it is claimed.
+  void weigh_notes(recovered_mailbox& recovered, const claims* claimed) {
+    const bool is_deserted = claimed == nullptr || claimed->holders.empty();
+    if (!is_deserted) {
+      if (!recovered.deliveries) return;
+      sequence_set held;
+      for (const auto& holder : claimed->holders) {
+        for (const auto& range : holder.held) held.add(range);
+      }
+      auto known = std::make_shared<past_deliveries>(*recovered.deliveries);
+      for (auto& one : known->returned) one.out = one.out && !held.contains(one.at);
+      recovered.deliveries = std::move(known);
+    }
+    box_ = mailbox{port_.durable, node_.limits, recovered, *rules_};
+    box_.replicate(/*may_end_node=*/is_deserted);
   }
 
   void take_on(claims::holder& holder) {
@@ -441,6 +463,8 @@ private:
   }
 
   std::unique_ptr<led_requests> requests_;  // null: the queue is not replicated
+  std::unique_ptr<recovered_mailbox>
+      recovered_;  // a replicated queue with a delivery limit keeps this until its claims come
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
   bool had_consumer_ = false, has_listed_bin_ = false;

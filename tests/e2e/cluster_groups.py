@@ -149,6 +149,23 @@ def test_an_auto_delete_queue_goes_with_the_node_of_its_last_consumer(t):
     wait_lengths(mq2, unused=1)
 
 
+def test_failed_deliveries_count_on_and_a_new_leader_adds_none(t):
+    mq1, mq2, mq3 = formed(t)
+    replicated_on(mq1, "work")
+    channel = mq3.connect().channel()
+    fill(channel, "work", 1)
+    hand_to(mq2, "work", mq3)  # It has no consumer, so its first delivery is noted.
+    channel.consume("work")
+    message = channel.deliveries(1)[0]
+    for failures, leader in enumerate((mq1, mq3, mq2), 1):
+        fill(mq3.connect().channel(), "work", 1)
+        channel.deliveries(1)
+        hand_to(leader, "work", mq3)
+        channel.send("basic.reject", delivery_tag=message.delivery_tag, requeue=True)
+        message = channel.deliveries(1)[0]
+        equal(message.properties["headers"]["x-delivery-count"].value, failures)
+
+
 def test_missing_replicas_are_a_problem_and_a_forgotten_node_loses_no_replicated_queue(t):
     mq1, mq2, mq3 = group = formed(t, down_after=2)
     replicated_on(mq3, "work")
