@@ -278,13 +278,16 @@ stage_e2e() {
 }
 
 # The tests of clusters, and others with the clients on another node than the queues: the numbered behaviours, and a share of the
-# rest that the seed chooses, but for those that need the processors to themselves. tests/e2e/README.md has the long forms.
+# rest that the seed chooses, but for those that need the processors to themselves. Half of the tests of quorum queues and streams
+# run with three replicas. tests/e2e/README.md has the long forms.
 stage_cluster() {
   install_tree
   node_modules
   local status=0
   end_to_end --jobs 3 --filter ^cluster_ || status=$?
   end_to_end --jobs 3 --across --always ^behaviours_ --share 10 --skip ^pressure. --messages 1000000 || status=$?
+  end_to_end --jobs 3 --replicated --filter ^behaviours_consuming. --filter ^behaviours_expiry --filter ^quorum_timing. \
+    --filter ^deliveries. --filter ^streams. --share 2 || status=$?
   return "$status"
 }
 

@@ -139,6 +139,8 @@ def test_a_stream_is_read_from_an_offset_or_a_time_and_names_its_readers(t):
         require("slow" in run(t, node, "queues", "streams", "log") and " 26 " in run(t, node, "queues", "streams"), "both lists")
     node.terminate()
     node.start()
+    with node.connect() as connection:
+        connection.channel().count("log")  # In a cluster, this waits for the stream's leader.
     every = api.ask("GET", "streams/%2F/log/messages")
     equal([one["payload"] for one in every], [f"line {number}" for number in range(30)])
     for time in {one["at"] + more for one in every for more in (0, 1)}:

@@ -72,6 +72,7 @@ class node:
         self.port, self.http_port = free_port(), free_port()
         self.process = None
         self.front = self.home = self  # Clients are on the one, and queues on the other; they differ in pairs.py.
+        self.all = [self]  # These are the processes that it stands for.
         os.makedirs(directory, exist_ok=True)
 
     def command(self):

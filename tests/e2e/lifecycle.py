@@ -159,7 +159,8 @@ def test_what_was_delivered_is_remembered_over_a_stop_and_what_failed_over_a_cra
             messages = [channel.get("q") for _ in range(4)]
         return [(each.body, each.redelivered, "x-delivery-count" in each.properties.get("headers", {})) for each in messages]
     node.start()
-    equal(found(), [(b"0", True, True), (b"1", True, True), (b"2", False, False), (b"3", False, False)])
+    perhaps = node.home is not node  # The new leader of a replicated queue marks all that it finds.
+    equal(found(), [(b"0", True, True), (b"1", True, True), (b"2", perhaps, False), (b"3", perhaps, False)])
     node.kill()
     node.start()
     messages = found()

@@ -134,7 +134,7 @@ def test_the_command_line_declares_and_deletes(t):
 def test_health_is_told_as_load_balancers_ask(t):
     node = t.node()
     api, nobody = door(node), door(node, "nobody:x")
-    code, status = (200, "ok") if node.home is node else (503, "failed")  # A cluster of two needs both.
+    code, status = (200, "ok") if len(node.all) != 2 else (503, "failed")  # A cluster of two needs both.
     equal(api.ask("GET", "health/checks/node-is-quorum-critical", None, code)["status"], status)
     for path in ("health/checks/virtual-hosts", "healthchecks/node", "aliveness-test/%2F"):
         equal(api.ask("GET", path), {"status": "ok"}, path)
@@ -187,7 +187,7 @@ def test_rates_and_counts_are_those_of_now(t):
         channel.call("basic.get", queue="orders", no_ack=True)
         equal(api.ask("GET", "queues/%2F/orders")["message_stats"]["get_no_ack"], 1)
     equal({api.ask("GET", "nodes/" + quote(shown["name"], safe=""))["os_pid"] for shown in api.ask("GET", "nodes")},
-          {str(node.front.process.pid), str(node.home.process.pid)})
+          {str(each.process.pid) for each in node.all})
     api.ask("GET", "nodes/other", None, 404)
     api.ask("PUT", "cluster-name", {"name": "shop"}, 204)
     node.kill()

@@ -44,7 +44,7 @@ class pair(harness.node):
         self.home = member(binary, directory, "home", secret)
         self.front = member(binary, os.path.join(directory, "front"), None, secret, amqp_host=self.amqp_host)
         self.front.listed = [self.home.address, self.front.address]  # The home has no list, so it is always the founder.
-        self.front.log_path = self.log_path
+        self.front.log_path, self.all = self.log_path, [self.front, self.home]
 
     def spawn(self):
         self.home.stop()  # It still runs if the front has ended by itself.

@@ -209,7 +209,7 @@ def test_keys_that_do_nothing_are_answered_with_a_warning(t):
     node = t.node()
     ask = api(node)
     at_work = set() if node.home is node else {"ha-mode", "ha-params"}  # A cluster replicates by them.
-    for definition in ({"ha-mode": "all", "ha-sync-mode": "automatic"}, {"ha-mode": "exactly", "ha-params": 2},
+    for definition in ({"ha-mode": "all", "ha-sync-mode": "automatic"}, {"ha-mode": "exactly", "ha-params": 3},
                        {"queue-mode": "lazy"}, {"queue-version": 2}):
         status, answer, warnings = ask.policy("old", "^", definition)
         require(status in (201, 204), f"{definition}: {status} {answer}")

@@ -88,6 +88,7 @@ def test_what_was_emptied_comes_back_in_front_also_after_a_crash(t):
         b.fill(queue, numbered(1200), arguments)
         odd, rest = b.order(queue, "empty", filter="/odd=1"), b.order(queue, "empty")
         b.crash()
+        equal(b.channel.count(queue)[0], 0)  # In a cluster, this waits for the queue's leader.
         equal(b.bin(), [(queue, "emptied", 600)] * 2)
         b.fill(queue, ["purged"], arguments)
         equal(b.channel.call("queue.purge", queue=queue).message_count, 1)
@@ -106,18 +107,30 @@ def test_a_deleted_queue_comes_back_with_arguments_bindings_and_messages(t):
     b = bench(t.node())
     b.fill("q", numbered(1500), {"x-max-length": 9999})
     b.channel.bind("q", "amq.topic", "order.*")
-    b.fill("log", numbered(10), {"x-queue-type": "stream"})
     first = b.order("q", "empty", count=1)
-    queue, stream = b.order("q", "delete"), b.order("log", "delete")
+    queue = b.order("q", "delete")
     b.crash()
-    equal(b.bin(), [("log", "deleted", 10), ("q", "deleted", 1499), ("q", "emptied", 1)])
+    equal(b.bin(), [("q", "deleted", 1499), ("q", "emptied", 1)])
     require("undo that first" in b.api.ask("POST", f"bin/{first['id']}/undo", status=400)["reason"], "it says what to do")
-    equal([b.undo(each)["sent"] for each in (queue, stream, first)], [1499, 10, 1])
+    equal([b.undo(each)["sent"] for each in (queue, first)], [1499, 1])
     b.crash()
     b.channel.publish("amq.topic", "order.new", "bound")
     b.channel.confirm()
     equal(b.api.ask("GET", "queues/%2F/q")["arguments"]["x-max-length"], 9999)
     equal(b.drain("q"), numbered(1499, 1) + numbered(1) + ["bound"])
+
+
+def test_a_deleted_stream_comes_back_and_a_replicated_one_is_not_deleted_unasked(t):
+    b = bench(t.node())
+    b.fill("log", numbered(10), {"x-queue-type": "stream"})
+    if b.node.home is b.node:
+        stream = b.order("log", "delete")
+        b.crash()
+        equal(b.bin(), [("log", "deleted", 10)])
+        equal(b.undo(stream)["sent"], 10)
+        b.crash()
+    else:
+        require("--erase" in b.api.ask("POST", "queues/%2F/log/delete", {}, status=400)["reason"], "it says what to do")
     equal([each["payload"] for each in b.api.ask("GET", "queues/%2F/log/messages")], numbered(10))
 
 

@@ -123,7 +123,7 @@ def sockets(node):
     for each in os.listdir(of):
         with contextlib.suppress(FileNotFoundError):  # closed meanwhile
             count += os.readlink(f"{of}/{each}").startswith("socket:")
-    return count - (0 if node.home is node else 3)  # A front listens for its home, and has two connections with it.
+    return count - (0 if node.home is node else 2 * len(node.all) - 1)  # A member listens for the others, and has two connections with each.
 
 
 def through_pika(port, context, **more):
