@@ -220,18 +220,19 @@ def queues(chosen):
         shares = [(processor_time(pid) - then) / seconds * 100 for pid, then in zip(pids, before)]
         say("idle", f"{', '.join(f'{each:.1f} %' for each in shares)} of a core {against(max(shares) < 3, '3 %')}; "
                     f"{', '.join(str(each.rss_anon() >> 20) for each in group)} MiB")
-        took = failover_of_all(group, frames, reader)
+        took = failover_of_all(group, names, reader)
         say("kill -9", f"each has confirmed and delivered a new message after {took:.2f} s {against(took < 5, '5 s')}")
 
 
-def failover_of_all(group, frames, reader):
+def failover_of_all(group, names, reader):
+    frames = [raw_load.message(name, 100, fill=b"n") for name in names]
     # A delivery that is marked may have more headers, so these are counted by their bodies.
     writer, came = raw_load.publisher(group[2].port, raw_load.batches(frames, len(frames)), len(frames)), bytearray()
     reader.sock.settimeout(60)
     since = time.monotonic()
     group[0].kill()
     raw_load.run([writer])
-    while came.count(b"x" * 100) < len(frames):
+    while came.count(b"n" * 100) < len(frames):
         more = reader.sock.recv(1 << 22)
         harness.require(more, "the consumers' connection was closed")
         came += more

@@ -217,7 +217,7 @@ def unused(options, used, problems):
     """An intended difference that nothing showed is a mistake in the table, if everything was played."""
     if options.without or options.only or options.seed or options.sequences or options.policies or problems:
         return 0
-    left = [entry["name"] for entry in table.entries if entry["name"] not in used]
+    left = [entry["name"] for entry in table.entries if entry["name"] not in used and not entry.get("replicated")]
     for name in left:
         print(f"the intended difference {name!r} was never seen: take it out of the table")
     return len(left)
@@ -339,6 +339,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=2, help="record: all rounds must be the same")
     parser.add_argument("--file")
     parser.add_argument("--intended", default=transcript.INTENDED)
+    parser.add_argument("--replicated", action="store_true", help="check: the broker is a node of a cluster")
     parser.add_argument("--jobs", type=int, default=6)
     parser.add_argument("--width", type=int, default=76)
     options = parser.parse_args()
@@ -347,7 +348,7 @@ def main():
             parser.error("--policies needs --ctl" + (" and --peer-ctl" if options.mode == "live" else ""))
         options.file = options.file or (transcript.WITH_POLICIES if options.policies else transcript.RECORDED)
     global table
-    table = transcript.intended(options.intended)
+    table = transcript.intended(options.intended, options.replicated)
     if options.mode == "selftest":
         import selftest
         return selftest.main(sys.modules[__name__], options)

@@ -44,12 +44,12 @@ class intended:
     there, when what follows, in this step and after it, cannot be compared.
     """
 
-    def __init__(self, path=INTENDED):
+    def __init__(self, path=INTENDED, is_replicated=False):
         with open(path, encoding="utf-8") as source:
-            self.entries = json.load(source)
+            self.entries = [entry for entry in json.load(source) if is_replicated or not entry.get("replicated")]
         self.used = set()
         for entry in self.entries:
-            if set(entry) - {"name", "reason", "feature", "seeds", "recorded", "here", "after"} or not entry.get("name") or len(entry.get("reason", "")) < 10:
+            if set(entry) - {"name", "reason", "feature", "seeds", "replicated", "recorded", "here", "after"} or not entry.get("name") or len(entry.get("reason", "")) < 10:
                 raise ValueError(f"{path}: an entry without a name or a reason, or with something unknown: {entry}")
             entry["patterns"] = [None if entry[side] is None else re.compile(entry[side]) for side in ("recorded", "here")]
 

@@ -31,7 +31,8 @@ def own_node(t):
 
 
 def test_random_sequences_are_answered_as_by_rabbitmq(t):
-    lines = run(t, own_node(t), "check")
+    node = own_node(t)
+    lines = run(t, node, "check", *([] if node.home is node else ["--replicated"]))
     require(int(lines[-1].split()[0]) >= SEQUENCES_MIN, f"too few sequences were compared: {lines[-1]}")
 
 
@@ -51,6 +52,8 @@ def test_the_comparison_can_fail(t):
 def management(t, program, *arguments):
     """One of the programs in ../differential/management, on a node that nobody has used; returns the number before its last line."""
     node = own_node(t)
+    if t.suite.options.replicated and program != "round_trip.py":
+        raise skip("the recording is that of a node alone, and only its differences to a pair are listed")
     across = ["--across"] if t.suite.options.across and program != "round_trip.py" else []
     lines = run(t, node, *arguments, *across, "--http", str(node.http_port), program="management/" + program)
     return int(lines[-1].split()[0])
