@@ -101,7 +101,7 @@ void attachment::probe() {
 
 void attachment::renew(std::int64_t end) {
   is_probing_ = false;
-  permit_->set_end(end);
+  permit_->set_end(way_.node.faults.in_cluster == "no_permit" ? INT64_MAX : end);
   if (!waiting_.empty()) wake_waiting();
 }
 

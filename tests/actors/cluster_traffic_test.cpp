@@ -42,6 +42,18 @@ traffic one_of_each_item() {
            reply{1, messages_removed{2}}, reply{1, fetched{given, 2}}, reply{1, fetched{}}}) {
     out.items.emplace_back(client_news{{1}, news});
   }
+  const queue_call as{{}, consume{{}, {}, 0, {.id = {2}, .is_answered_by_proxy = true}}};
+  out.lead = {{1},
+              2,
+              3,
+              lead_step::claim,
+              4,
+              seating{5, 6, {{{7}, 8}}},
+              {{to, {{as, true, 9, {{{1}, {2}}}}}, {{{}, outcome::rejected, {{{3}, {4}}}}}}}};
+  out.items.emplace_back(queue_call{to, publish_batch{{}, {}, {}, {{}, 1, 2}}});
+  out.items.emplace_back(queue_call{to, await_erased{{}, 1, true}});
+  out.items.emplace_back(client_news{{}, reply{1, done{}, 2}, 3});
+  out.items.emplace_back(client_news{{}, consumer_cancelled{{1}, false, true, true}});
   return out;
 }
 
