@@ -189,7 +189,9 @@ private:
   void hand_leads_over() {
     const auto done = std::make_shared<std::promise<result<void>>>();
     auto answer = done->get_future();
-    links_->post([this, done] { groups_->retire([done] { done->set_value({}); }); });
+    links_->post([this, done] {
+      failover_->finish([this, done] { groups_->retire([done] { done->set_value({}); }); });
+    });
     (void)around_->await(std::move(answer));
   }
 

@@ -38,7 +38,7 @@ void attachment::end() {
   leader_.reset();
   is_seated_ = is_probing_ = false;
   gathered_ = {};
-  permit_->set_end(0);
+  end_permit_at(0);
 }
 
 // --- calls --------------------------------------------------------------------------------------------------------
@@ -91,6 +91,10 @@ void attachment::make_permit() {
   });
 }
 
+void attachment::end_permit_at(std::int64_t time) {
+  permit_->set_end(way_.node.faults.in_cluster == "no_permit" ? INT64_MAX : time);
+}
+
 bool attachment::is_permitted() const {
   return permit_->at(way_.node.now()) == delivery_permit::state::valid;
 }
@@ -101,7 +105,7 @@ void attachment::probe() {
 
 void attachment::renew(std::int64_t end) {
   is_probing_ = false;
-  permit_->set_end(way_.node.faults.in_cluster == "no_permit" ? INT64_MAX : end);
+  end_permit_at(end);
   if (!waiting_.empty()) wake_waiting();
 }
 

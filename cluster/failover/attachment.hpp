@@ -54,6 +54,7 @@ public:
 
 private:
   void make_permit();
+  void end_permit_at(std::int64_t time);
   void wake_waiting();
   void send(lead_step step, traffic what);
 

@@ -10,6 +10,13 @@
 
 namespace posthorn::cluster {
 
+namespace {
+
+constexpr std::chrono::milliseconds finish_look_pause{5};
+constexpr unsigned finish_look_count_max = 200;
+
+}  // namespace
+
 // Hands each event to the proxy or the lead of its group.
 class failover::sides {
 public:
@@ -32,6 +39,12 @@ public:
   }
 
   void forward(posted messages) { posted_->add(std::move(messages)); }
+  void finish(const std::function<void()>& done, unsigned looks_left) {
+    bool is_finished = true;
+    for (auto& [group, proxy] : proxies_) is_finished = proxy.finish() && is_finished;
+    if (is_finished || looks_left == 0) return done();
+    way_.network.after(finish_look_pause, [this, done, looks_left] { finish(done, looks_left - 1); });
+  }
   void detach() {
     posted_->close();
     proxies_.clear();
@@ -68,6 +81,7 @@ private:
 
   void on_up(node_number other) {
     up_.insert(other);
+    for (auto& [group, proxy] : proxies_) proxy.on_up();
     for (const auto& [group, lead] : leads_) lead->invite(other);
   }
   void on_down(node_number other) {
@@ -108,6 +122,7 @@ failover::failover(node_context& node, links& network, shared_schema& schema, jo
 failover::~failover() = default;
 
 void failover::forward(std::vector<proxied_message> messages) { sides_->forward(std::move(messages)); }
+void failover::finish(std::function<void()> done) { sides_->finish(done, finish_look_count_max); }
 void failover::detach() { sides_->detach(); }
 
 }  // namespace posthorn::cluster

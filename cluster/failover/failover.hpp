@@ -7,6 +7,7 @@
 
 #include "actors/other_nodes.hpp"
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -32,6 +33,8 @@ public:
 
   // Takes what was posted to the proxy ports of replicated mailboxes. Any thread may call this.
   void forward(std::vector<proxied_message> messages);
+  // The node is about to stop. `done` is called when the last publishes and answers of its clients are committed, or after a second.
+  void finish(std::function<void()> done);
   // The cluster's thread has stopped: the handles of all clients are let go. This runs on the caller's thread.
   void detach();
 

@@ -190,6 +190,23 @@ void group_holders::on(const consumer_cancelled& message) {
   end_consumer(message.consumer);
 }
 
+void group_holders::lose_all() {
+  while (!holders_.empty()) {
+    const auto& [id, one] = *holders_.begin();
+    if (one.consumes || !one.messages.empty())
+      caf::anon_send(one.as.from, consumer_cancelled{id, false, true});
+    release(port_ptr{one.queue}, {{id}});
+  }
+}
+
+void group_holders::end_those_of_removed_queues() {
+  std::vector<consumer_id> ended;
+  for (const auto& [id, one] : holders_) {
+    if (one.consumes && one.queue->is_closed()) ended.push_back(id);
+  }
+  for (const auto id : ended) on(consumer_cancelled{id});
+}
+
 void group_holders::end_consumer(consumer_id id) {
   if (auto* one = find(id)) one->consumes = false;
   return_waiting(id);

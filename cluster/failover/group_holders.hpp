@@ -24,6 +24,8 @@ public:
 
   group_holders(failover_way& way, attachment& lead) : way_{way}, lead_{lead} {}
 
+  [[nodiscard]] bool empty() const noexcept { return holders_.empty(); }
+
   // --- from clients ---
   // Notes a request, and makes it one that acknowledges. `on_reply` follows once for each.
   void on_request(const port_ptr& to, call_message& request);
@@ -38,6 +40,9 @@ public:
   void on_reply(const call_message& request, const reply& told, std::uint64_t rank);
   void on(deliver& message);
   void on(const consumer_cancelled& message);
+  // The only replica is down: consumers are cancelled, and nothing is held any more.
+  void lose_all();
+  void end_those_of_removed_queues();
 
   // --- final answers ---
   [[nodiscard]] bool keeps_answers() const noexcept { return !answered_.empty(); }

@@ -1,6 +1,7 @@
 #include "cluster/failover/group_proxy.hpp"
 
 #include "actors/queues/removed_queue.hpp"
+#include "cluster/queues/call_passage.hpp"
 
 namespace posthorn::cluster {
 
@@ -12,6 +13,7 @@ constexpr std::uint64_t ticks_without_majority_max = 6;
 constexpr std::uint64_t ticks_without_leader_max = std::chrono::seconds{8} / proxy_tick;
 // The question whether answers are committed may cost a batch, while keeping them costs a few ranges.
 constexpr std::uint64_t ticks_between_questions = 4;
+constexpr std::uint64_t ticks_between_sweeps = 20;
 constexpr std::chrono::seconds refusal_warning_pause{30};
 
 // The claims tell a later leader what came of these requests, so they need none now.
@@ -97,8 +99,19 @@ void group_proxy::send_gathered() {
   if (refuses()) refuse_open();
   lead_.send_gathered();
   const bool is_idle = publishes_.runs().empty() && requests_.empty() && !holders_.keeps_answers() &&
-                       ticks_without_majority_ == 0 && ticks_without_leader_ == 0;
+                       ticks_without_majority_ == 0 && ticks_without_leader_ == 0 &&
+                       (lead_.is_seated() || holders_.empty());
   if (!is_idle && !std::exchange(is_ticking_, true)) way_.network.after(proxy_tick, [this] { on_tick(); });
+}
+
+void group_proxy::ask_for_commits() {
+  if (lead_.is_seated()) holders_.ask_for_commits([this] { return publishes_.skip_number(); });
+}
+
+bool group_proxy::finish() {
+  ask_for_commits();
+  send_gathered();
+  return refuses() || (publishes_.runs().empty() && !holders_.keeps_answers());
 }
 
 // --- from the leader ----------------------------------------------------------------------------------------------
@@ -116,6 +129,11 @@ void group_proxy::on(node_number from, traffic& come) {
   send_gathered();
 }
 
+// A node that is back need not wait for the next tick.
+void group_proxy::on_up() {
+  if (has_majority()) ticks_without_majority_ = 0;
+}
+
 void group_proxy::on_down(node_number node) {
   if (lead_.leader() == node) detach();
 }
@@ -123,6 +141,7 @@ void group_proxy::on_down(node_number node) {
 void group_proxy::detach() {
   lead_.end();
   unpermitted_.clear();
+  send_gathered();
 }
 
 void group_proxy::on_seating(seating told) {
@@ -201,31 +220,51 @@ void group_proxy::on_reply(reply told, std::uint64_t rank) {
 
 // --- without a leader ---------------------------------------------------------------------------------------------
 
+// The queues of a group with one voter behave as all queues with one replica: they pause until that node counts as down.
+std::optional<node_number> group_proxy::only_voter() const {
+  for (auto& one : way_.groups.figures()) {
+    if (one.id != group_) continue;
+    std::erase_if(one.replicas, [](const auto& each) { return !each.votes; });
+    if (one.replicas.size() == 1) return one.replicas.front().node;
+  }
+  return std::nullopt;
+}
+
+bool group_proxy::has_majority() const {
+  if (lead_.is_permitted() || way_.groups.hears_majority(group_)) return true;
+  const auto home = only_voter();
+  return home && way_.network.is_up(*home);
+}
+
+bool group_proxy::has_leader() const {
+  return lead_.is_seated() && (way_.groups.hears(*lead_.leader()) || only_voter() == lead_.leader());
+}
+
 void group_proxy::on_tick() {
   is_ticking_ = false;
-  const bool is_served = lead_.is_permitted();
-  const bool has_majority = is_served || way_.groups.hears_majority(group_);
-  const bool has_leader =
-      is_served ||
-      (lead_.is_seated() && (lead_.leader() == way_.node.number || way_.groups.hears(*lead_.leader())));
-  ticks_without_majority_ = has_majority ? 0 : ticks_without_majority_ + 1;
+  const bool is_cut_off = !has_majority();
+  ticks_without_majority_ = is_cut_off ? ticks_without_majority_ + 1 : 0;
   // A majority that has just come back gets its time for an election.
-  ticks_without_leader_ = has_leader || !has_majority ? 0 : ticks_without_leader_ + 1;
-  if (!has_majority) lead_.probe();  // the leader may hear more nodes than this one does
-  if (++tick_count_ % ticks_between_questions == 0 && lead_.is_seated())
-    holders_.ask_for_commits([this] { return publishes_.skip_number(); });
+  ticks_without_leader_ = is_cut_off || has_leader() ? 0 : ticks_without_leader_ + 1;
+  if (is_cut_off) lead_.probe();  // the leader may hear more nodes than this one does
+  if (ticks_without_majority_ == ticks_without_majority_max && only_voter()) holders_.lose_all();
+  if (++tick_count_ % ticks_between_questions == 0) ask_for_commits();
+  // No leader tells of a queue that the schema removes together with its group.
+  if (tick_count_ % ticks_between_sweeps == 0 && !lead_.leader()) holders_.end_those_of_removed_queues();
   send_gathered();
 }
 
-bool group_proxy::refuses() const noexcept {
+bool group_proxy::refuses() const {
   return ticks_without_majority_ >= ticks_without_majority_max ||
          ticks_without_leader_ >= ticks_without_leader_max;
 }
 
-std::string group_proxy::why_refused(const queue_port& to) const {
-  return std::string{"this node reaches "} +
-         (ticks_without_majority_ != 0 ? "no majority of the replicas" : "no leader") + " of " +
-         to.described + ": use another node, or see 'posthorn cluster status' for those that are down";
+refusal group_proxy::why_refused(const queue_port& to) const {
+  if (const auto home = only_voter()) return {refusal::kind::not_found, home_is_down(*home, to)};
+  const std::string missing = ticks_without_majority_ != 0 ? "no majority of the replicas" : "no leader";
+  return {refusal::kind::resource_error,
+          "this node reaches " + missing + " of " + to.described +
+              ": use another node, or see 'posthorn cluster status' for those that are down"};
 }
 
 void group_proxy::refuse_open() {
@@ -233,7 +272,7 @@ void group_proxy::refuse_open() {
     next_warning_ = now + refusal_warning_pause;
     way_.node.log(
         node_context::severity::warning,
-        "publishes are refused, because " + why_refused(*publishes_.runs().begin()->second.sender.to));
+        "publishes are refused, because " + why_refused(*publishes_.runs().begin()->second.sender.to).text);
   }
   on_settled({{{}, 0, UINT64_MAX, true}});
   while (!requests_.empty()) {
@@ -242,7 +281,7 @@ void group_proxy::refuse_open() {
       if (!lead_.is_seated()) lead_.call(*request.to, request.what);  // claims may be under way
       on_reply({token, done{}});
     } else {
-      on_reply({token, refusal{refusal::kind::resource_error, why_refused(*request.to)}});
+      on_reply({token, why_refused(*request.to)});
     }
   }
 }

@@ -11,7 +11,7 @@
 
 #include <chrono>
 #include <map>
-#include <string>
+#include <optional>
 #include <vector>
 
 namespace posthorn::cluster {
@@ -25,7 +25,10 @@ public:
   void forward(proxied_message& message);
   void send_gathered();
   void on(node_number from, traffic& come);
+  void on_up();
   void on_down(node_number node);
+  // Asks at once whether the answers are committed. True: nothing is left that waiting could make safe.
+  [[nodiscard]] bool finish();
 
 private:
   using port_ptr = std::shared_ptr<queue_port>;
@@ -52,6 +55,7 @@ private:
   void ask(request_token token, open_request request);
   void send(const kept_publishes<sender>::run& run);
   void send_open();
+  void ask_for_commits();
 
   void on_seating(seating told);
   void on_news(traffic& come);
@@ -60,9 +64,12 @@ private:
   void detach();
 
   void on_tick();
-  [[nodiscard]] bool refuses() const noexcept;
+  [[nodiscard]] std::optional<node_number> only_voter() const;
+  [[nodiscard]] bool has_majority() const;
+  [[nodiscard]] bool has_leader() const;
+  [[nodiscard]] bool refuses() const;
   void refuse_open();
-  [[nodiscard]] std::string why_refused(const queue_port& to) const;
+  [[nodiscard]] refusal why_refused(const queue_port& to) const;
 
   failover_way& way_;
   const group_id group_;

@@ -107,6 +107,11 @@ void receive_call(queue_call& call, const connection_actor& from, connection_id 
       call.what);
 }
 
+std::string home_is_down(node_number home, const queue_port& proxy) {
+  return "home node " + quoted_name(proxy.origin->node.others->name_of(home)) + " of " +
+         (proxy.durable ? "durable " : "") + proxy.described + " is down or inaccessible";
+}
+
 void note_departure(const queue_call& call, queue_port& queue, std::int64_t now) {
   if (call.departed_who.empty()) return;
   queue.last_consumer =

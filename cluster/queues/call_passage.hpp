@@ -44,6 +44,9 @@ void end_stand_in(const connection_actor& handle);
 void receive_call(queue_call& call, const connection_actor& from, connection_id by, limit_copies& limits,
                   const node_clock& clock);
 
+// Gives the text with which a request to a queue with one replica is refused.
+[[nodiscard]] std::string home_is_down(node_number home, const queue_port& proxy);
+
 // The problem of a queue that nobody takes from names its last consumer.
 void note_departure(const queue_call& call, queue_port& queue, std::int64_t now);
 [[nodiscard]] std::shared_ptr<const departed_consumer> departure_with(node_number down,

@@ -19,9 +19,7 @@ void proxies::answer_for(queue_port& to, const Request& request) const {
     // A transaction takes `not_found` for a queue that is gone with all that it had.
     const auto why =
         std::is_same_v<Request, await_erased> ? refusal::kind::resource_error : refusal::kind::not_found;
-    auto text = "home node " + quoted_name(way_.node.others->name_of(*to.remote_home)) + " of " +
-                (to.durable ? "durable " : "") + to.described + " is down or inaccessible";
-    caf::anon_send(request.from, reply{request.token, refusal{why, std::move(text)}});
+    caf::anon_send(request.from, reply{request.token, refusal{why, home_is_down(*to.remote_home, to)}});
   }
 }
 

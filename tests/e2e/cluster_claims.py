@@ -159,6 +159,34 @@ def test_the_messages_of_a_killed_node_are_free_before_it_counts_as_down(t):
     equal(marks(heir.deliveries(1)), [(b"1", True)])
 
 
+def test_a_node_that_stops_commits_the_last_publishes_and_answers_of_its_clients(t):
+    mq1, mq2, _ = group = cluster(t)
+    channel = open_channel(t, mq1)
+    channel.publish("", replicas.declare(group, "work", mq1), b"acknowledged")
+    first = channel.get("work")
+    for _ in range(2000):
+        channel.publish("", "work", bytes(2000))
+    acknowledge(channel, first)
+    channel.owner.close()
+    equal(mq1.terminate()[0], 0)
+    other = open_channel(t, mq2)
+    equal((other.count("work"), other.get("work").body), ((2000, 0), bytes(2000)))
+
+
+def test_a_quorum_queue_with_one_replica_is_away_with_its_node(t):
+    mq1, mq2, _ = cluster(t, down_after=DOWN_AFTER)
+    open_channel(t, mq1).queue("lone", durable=True, arguments={**replicas.QUORUM, "x-quorum-initial-group-size": 1})
+    consumer = consumer_at(t, mq2, "lone")
+    mq1.kill()
+    equal(consumer.wait("basic.cancel").consumer_tag, "reader")
+    ask = asker(t, mq2)
+    answer = ask("basic.consume", queue="lone")
+    require("404" in answer and mq1.name in answer, answer)
+    mq1.start()
+    mq2.wait_up(mq1)
+    equal(consumer.count("lone"), (0, 0))
+
+
 def wakes_with_a_delivery_in_its_socket(t, group):
     """Gives the consumer whose node has slept through a change of the leader, and the one that is active by now."""
     mq1, mq2, mq3 = group
