@@ -5,6 +5,7 @@
 //   POSTHORN_FAULT=slow_commits            what is to be written waits for two seconds before each commit
 //   POSTHORN_FAULT=slow_start              a tenth of a second passes at each step of reading the store
 //   POSTHORN_FAULT=no_claims               a new leader does not learn which messages clients hold
+//   POSTHORN_FAULT=no_permit               deliveries go out however long they have lain in a socket
 #include "node/daemon.hpp"
 
 #include <cstdlib>
@@ -23,11 +24,12 @@ int main(int argc, char** argv) {
     faults.slow_commits = true;
   } else if (fault == "slow_start") {
     faults.slow_start = true;
-  } else if (fault == "no_claims") {
+  } else if (fault == "no_claims" || fault == "no_permit") {
     faults.in_cluster = fault;
   } else if (!fault.empty()) {
     std::cerr << "faulty_node: POSTHORN_FAULT=" << fault
-              << " is no fault: confirm_before_commit, skip_fsync, slow_commits, slow_start, no_claims\n";
+              << " is no fault: confirm_before_commit, skip_fsync, slow_commits, slow_start, no_claims, "
+                 "no_permit\n";
     return 64;
   }
   return posthorn::run_daemon(argc, argv, faults);
