@@ -2,6 +2,7 @@
 // a list says to how many queues and exchanges each policy applies.
 #include "access/policy.hpp"
 #include "access/replica_count.hpp"
+#include "gateway/http/cluster_view.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -88,7 +89,7 @@ void set(const call& asked, policy_kind kind, const responder& answer) {
   const auto fields = json_body(asked.request);
   if (!fields) return answer(error_response(fields.error()));
   auto checked = policy_of(kind, asked["policy"], *fields);
-  if (checked && asked.node.cluster != nullptr) checked = checked_for_cluster(std::move(*checked));
+  if (checked && if_member(asked.node.cluster) != nullptr) checked = checked_for_cluster(std::move(*checked));
   if (!checked) return answer(error_response(checked.error()));
   if (parameter_in(asked.request.query, "plan")) return answer(planned_policy(asked, kind, &*checked));
   asked.node.administration.change(
