@@ -85,9 +85,13 @@ void node_topology::change(http::topology_order order, answer_function answer) {
           if (const auto port = port_to_ask(command.queue))
             port->post(purge_queue{make_asker(node, std::move(answer)), 0});
         } else if constexpr (std::is_same_v<type, http::queue_deletion>) {
-          if (const auto port = port_to_ask(command.queue))
-            port->post(
-                delete_queue{make_asker(node, std::move(answer)), 0, command.if_unused, command.if_empty});
+          const auto port = port_to_ask(command.queue);
+          if (!port) return;
+          const auto asker = make_asker(node, std::move(answer));
+          // A group that has lost most of its replicas never has a leader again, and its queues' names must not stay taken.
+          if (port->is_replicated() && !port->home() && !command.if_unused && !command.if_empty)
+            return vhost->post(queue_removal{port, {port->id, command.queue}, asker});
+          port->post(delete_queue{asker, 0, command.if_unused, command.if_empty});
         } else {
           if constexpr (!std::is_same_v<type, declare_exchange> && !std::is_same_v<type, delete_exchange>)
             command.by = by;
