@@ -1,11 +1,13 @@
 #include "actors/durable/queue_consumer.hpp"
 
 #include "actors/node_context.hpp"
+#include "actors/queues/delivery_permit.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
 
 #include <caf/logger.hpp>
 
+#include <deque>
 #include <future>
 #include <limits>
 #include <string>
@@ -19,7 +21,7 @@ constexpr std::int64_t any_size = std::int64_t{1} << 40;
 
 struct consumer_parts {
   std::shared_ptr<queue_port> queue;
-  consumer_id id;
+  consume request;  // without its sender
   std::function<void(held_message&)> take;
   std::shared_ptr<std::promise<result<void>>> started;
   node_context* node;
@@ -30,23 +32,28 @@ class consumer_shell {
 public:
   static inline const char* name = "posthorn.consumer";
 
-  consumer_shell(connection_actor::pointer, consumer_parts parts) : parts_{std::move(parts)} {}
+  consumer_shell(connection_actor::pointer self, consumer_parts parts)
+      : self_{self}, parts_{std::move(parts)} {}
 
   connection_actor::behavior_type make_behavior() {
     return {
         [this](deliver& message) {
-          for (auto& d : message.deliveries) take(std::move(d));
+          for (auto& d : message.deliveries) waiting_.emplace_back(std::move(d), message.permit);
+          take_permitted();
         },
         [](settled&) {},
         [this](reply& answer) {
           const auto* no = std::get_if<refusal>(&answer.what);
-          if (auto waits = std::exchange(parts_.started, nullptr))
+          if (auto waits = std::exchange(parts_.started, nullptr)) {
             waits->set_value(no != nullptr ? result<void>{refused(no->text)} : result<void>{});
+          } else if (no != nullptr) {
+            tell_of_end(no->text);
+          }
         },
-        [this](consumer_cancelled&) {
-          parts_.node->log(
-              node_context::severity::warning,
-              "a consumer gets nothing more: " + parts_.queue->described + " is gone, or took it off");
+        [this](consumer_cancelled& message) {
+          if (message.is_lost) waiting_.clear();
+          if (!message.may_return || !enter_again())
+            tell_of_end(parts_.queue->described + " is gone, or took it off");
         },
         [](close_connection&) {},
         [](alarm_changed&) {},
@@ -54,9 +61,42 @@ public:
   }
 
 private:
+  // The program may take long for each message, and meanwhile a new leader may give the next one to another consumer.
+  void take_permitted() {
+    for (; !waiting_.empty(); waiting_.pop_front()) {
+      auto& [d, permit] = waiting_.front();
+      switch (permit ? permit->at(parts_.node->now()) : delivery_permit::state::valid) {
+        case delivery_permit::state::valid: take(std::move(d)); break;
+        case delivery_permit::state::expired: return permit->await(caf::actor_cast<connection_actor>(self_));
+        case delivery_permit::state::revoked:
+          parts_.queue->post(answer_held{{{d.to, outcome::released, {{d.at, d.at}}}}, {}});
+          break;
+      }
+    }
+  }
+
+  // The queue has become replicated, and has a new port.
+  bool enter_again() {
+    const auto vhost = parts_.node->actors_vhost.lock();
+    if (!vhost) return false;
+    const auto where = vhost->snapshot();
+    const auto* queue = where->find_queue(parts_.queue->origin->name);
+    if (queue == nullptr || (*queue)->id != parts_.queue->id || !(*queue)->port) return false;
+    parts_.queue = port_of(**queue).shared_from_this();
+    parts_.request.consumer.id = node_context::next_id<consumer_id>(parts_.node->last_consumer);
+    auto request = parts_.request;
+    request.from = caf::actor_cast<connection_actor>(self_);
+    parts_.queue->post(std::move(request));
+    return true;
+  }
+
+  void tell_of_end(const std::string& why) const {
+    parts_.node->log(node_context::severity::warning, "a consumer gets nothing more: " + why);
+  }
+
   void take(delivery d) {
     parts_.node->tracer.on_delivered(d, parts_.queue->origin->name, "the program", true);
-    held_message held{parts_.queue, parts_.id, std::move(d)};
+    held_message held{parts_.queue, parts_.request.consumer.id, std::move(d)};
     try {
       parts_.take(held);
       if (!held.is_answered()) held.acknowledge();
@@ -74,7 +114,9 @@ private:
                                                             " failed, and its message goes back: " + why);
   }
 
+  connection_actor::pointer self_;
   consumer_parts parts_;
+  std::deque<std::pair<delivery, std::shared_ptr<delivery_permit>>> waiting_;  // the credit bounds them
 };
 
 }  // namespace
@@ -105,15 +147,15 @@ result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node
   out->id_ = node_context::next_id<consumer_id>(node.last_consumer);
   const auto started = std::make_shared<std::promise<result<void>>>();
   auto is_started = started->get_future();
-  out->actor_ = node.system.spawn<connection_actor::stateful_impl<consumer_shell>>(
-      consumer_parts{out->queue_, out->id_, std::move(take), started, &node});
-  caf::logger::set_current_actor_system(nullptr);  // see client.cpp
   consume request;
-  request.from = out->actor_;
   request.by = id;
   request.consumer.id = out->id_;
   request.consumer.prefetch = credit;
   request.consumer.credit = any_size;
+  out->actor_ = node.system.spawn<connection_actor::stateful_impl<consumer_shell>>(
+      consumer_parts{out->queue_, request, std::move(take), started, &node});
+  caf::logger::set_current_actor_system(nullptr);  // see client.cpp
+  request.from = out->actor_;
   out->queue_->post(std::move(request));
   if (auto answered = is_started.get(); !answered) return answered.error();
   return out;

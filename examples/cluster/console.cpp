@@ -109,6 +109,11 @@ public:
       std::string all = "found";
       for (const auto& one : checked(node_.find_actors(name))) all += " " + one;
       return all;
+    } else if (verb == "consume") {
+      consumers_.push_back(
+          checked(node_.consume<console::Number>(name, 10, [](auto number, posthorn::held_message&) {
+            say("* took " + std::to_string(number.getValue()));
+          })));
     } else if (verb == "offer") {
       checked(node_.offer("echo", start_echo));
     } else if (verb == "supervise") {
@@ -123,7 +128,8 @@ public:
       watches_.push_back(node_.on_event(print, {.below = name}));
     } else {
       throw std::runtime_error{
-          "the commands are add, count, send, ask, state, list, offer, supervise, tell, request and watch"};
+          "the commands are add, count, send, ask, state, list, consume, offer, supervise, tell, request and "
+          "watch"};
     }
     return "done";
   }
@@ -153,6 +159,7 @@ private:
   posthorn::node& node_;
   std::map<std::string, posthorn::actor_reference> references_;
   std::vector<posthorn::subscription> watches_;
+  std::vector<std::unique_ptr<posthorn::queue_consumer>> consumers_;
 };
 
 }  // namespace
