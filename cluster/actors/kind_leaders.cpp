@@ -71,13 +71,16 @@ bool kind_leaders::look_at(group_id group, lead& own) {
   bool lacks = false;
   auto most = own_count;
   std::optional<node_number> best;
+  std::vector<node_number> able;
   for (const auto& [node, kinds] : others_) {
     const auto count = count_in(group, kinds);
+    if (count != 0) able.push_back(node);
     lacks = lacks || count > own_count;
     if (count <= most || !can_lead(group, node)) continue;
     most = count;
     best = node;
   }
+  groups_.prefer(group, std::move(able));
   const auto now = network_->way.now();
   own.lacks_since = lacks ? std::optional{own.lacks_since.value_or(now)} : std::nullopt;
   if (!best || own.is_handed_over || (own_count != 0 && now < *own.lacks_since + kinds_grace)) return lacks;

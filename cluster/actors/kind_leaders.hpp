@@ -1,7 +1,7 @@
 // Brings the lead of a journal group to a node whose program can run the group's durable actors.
 //
 // Each node tells the others which kinds it has. A leader hands over only to a voter that has more of the group's kinds than it
-// has itself, so the lead never goes round.
+// has itself, so the lead never goes round. Every node that has some of them is given a vote.
 //
 // Threads   the cluster's.
 #pragma once

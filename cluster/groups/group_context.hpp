@@ -6,6 +6,8 @@
 #include "cluster/groups/group_parts.hpp"
 #include "cluster/groups/neighbours.hpp"
 
+#include <map>
+
 namespace posthorn::cluster {
 
 struct group_context : group_parts {
@@ -19,6 +21,7 @@ struct group_context : group_parts {
 
   neighbours nodes;
   std::vector<journal_groups::listener> listeners;
+  std::map<group_id, std::vector<node_number>> preferred;
   // The group gets a turn in the next round of the thread.
   std::function<void(group_id)> wake;
   std::vector<group_write> writes;  // go to the log together

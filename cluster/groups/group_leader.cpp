@@ -278,9 +278,14 @@ void group_leader::follow_roster() {
   if (is_plan_due_ || !raft_.can_change_replicas()) return;
 
   const auto& all = nodes.members();
-  const auto stays = [&all, &nodes](store_id store) {
+  const auto is_preferred = [&nodes, &preferred = node_.preferred[group_.id]](store_id store) {
+    return std::find(preferred.begin(), preferred.end(), nodes.number_of(store)) != preferred.end();
+  };
+  const auto stays = [&](store_id store) {
+    // A program keeps its replica while it starts anew.
+    const bool is_wanted = is_preferred(store) || (group_.size == 0 && is_among(raft_.replicas(), store));
     if (const auto number = nodes.number_of(store))
-      return all.find(*number)->keeps_queues && !nodes.condition_of(store).is_leaving;
+      return (all.find(*number)->keeps_queues || is_wanted) && !nodes.condition_of(store).is_leaving;
     // The roster may lag behind the group.
     return std::find(all.removed.begin(), all.removed.end(), store) == all.removed.end();
   };
@@ -294,6 +299,7 @@ void group_leader::follow_roster() {
     if (!is_among(raft_.replicas(), store))
       stores.push_back({store, planned_store::role::none, stays(store), nodes.hears(store)});
   }
+  for (auto& one : stores) one.is_preferred = is_preferred(one.store);
   auto next = next_replicas(std::move(stores), group_.size);
   if (!next) return;
   if (!votes_in(*next, nodes.self())) {

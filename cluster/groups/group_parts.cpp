@@ -104,6 +104,10 @@ public:
     return leader != nullptr ? leader->lease_end() : time{0};
   }
 
+  void prefer(group_id group, std::vector<node_number> nodes) override {
+    node_.preferred[group] = std::move(nodes);
+  }
+
   void hand_over(group_id group, std::optional<node_number> to, group_context::outcome done) override {
     auto* known = find(group);
     if (known == nullptr) return node_.answer(std::move(done), refused("there is no such group"));

@@ -70,6 +70,9 @@ public:
   virtual void submit(group_id group, std::string change) = 0;
   // Until this time of `links::now`, no other lead has a lease. It is 0 without a lead, and before its first lease.
   [[nodiscard]] virtual std::chrono::milliseconds lease_end(group_id group) const = 0;
+  // These nodes can run the group's durable actors. While this one leads, they get votes even if they keep no queues, or make
+  // four voters of three.
+  virtual void prefer(group_id group, std::vector<node_number> nodes) = 0;
   // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not. Only the leader can.
   virtual void hand_over(group_id group, std::optional<node_number> to,
                          std::function<void(const result<void>&)> done) = 0;

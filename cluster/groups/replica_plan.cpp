@@ -49,6 +49,10 @@ role next_role(const planned_store& one, const store_counts& count, unsigned siz
 std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size) {
   const auto count = count_stores(stores);
   if (count.all == 0) return std::nullopt;
+  for (const auto& one : stores) {
+    if (size == 0 && count.all > 2 && one.is_preferred && one.stays && one.has != role::voter)
+      size = count.all;
+  }
   for (auto& changed : stores) {
     const auto next = next_role(changed, count, size);
     if (std::exchange(changed.has, next) == next) continue;

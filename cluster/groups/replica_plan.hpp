@@ -15,6 +15,8 @@ struct planned_store {
   bool stays = true;  // false: it leaves, keeps no queues, or is no member any more
   bool answers = true;
   bool has_caught_up = false;
+  bool is_preferred =
+      false;  // a group of size 0 takes an even number of voters, from four on, so that it votes
 };
 
 // New replicas are chosen in the order of `stores`. A step that lacks the leader needs a hand-over first.
