@@ -5,8 +5,10 @@ import subprocess
 import time
 
 from cluster_harness import cluster, member
+from cluster_turns import runner_of
 from examples import ROOT, program
 from harness import equal, poll, require
+from replicas import wait_whole
 
 WITHIN = 30.0
 
@@ -27,12 +29,19 @@ class console(member):
         with open(self.log_path + ".out", encoding="utf-8") as out:
             return [line[:-1] for line in out if line.endswith("\n") and line.startswith("* ") == unasked]
 
-    def answer(self, line):
+    def type(self, line):
+        """Returns a function that waits for the answer."""
         before = len(self.lines(False))
         self.process.stdin.write(line.encode() + b"\n")
-        poll(f"{self} answers {line!r}", lambda: len(self.lines(False)) > before or self.exited(), WITHIN, 0.002)
-        require(not self.exited(), f"{self} ended with {self.process.returncode} at {line!r}")
-        return self.lines(False)[before]
+
+        def answer():
+            poll(f"{self} answers {line!r}", lambda: len(self.lines(False)) > before or self.exited(), WITHIN, 0.002)
+            require(not self.exited(), f"{self} ended with {self.process.returncode} at {line!r}")
+            return self.lines(False)[before]
+        return answer
+
+    def answer(self, line):
+        return self.type(line)()
 
     def do(self, *lines):
         for line in lines:
@@ -86,7 +95,7 @@ def test_the_example_answers_as_its_readme_says(t):
 
 
 def test_durable_actors_are_used_and_watched_from_any_node(t):
-    mq1, mq2, mq3 = programs(t, 3)
+    mq1, mq2, mq3 = group = programs(t, 3)
     mq3.do("watch /actors/sink")
     mq2.do("add sink")
     mq1.do("add source", "add sink")
@@ -100,18 +109,62 @@ def test_durable_actors_are_used_and_watched_from_any_node(t):
         equal(each.answer("list s"), "found sink/a source/a")
     mq3.fails("state sink/nobody", "has no state")
     mq3.fails("send nothing/a 1", "nothing")
+    wait_whole(group)
     mq2.kill()
+    equal(mq3.answer("state sink/a"), "sent 0 received 4 misplaced 1")
+    equal(mq3.answer("list s"), "found sink/a source/a")
+    mq3.do("send sink/a 5")
+    mq3.prints("mq1:/actors/sink/a started")
     mq3.prints("mq2:/ failed: node 'mq2' is down")
-    for line in ("state sink/a", "list sink/", "list s", "send sink/a 5", "ask sink/a"):
-        mq3.fails(line, "mq2")
-    equal(mq3.answer("list source/"), "found source/a")
-    # A turn's message waits for the node, and then for its kind.
-    mq3.do("count source/b 2")
+    mq1.kill()
+    for line in ("send sink/c 1", "state sink/a"):
+        mq3.fails(line, "posthorn cluster status")
+    # No program that runs has the kind now. The messages of a turn and of a program wait for it.
     mq2.start()
     mq3.prints("mq2:/ started")
-    mq3.fails("send sink/a 5", "has not added its kind")
+    runner_of(group, "source")
+    mq3.do("count source/b 2")
+    waiting = mq3.type("send sink/a 6")
+    mq2.comes_to("state source/b", "sent 2 received 0 misplaced 0")
     mq2.do("add sink")
+    equal(waiting(), "done")
+    equal(mq3.answer("ask sink/a"), "sent 0 received 6 misplaced 1")
     mq3.comes_to("state source/b", "sent 2 received 2 misplaced 0")
+
+
+def test_questions_and_consumers_outlast_the_leader(t):
+    mq1, mq2, mq3 = group = programs(t, 3)
+    for each in (mq1, mq2):
+        each.do("add sink")
+    mq1.api("PUT", "queues/%2F/numbers", {"durable": True, "arguments": {"x-queue-type": "quorum"}}, status=201)
+    wait_whole(group)
+    mq3.do("consume numbers", "send numbers 1", "send sink/a 1")
+    mq3.prints("took 1")
+    equal((runner_of(group, "sink"), mq3.api("GET", "queues/%2F/numbers")["node"]), (mq1, "mq1"))
+    mq1.freeze()
+    for answer in [each.type("ask sink/a") for each in (mq2, mq3)]:
+        equal(answer(), "sent 0 received 1 misplaced 0")
+    mq2.do(*(f"send numbers {number}" for number in range(2, 30)))
+    mq1.thaw()
+    mq3.prints("took 29")
+    equal([line for line in mq3.lines(True) if "took" in line], [f"* took {number}" for number in range(1, 30)])
+    mq2.do("send sink/a 2")
+    mq1.comes_to("ask sink/a", "sent 0 received 2 misplaced 0")
+    for each in group:
+        each.end()
+
+
+def test_a_consumer_goes_on_when_its_queue_becomes_replicated(t):
+    mq1, mq2, _ = group = programs(t, 2, brokers=1)
+    mq1.api("PUT", "queues/%2F/numbers", {"durable": True}, status=201)
+    mq2.do("consume numbers", "send numbers 1")
+    mq2.prints("took 1")
+    mq1.api("PUT", "policies/%2F/mirrored", {"pattern": "numbers", "definition": {"ha-mode": "all"}}, status=201)
+    poll("the queue has a group", lambda: mq1.api("GET", "cluster")["groups"], WITHIN)
+    wait_whole(group)
+    mq1.kill()
+    mq2.do("send numbers 2")
+    mq2.prints("took 2")
 
 
 def test_what_turns_send_arrives_once_and_in_order_whichever_node_is_killed(t):

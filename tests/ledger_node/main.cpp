@@ -1,7 +1,7 @@
-// posthornd with leases, and two kinds of durable actors, whose turns tests/e2e/turn_ledger.py audits. Never installed.
+// posthornd with durable actors, whose turns tests/e2e/turn_ledger.py audits. Never installed.
 //
 // "first/ID" adds a number to its state and passes it to "second/ID", which adds it by an event and writes a line into the queue
-// "turns". With LEDGER_KIND=first or LEDGER_KIND=second, the node has only that kind.
+// "turns". With LEDGER_KIND=NAME, the node has only that kind.
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "node/daemon.hpp"
@@ -10,6 +10,7 @@
 #include "tests/ledger_node/ledger.capnp.h"
 
 #include <cstdlib>
+#include <stdexcept>
 #include <string>
 
 namespace {
@@ -52,6 +53,17 @@ posthorn::durable<ledger::Total> kind_named(const std::string& name) {
       .on<ledger::Show>([](turn& t, ledger::Show::Reader) { t.reply(t.state()); });
 }
 
+// An actor of this kind never gets past a number, so its mailbox fills up. `Show` makes it send one to "narrow/full".
+posthorn::durable<ledger::Total> narrow() {
+  return posthorn::durable<ledger::Total>("narrow")
+      .may_wait(std::chrono::seconds{10})
+      .mailbox_max(1)
+      .strict_order()
+      .on<ledger::Add>([](turn&, ledger::Add::Reader) { throw std::runtime_error{"it takes no number"}; })
+      .on<ledger::Show>(
+          [](turn& t, ledger::Show::Reader) { t.send<ledger::Add>("narrow/full", [](auto) {}); });
+}
+
 posthorn::result<void> add_kinds(posthorn::broker& node) {
   std::vector<std::shared_ptr<const posthorn::actor_kind>> kinds{
       kind_named("first").on<ledger::Add>(on_add).on<ledger::Later>(on_later).kind(),
@@ -61,7 +73,7 @@ posthorn::result<void> add_kinds(posthorn::broker& node) {
           .snapshot_every(16)
           .keep_events(true)
           .kind(),
-      posthorn::leases().kind()};
+      narrow().kind(), posthorn::leases().kind()};
   if (const char* const only = std::getenv("LEDGER_KIND"))
     std::erase_if(kinds, [only](const auto& kind) { return kind->name != only; });
   return node.context().actors->add(std::move(kinds));
