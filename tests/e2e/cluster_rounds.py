@@ -19,7 +19,7 @@ KINDS = ("kill", "kill_all", "restart", "wiped_disk", "freeze", "minority", "maj
 ELECTION, DOWN_AFTER = 1.6, 3.0
 ACKNOWLEDGED_WITHIN = 0.2  # An acknowledgement has so long, and the time of a message through every queue, to get through.
 ROUNDS_OF_A_CLUSTER = 200  # Its ledger and its disks are in memory, so a longer run begins anew.
-DISK_MEGABYTES = 512
+FREE_MEGABYTES = 96  # Each round begins with so much. A store takes a share of it beforehand, which a full disk has to use up.
 
 
 def pour(channel):
@@ -43,7 +43,7 @@ class trial:
 
     def __init__(self, t, **arguments):
         self.random = t.random
-        self.group = site(t, DISK_MEGABYTES, down_after=DOWN_AFTER, options=["--store-disk-free-min", "0"], **arguments)
+        self.group = site(t, FREE_MEGABYTES, down_after=DOWN_AFTER, options=["--store-disk-free-min", "0"], **arguments)
         declare_all(self.group)
         replicas.wait_whole(self.group)
         self.load = crowd(t, self.group)
@@ -144,6 +144,7 @@ class trial:
         for each in self.load.outages:
             each.over = min(each.over, time.monotonic())
         for each in nodes:
+            each.leave_free(FREE_MEGABYTES)
             with open(each.log_path, "a", encoding="utf-8") as log:
                 log.write(f"=== {time.monotonic():.3f}: {kind} ({length}) of {nodes}\n")
         getattr(self, kind)(*nodes)

@@ -37,6 +37,8 @@ def declare_all(group):
     for node, (queue, arguments) in zip(itertools.cycle(group), (QUEUES | {"expiring": EXPIRING}).items()):
         with node.connect() as connection:
             connection.channel().queue(queue, durable=True, arguments=arguments)
+    groups = {each["name"]: each.get("group") for each in group[0].api("GET", "queues")}
+    require(all(groups.values()) and groups["expiring"] != groups["dead"], f"the queues are in the wrong groups: {groups}")
 
 
 class crowd:

@@ -139,6 +139,9 @@ class machine(member):
         os.mkdir(self.disk)
         _run("mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "posthorn-e2e", self.disk)
 
+    def leave_free(self, megabytes):
+        _run("mount", "--options-mode", "ignore", "-o", f"remount,size={shutil.disk_usage(self.disk).used + (megabytes << 20)}", self.disk)
+
     def fill_disk(self):
         take_all_space(os.path.join(self.disk, "ballast"))
         require(shutil.disk_usage(self.disk).free < 16 << 20, f"the disk of {self} is not full")
