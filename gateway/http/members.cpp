@@ -93,7 +93,7 @@ std::optional<response> refusal_to_lose_queues(const call& asked, const cluster_
   if (lost.size() > named_max) names += " and " + std::to_string(lost.size() - named_max) + " more";
   return error_response(409, std::to_string(lost.size()) +
                                  (lost.size() == 1 ? " queue lives" : " queues live") + " on " +
-                                 in_quotes(who.name) + " and would be deleted with all messages: " + names +
+                                 in_quotes(who.name) + " and would be lost with all messages: " + names +
                                  ". Start the node again, or forget it with --force (?force=true)");
 }
 

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <iomanip>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -32,6 +33,18 @@ named_counts counts_in(count_list::Reader from) {
 
 void add_counts(named_counts& to, const named_counts& more) {
   for (const auto& [name, count] : more) to[name] += count;
+}
+
+// A group that has lost its majority for good stays in the schema. Once its queues are deleted, it is nobody's problem.
+void leave_out_abandoned(std::vector<http::group_summary>& groups, const broker& running) {
+  std::set<group_id> abandoned;
+  for (const auto& group : groups) {
+    if (!group.leader && running.access()->kinds_of(group.id).empty()) abandoned.insert(group.id);
+  }
+  if (abandoned.empty()) return;
+  for (const auto& vhost : running.vhosts())
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) { abandoned.erase(queue->group); });
+  std::erase_if(groups, [&](const auto& group) { return abandoned.contains(group.id); });
 }
 
 }  // namespace
@@ -69,6 +82,7 @@ http::cluster_summary member_watch::summary() const {
     const auto* const member = out.find(who);
     return member != nullptr && member->is_running;
   });
+  leave_out_abandoned(out.groups, broker_);
   return out;
 }
 

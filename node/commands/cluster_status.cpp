@@ -108,7 +108,7 @@ void add_cluster_status(CLI::App& group, command_context& context) {
   const auto is_forced = std::make_shared<bool>(false);
   auto* forget = group.add_subcommand("forget", "Takes out a node that is gone for good");
   forget->add_option("NODE", *name, "Its name; it must not run")->required()->option_text(" ");
-  forget->add_flag("--force", *is_forced, "Also if queues live on it: they are deleted");
+  forget->add_flag("--force", *is_forced, "Also if queues live on it: they are lost");
   forget->callback([&context, name, is_forced] {
     context.action = [&context, name, is_forced] {
       return order(context, "DELETE",

@@ -202,6 +202,15 @@ def test_missing_replicas_are_a_problem_and_a_forgotten_node_loses_no_replicated
     equal(mq1.connect().channel().count("work"), (3, 0))
 
 
+def test_a_group_without_queues_needs_no_leader(t):
+    mq1, _, mq3 = formed(t)
+    declare_on(mq3, "single", {**QUORUM, "x-quorum-initial-group-size": 1})
+    mq3.api("DELETE", "queues/%2F/single", status=204)
+    poll("its group stays", lambda: [each["leader"] for each in mq1.api("GET", "cluster")["groups"]] == ["mq3"])
+    mq3.terminate()
+    poll("only the node is missed", lambda: (mq1.api("GET", "cluster")["groups"], columns(mq1, "problems", "code")) == ([], [("node_down",)]))
+
+
 def test_nodes_leave_one_by_one_and_the_last_has_all_replicated_queues(t):
     mq1, mq2, mq3 = group = formed(t)
     replicated_on(mq3, "work")
