@@ -14,6 +14,7 @@ bool has_replica_sizes(std::string_view table, std::string_view key, std::size_t
     case replica_key::listed:
     case replica_key::mailbox: return key.size() == 17;
     case replica_key::count: return key.size() == 17 && content == 5;
+    case replica_key::outlines: return key.size() == 17 && content % message_outline::stored_size == 0;
     case replica_key::path:
     case replica_key::record: return true;
   }
@@ -131,14 +132,29 @@ result<std::map<std::string, std::string>> replica_tables::records(mailbox_id ma
   return out;
 }
 
-result<std::string> replica_tables::record_of(mailbox_id mailbox, std::string_view key) const {
-  const auto whole = key_under(mailbox.value, replica_key::record, key);
-  const auto found = find(txn_, tables_.replica_notes, as_key(whole));
+result<std::span<const std::byte>> replica_tables::note(const std::string& key) const {
+  const auto found = find(txn_, tables_.replica_notes, as_key(key));
   if (!found) return found.error();
-  if (!*found) return std::string{};
-  const auto content = read_replica_record("replica_notes", {as_key(whole), **found});
+  if (!*found) return std::span<const std::byte>{};
+  return read_replica_record("replica_notes", {as_key(key), **found});
+}
+
+result<std::string> replica_tables::record_of(mailbox_id mailbox, std::string_view key) const {
+  const auto content = note(key_under(mailbox.value, replica_key::record, key));
   if (!content) return content.error();
   return std::string{as_text(*content)};
+}
+
+result<std::vector<message_outline>> replica_tables::outlines(mailbox_id mailbox, sequence at) const {
+  const auto first = outline_block_of(at).first;
+  const auto content = note(key_under(mailbox.value, replica_key::outlines, first.value));
+  if (!content) return content.error();
+  return decode_outlines(first, *content);
+}
+
+result<void> replica_tables::each_outline_block(mailbox_id mailbox, const visitor& visit) const {
+  return each("replica_notes", tables_.replica_notes, key_under(mailbox.value, replica_key::outlines), {},
+              visit);
 }
 
 }  // namespace posthorn

@@ -6,6 +6,7 @@
 
 #include "mailbox/past_deliveries.hpp"
 #include "persist/keys.hpp"
+#include "persist/message_outlines.hpp"
 #include "persist/store_tables.hpp"
 
 #include <functional>
@@ -23,6 +24,7 @@ enum class replica_key : char {
   mailbox = 'm',
   path = 'p',
   count = 'c',
+  outlines = 'o',
   record = 'r',
 };
 [[nodiscard]] std::string key_under(std::uint64_t id, replica_key kind, std::string_view rest = {});
@@ -59,8 +61,13 @@ public:
                                                                               sequence_range where) const;
   [[nodiscard]] result<std::map<std::string, std::string>> records(mailbox_id mailbox) const;
   [[nodiscard]] result<std::string> record_of(mailbox_id mailbox, std::string_view key) const;
+  // Gives those of the block in which `at` lies.
+  [[nodiscard]] result<std::vector<message_outline>> outlines(mailbox_id mailbox, sequence at) const;
+  [[nodiscard]] result<void> each_outline_block(mailbox_id mailbox, const visitor& visit) const;
 
 private:
+  // Empty: there is none.
+  [[nodiscard]] result<std::span<const std::byte>> note(const std::string& key) const;
   [[nodiscard]] result<void> each(std::string_view name, table_id table, const std::string& prefix,
                                   std::string_view from, const visitor& visit) const;
 

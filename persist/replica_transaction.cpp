@@ -61,12 +61,74 @@ result<void> replica_transaction::write_mailbox(group_id group, const mailbox_ex
 result<void> replica_transaction::write_messages(const mailbox_extract& one) {
   auto c = cursor::open(txn_.handle(), tables_.messages);
   if (!c) return c.error();
-  for (const auto& each : one.messages) {
+  for (auto begin = one.messages.begin(); begin != one.messages.end();) {
+    const auto last = outline_block_of(begin->at).last;
+    const auto end =
+        std::find_if(begin, one.messages.end(), [last](const auto& each) { return last < each.at; });
+    if (auto r = write_block(*c, one.id, {begin, end}); !r) return r;
+    begin = end;
+  }
+  return {};
+}
+
+result<void> replica_transaction::write_block(cursor& messages, mailbox_id mailbox,
+                                              std::span<const unwritten_message> block) {
+  auto outlines = read().outlines(mailbox, block.front().at);
+  if (!outlines) return outlines.error();
+  const auto lacks_some = outlines->empty()
+                              ? has_messages(messages, mailbox, outline_block_of(block.front().at))
+                              : result<bool>{false};
+  if (!lacks_some) return lacks_some.error();
+  for (const auto& each : block) {
     auto message = envelope::read(each.bytes);
     if (!message) return message.error();
-    if (auto r = erasures_.free_place(txn_, *c, one.id, each.at); !r) return r;
-    if (auto r = put_message(*c, one.id, each.at, {false, each.expires_at, std::move(*message)}); !r)
+    auto place = std::partition_point(outlines->begin(), outlines->end(),
+                                      [&](const auto& one) { return one.at < each.at; });
+    if (place == outlines->end() || place->at != each.at) place = outlines->emplace(place);
+    *place = outline_of(each.at, **message, each.expires_at);
+    if (auto r = erasures_.free_place(txn_, messages, mailbox, each.at); !r) return r;
+    if (auto r = put_message(messages, mailbox, each.at, {false, each.expires_at, std::move(*message)}); !r)
       return r;
+  }
+  return *lacks_some ? result<void>{} : put_outlines(mailbox, *outlines);
+}
+
+result<bool> replica_transaction::has_messages(cursor& messages, mailbox_id mailbox,
+                                               sequence_range where) const {
+  for (auto at = where.first;; ++at.value) {
+    const auto item = messages.seek(message_key{mailbox, at});
+    if (!item) return item.error();
+    if (!*item || message_key::mailbox_of((*item)->key) != mailbox) return false;
+    at = message_key::sequence_of((*item)->key);
+    if (where.last < at) return false;
+    if (!erasures_.covers(mailbox, at)) return true;
+  }
+}
+
+result<void> replica_transaction::put_outlines(mailbox_id mailbox, std::span<const message_outline> block) {
+  if (block.empty()) return {};
+  const auto key =
+      key_under(mailbox.value, replica_key::outlines, outline_block_of(block.front().at).first.value);
+  return put_replica_record(txn_, tables_.replica_notes, key, encode_outlines(block));
+}
+
+// The blocks at both ends keep what lies outside of the range.
+result<void> replica_transaction::erase_outlines(mailbox_id mailbox, sequence_range range) {
+  const auto first = outline_block_of(range.first).first, last = outline_block_of(range.last).first;
+  std::vector<std::vector<message_outline>> ends;
+  for (const auto at : {first, last}) {
+    auto kept = read().outlines(mailbox, at);
+    if (!kept) return kept.error();
+    std::erase_if(*kept, [&](const auto& one) { return range.first <= one.at && one.at <= range.last; });
+    ends.push_back(std::move(*kept));
+    if (first == last) break;
+  }
+  const auto key = [mailbox](sequence at) {
+    return key_under(mailbox.value, replica_key::outlines, at.value);
+  };
+  if (auto r = erase_notes(key(first), key(last)); !r) return r;
+  for (const auto& block : ends) {
+    if (auto r = put_outlines(mailbox, block); !r) return r;
   }
   return {};
 }
@@ -154,7 +216,8 @@ result<void> replica_transaction::erase_range(mailbox_id mailbox, sequence_range
   const auto erased = erase_messages(*c, mailbox, range, erased_max_);
   if (!erased) return erased.error();
   erased_max_ -= erased->count;
-  if (!erased->rest) return {};
+  if (erased->count == 0 && !erased->rest) return {};
+  if (auto r = erase_outlines(mailbox, range); !r || !erased->rest) return r;
   // The pending erasure ends with the last message, since a node alone takes its end for a sequence that was used.
   const auto last = read().last_message(mailbox, range.last);
   if (!last) return last.error();

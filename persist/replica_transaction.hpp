@@ -35,6 +35,10 @@ private:
   result<void> write_turn(group_id group, const atomic_writes& turn);
   result<void> write_mailbox(group_id group, const mailbox_extract& one);
   result<void> write_messages(const mailbox_extract& one);
+  result<void> write_block(cursor& messages, mailbox_id mailbox, std::span<const unwritten_message> block);
+  result<bool> has_messages(cursor& messages, mailbox_id mailbox, sequence_range where) const;
+  result<void> put_outlines(mailbox_id mailbox, std::span<const message_outline> block);
+  result<void> erase_outlines(mailbox_id mailbox, sequence_range range);
   result<void> write_notes(mailbox_id mailbox, const mailbox_delta& delta);
   result<void> write_standing(group_id group, mailbox_id mailbox, sequence used);
   result<void> add_member(const std::string& key);

@@ -16,6 +16,40 @@ result<sequence_set> replica_view::gone() const {
 result<void> replica_view::each_message(sequence_range where, const visitor& visit) const {
   const auto erased = gone();
   if (!erased) return erased.error();
+  return walk(where, *erased, visit);
+}
+
+result<void> replica_view::each_outline(sequence up_to,
+                                        const std::function<void(const message_outline&)>& visit) const {
+  const auto erased = gone();
+  if (!erased) return erased.error();
+  const visitor visit_message = [&](sequence at, const message_record& one) {
+    visit(outline_of(at, *one.message, one.expires_at));
+    return true;
+  };
+  sequence next{};  // all before it are visited
+  const auto& young = unwritten_.messages;
+  auto read = stored_.read().each_outline_block(id_, [&](std::string_view key, auto content) -> result<bool> {
+    const sequence first{id_key::read(as_key(key))};
+    if (up_to < first) return false;
+    if (auto r = next < first ? walk({next, {first.value - 1}}, *erased, visit_message) : result<void>{}; !r)
+      return r.error();
+    // From the block's first unwritten message on, the messages themselves are read.
+    const auto found =
+        std::partition_point(young.begin(), young.end(), [&](const auto& one) { return one.at < first; });
+    next = {outline_block_of(first).last.value + 1};
+    if (found != young.end()) next = std::min(next, found->at);
+    for (const auto& one : decode_outlines(first, content)) {
+      if (one.at < next && one.at <= up_to && !erased->contains(one.at)) visit(one);
+    }
+    return true;
+  });
+  if (!read || up_to < next) return read;
+  return walk({next, up_to}, *erased, visit_message);
+}
+
+result<void> replica_view::walk(sequence_range where, const sequence_set& erased,
+                                const visitor& visit) const {
   auto c = cursor::open(stored_.txn.handle(), stored_.tables.messages);
   if (!c) return c.error();
   const auto& young = unwritten_.messages;
@@ -35,7 +69,7 @@ result<void> replica_view::each_message(sequence_range where, const visitor& vis
       is_replaced = next->at == at;
     }
     if (!is_its || where.last < at) return {};
-    if (const auto kept = erased->first_outside(at); kept != at) {
+    if (const auto kept = erased.first_outside(at); kept != at) {
       item = c->seek(message_key{id_, kept});
       continue;
     }

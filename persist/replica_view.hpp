@@ -31,6 +31,8 @@ public:
         is_dropped_{unwritten.delta.dropped_by != 0} {}
 
   [[nodiscard]] result<void> each_message(sequence_range where, const visitor& visit) const;
+  [[nodiscard]] result<void> each_outline(sequence up_to,
+                                          const std::function<void(const message_outline&)>& visit) const;
   [[nodiscard]] result<sequence> used() const;
   // Some of them may be those of messages that are gone.
   [[nodiscard]] result<std::map<sequence, past_deliveries::returned_message>> counts(
@@ -40,6 +42,8 @@ public:
 
 private:
   [[nodiscard]] result<sequence_set> gone() const;
+  [[nodiscard]] result<void> walk(sequence_range where, const sequence_set& erased,
+                                  const visitor& visit) const;
 
   const store_snapshot& stored_;
   const mailbox_extract& unwritten_;

@@ -121,11 +121,18 @@ result<recovered_mailbox> replicas::survey(mailbox_id mailbox, sequence up_to,
 
   // Any message may have been delivered by an earlier leader.
   past_deliveries known{sequence_end, {}, true};
-  const auto read = view.each_message(where, [&](sequence at, const message_record& one) {
+  const auto takes = [&](sequence at) {
     if (const auto found = counts->find(at); found != counts->end()) known.returned.push_back(found->second);
-    if (!out.binned.contains(at)) out.count_message(at, *one.message, one.expires_at);
+    return !out.binned.contains(at);
+  };
+  const auto by_message = [&](sequence at, const message_record& one) {
+    if (takes(at)) out.count_message(at, *one.message, one.expires_at);
     return true;
-  });
+  };
+  const auto by_outline = [&](const message_outline& one) {
+    if (takes(one.at)) count_outline(one, out);
+  };
+  const auto read = out.keys ? view.each_message(where, by_message) : view.each_outline(up_to, by_outline);
   if (!read) return read.error();
   if (!known.returned.empty()) out.deliveries = std::make_shared<const past_deliveries>(std::move(known));
   return out;

@@ -58,7 +58,8 @@ public:
       listed.erase(its.id);
       auto found = b.survey(its.id);
       const auto plain = model_.s->survey(its.id).value();
-      REQUIRE((found.count == plain.count && found.binned == plain.binned && found.used == its.used));
+      REQUIRE(figures_of(found) == figures_of(plain));
+      REQUIRE((found.binned == plain.binned && found.used == its.used));
       for (const auto& [key, value] : its.records)
         REQUIRE((found.records[key] == value && b.reads().record(its.id, key).value() == value));
       std::vector<past_deliveries::returned_message> counts;
@@ -96,7 +97,19 @@ private:
   }
   std::int64_t some_time() { return 100'000 + static_cast<std::int64_t>(below(1000)); }
   envelope_ptr some_message() {
-    return message_of(std::to_string(random_()) + std::string(below(12) == 0 ? below(10'000) : 0, '.'));
+    const auto body = std::to_string(random_()) + std::string(below(12) == 0 ? below(10'000) : 0, '.');
+    const auto with_priority = std::string{'\x08', '\0', static_cast<char>(below(3))};
+    return make_envelope("x", "key", as_key(below(2) == 0 ? with_priority : ""), true, as_key(body));
+  }
+
+  static std::vector<std::uint64_t> figures_of(const recovered_mailbox& all) {
+    std::vector<std::uint64_t> out;
+    const auto add = [&](std::uint64_t mark, const auto& of) {
+      out.insert(out.end(), {mark, of.count, of.size, of.properties_size, of.first.value, of.last.value});
+    };
+    add(all.expires ? 1 : 0, all);
+    for (const auto& [priority, level] : all.priorities) add(priority, level);
+    return out;
   }
 
   static std::string messages_of(const replica_bench& b, mailbox_id id) {
@@ -142,7 +155,9 @@ private:
   }
 
   void add_messages(slot& its, journal_batch& batch, atomic_writes& with) {
-    const auto next_of = [](slot& to) { return to.live.try_emplace({++to.used.value}).first->first; };
+    const auto next_of = [this](slot& to) {
+      return to.live.try_emplace({to.used.value += below(3) == 0 ? 1 + below(150) : 1}).first->first;
+    };
     for (auto count = below(5); count != 0; --count)
       batch.appends.push_back({next_of(its), some_message(), false, below(2) == 0 ? 0 : some_time()});
     if (auto& other = slots_[below(slots_.size())]; other.id != mailbox_id{})
@@ -159,7 +174,7 @@ private:
     }
     if (below(8) == 0) with.unbinned.push_back({1 + below(2)});
     const sequence first{below(its.used.value + 1)},
-        last = std::min(its.used, sequence{first.value + below(6)});
+        last = std::min(its.used, sequence{first.value + below(250)});
     batch.erasures.push_back({first, last});
     its.live.erase(its.live.lower_bound(first), its.live.upper_bound(last));
   }

@@ -177,6 +177,21 @@ TEST_CASE("a group adopts mailboxes as they lie, and a node alone gets them back
   CHECK((report.clean() && report.messages == 1 && report.actors == 0 && report.to_be_erased == 0));
 }
 
+TEST_CASE("a survey reads adopted messages, and only the outlines of later ones", "[persist]") {
+  replica_bench b;
+  REQUIRE(write(*b.s, {1}, appends_of(1, 200)));
+  REQUIRE(b.writer().adopt(the_group, std::vector<mailbox_id>{{1}}));
+  b.crash();
+  b.carry_out(change_of({1}, appends_of(201, 1000)));
+  b.flush();
+  b.s.reset();
+  tamper(b.directory, "messages", as_text(message_key{{1}, {500}}), "no record");
+  b.crash();
+  CHECK(b.survey({1}).count == 1000);
+  CHECK(b.reads().survey({1}, {600}, {}).value().count == 600);
+  CHECK(b.s->load({1}, {{{500}, {500}}, 1, 1}).error().code == errc::corrupted);
+}
+
 TEST_CASE("a pending erasure of an old replica takes nothing of a new copy", "[persist]") {
   replica_bench b;
   constexpr auto count = erased_at_once_max + 100;
