@@ -112,6 +112,9 @@ public:
 
   // Any thread. Null before `on_member`.
   [[nodiscard]] virtual std::shared_ptr<const roster> members() const = 0;
+
+  // The member's process is probably gone. If it leads, the next election does not wait for its silence.
+  virtual void on_refused(node_number who) = 0;
 };
 
 }  // namespace posthorn::cluster

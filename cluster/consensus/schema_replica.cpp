@@ -67,6 +67,15 @@ void schema_replica::on_down(store_id store) {
   settle();
 }
 
+void schema_replica::on_refused(node_number who) {
+  auto* raft = std::get_if<consensus>(&phase_);
+  const auto all = members();
+  const auto* found = all ? all->find(who) : nullptr;
+  if (raft == nullptr || found == nullptr || found->store != raft->leader()) return;
+  raft->on_lost(found->store, now());
+  settle_soon();
+}
+
 void schema_replica::on_dialed(const std::string& address, const result<store_id>& found) {
   auto* state = std::get_if<forming>(&phase_);
   if (state == nullptr) return;

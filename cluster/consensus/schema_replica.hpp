@@ -35,6 +35,7 @@ public:
   std::uint64_t propose(std::string change) override;
   void remove(node_number who, std::function<void(const result<void>&)> done) override;
   [[nodiscard]] std::shared_ptr<const roster> members() const override;
+  void on_refused(node_number who) override;
 
   // It is null unless the replica is running.
   [[nodiscard]] const consensus* group() const noexcept { return std::get_if<consensus>(&phase_); }

@@ -77,7 +77,8 @@ public:
                          [this](node_number node) {
                            others_.on_down(node);
                            go_on();
-                         }});
+                         },
+                     .on_refused = [this](node_number node) { on_refused(node); }});
     network_.listen(topic::history,
                     {.on_frame = [this](node_number from, const frame& sent) { on_history(from, sent); }});
   }
@@ -237,6 +238,12 @@ private:
 
   // --- the other nodes ---
 
+  // The traffic of queues waits for changes of the schema, so these must not wait for a node that was killed.
+  void on_refused(node_number node) {
+    others_.on_refused(node);
+    group_->on_refused(node);
+    go_on();
+  }
   void on_history(node_number from, const frame& sent) {
     if (broker_ == nullptr) return;
     if (const auto taken = take_history(*broker_, sent); !taken) network_.drop(from, taken.error().text);
