@@ -166,6 +166,7 @@ struct GroupsFrame {  # groups_frame
   leaving @5 :Bool;
   notes @6 :List(RaftNote);
   claims @7 :List(Claim);
+  missesReceiver @8 :Bool;
 }
 
 struct CopyFrame {

@@ -22,6 +22,7 @@ std::string_view octets_in(const frame& from) {
 
 frame to_frame(const groups_frame& sent) {
   return joined(make_tailed<wire::GroupsFrame>([&sent](wire::GroupsFrame::Builder root, wire_tail* tail) {
+    root.setMissesReceiver(sent.misses_receiver);
     root.setSentAt(sent.sent_at);
     root.setStoreBehind(sent.condition.is_store_behind);
     root.setStoreFull(sent.condition.is_store_full);
@@ -47,6 +48,7 @@ frame to_frame(const groups_frame& sent) {
 result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
   groups_frame made;
   const auto fill = [&made, sender](wire::GroupsFrame::Reader root, std::string_view* tail) {
+    made.misses_receiver = root.getMissesReceiver();
     made.sent_at = root.getSentAt();
     made.condition = {root.getStoreBehind(), root.getStoreFull(), root.getLogShort(), root.getUnfit(),
                       root.getLeaving()};

@@ -27,6 +27,7 @@ struct groups_frame {
   node_condition condition{};
   std::vector<group_note> notes{};
   std::optional<std::vector<leader_claim>> claims{};  // the sender leads these groups, and no others
+  bool misses_receiver = false;                       // the sender does not hear it
 };
 
 // A replica without content asks its leader for the next piece of a copy.

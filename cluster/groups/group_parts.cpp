@@ -163,7 +163,7 @@ public:
     const auto found = groups_.find(group);
     // A group that this node does not know yet is about to be founded.
     return found == groups_.end() || has_majority(found->second.claim().replicas, [this](store_id store) {
-             return node_.nodes.hears(store);
+             return node_.nodes.reaches(store);
            });
   }
 

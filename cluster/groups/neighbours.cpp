@@ -30,6 +30,7 @@ void neighbours::on_up(node_number node) { up_[node] = {awake_time()}; }
 bool neighbours::on_frame(node_number from, const groups_frame& what) {
   auto& one = up_[from];
   one.heard_at = awake_time();
+  one.misses_us = what.misses_receiver;
   one.last_sent_at = what.sent_at;
   const bool was_lost = std::exchange(one.is_lost, false);
   return std::exchange(one.condition, what.condition) != what.condition || was_lost;
@@ -63,6 +64,11 @@ bool neighbours::hears(store_id store) const {
   return one != nullptr ? !one->is_lost : store == self_;
 }
 
+bool neighbours::reaches(store_id store) const {
+  const auto* one = find(store);
+  return one != nullptr ? !one->is_lost && !one->misses_us : store == self_;
+}
+
 bool neighbours::has_room(store_id store) const {
   const auto number = number_of(store);
   return number && network_.has_room(*number, topic::groups);
@@ -89,7 +95,7 @@ void neighbours::flush(const std::optional<std::vector<leader_claim>>& claims) {
     if (one.waiting.empty() && !claims) continue;
     const auto now = static_cast<std::uint64_t>(network_.now().count());
     network_.send(number, topic::groups,
-                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims}));
+                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost}));
   }
 }
 

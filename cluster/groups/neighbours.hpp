@@ -40,6 +40,8 @@ public:
 
   [[nodiscard]] bool hears(node_number node) const;
   [[nodiscard]] bool hears(store_id store) const;
+  // Each of the two hears the other.
+  [[nodiscard]] bool reaches(store_id store) const;
   [[nodiscard]] bool has_room(store_id store) const;
   [[nodiscard]] node_condition condition_of(store_id store) const;
   [[nodiscard]] std::uint64_t last_sent_at(store_id store) const;
@@ -54,7 +56,7 @@ public:
 private:
   struct neighbour {
     time heard_at{0};
-    bool is_lost = false;
+    bool is_lost = false, misses_us = false;
     std::uint64_t last_sent_at = 0;
     node_condition condition{};
     std::vector<group_note> waiting{};
