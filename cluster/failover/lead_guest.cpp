@@ -11,6 +11,9 @@ namespace {
 // Deliveries have so long beyond the lease to reach another node's connections. A successor gives their messages away only
 // when that node has answered it, or has been silent for the time of an election, which is longer.
 constexpr std::chrono::milliseconds permit_grace{500};
+// No permit lasts longer than this after the node's last frame, so it is over before anybody takes that node for silent. After a
+// longer rest, the node asks for a new one.
+constexpr std::chrono::milliseconds permit_time_max{900};
 // The clocks of two nodes drift apart by less than one part in so many.
 constexpr int clock_drift_parts = 1000;
 constexpr std::chrono::seconds kind_wait_max{8};
@@ -156,7 +159,8 @@ void lead_guest::send_gathered() {
   out.lead.step = lead_step::news;
   const auto lease_end = way_.groups.lease_end(head_.group);
   if (!is_refused_ && way_.network.now() < lease_end) {
-    permit_end_ = node_ == way_.node.number ? lease_end : lease_end + permit_grace;
+    permit_end_ = node_ == way_.node.number ? lease_end
+                                            : std::min(lease_end + permit_grace, own_time_ + permit_time_max);
     const auto span = (permit_end_ - own_time_).count();
     out.lead.time = its_time_ + span - span / clock_drift_parts;
     out.lead.seated = std::exchange(untold_seating_, std::nullopt);
