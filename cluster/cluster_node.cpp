@@ -163,7 +163,7 @@ private:
                              .on_removed = [this] { on_removed(); },
                              .on_fatal = node.on_fatal};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
-    schema_->use(*group_);
+    schema_->use(*group_, [this](node_number other) { return groups_->hears(other); });
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;

@@ -18,8 +18,8 @@ public:
 
   void on_up(node_number node) { nodes_[node] = {}; }
   void on_down(node_number node) { nodes_.erase(node); }
-  // Its process is probably gone, so nobody waits for it until it gets on again.
-  void on_refused(node_number node) {
+  // It is silent, or its process is gone, so nobody waits for it until it gets on again.
+  void on_lost(node_number node) {
     if (const auto found = nodes_.find(node); found != nodes_.end())
       found->second.missed = found->second.followed + 1;
   }

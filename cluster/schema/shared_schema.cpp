@@ -83,7 +83,10 @@ public:
                     {.on_frame = [this](node_number from, const frame& sent) { on_history(from, sent); }});
   }
 
-  void use(schema_group& group) override { group_ = &group; }
+  void use(schema_group& group, std::function<bool(node_number)> is_heard) override {
+    group_ = &group;
+    is_heard_ = std::move(is_heard);
+  }
   schema_log& for_actors() noexcept override { return *this; }
 
   void attach(broker& running, std::function<void()> on_current) override {
@@ -240,7 +243,7 @@ private:
 
   // The traffic of queues waits for changes of the schema, so these must not wait for a node that was killed.
   void on_refused(node_number node) {
-    others_.on_refused(node);
+    others_.on_lost(node);
     group_->on_refused(node);
     go_on();
   }
@@ -286,6 +289,9 @@ private:
   void go_on() {
     if (broker_ != nullptr && fault_) return broker_->context().on_fatal(*fault_);
     if (broker_ != nullptr && is_current_ && !follower_) begin();
+    for (const auto node : others_.running()) {
+      if (!is_heard_(node)) others_.on_lost(node);
+    }
     const bool follows = follower_ && !has_left_;
     if (follows) {
       propose_replication();
@@ -415,6 +421,7 @@ private:
   links& network_;
   logger log_;
   const unsigned groups_per_node_;
+  std::function<bool(node_number)> is_heard_;
   schema_group* group_ = nullptr;
   broker* broker_ = nullptr;  // null before `attach` and after `detach`
   std::function<void()> on_current_;

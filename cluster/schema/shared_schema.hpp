@@ -23,7 +23,8 @@ class shared_schema : public state_machine {
 public:
   // Both are called before the cluster's thread starts.
   static std::unique_ptr<shared_schema> make(links& network, logger log, unsigned groups_per_node);
-  virtual void use(schema_group& group) = 0;
+  // No change waits for a node of which `is_heard` says false.
+  virtual void use(schema_group& group, std::function<bool(node_number)> is_heard) = 0;
 
   // The broker's actors ask for changes here, from any thread and from their start on.
   [[nodiscard]] virtual schema_log& for_actors() noexcept = 0;
