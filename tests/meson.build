@@ -16,6 +16,9 @@ bank_dep = declare_dependency(link_with: bank_schema, sources: bank_capnp[1],
   include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep])
 cluster_core_dep = declare_dependency(  # the parts of the cluster that need no CAF
   dependencies: [cluster_links_dep, cluster_groups_dep, cluster_schema_value_dep])
+simulator_dep = declare_dependency(dependencies: cluster_dep, sources: files(  # whole nodes: docs/testing.md
+  'simulator/client.cpp', 'simulator/disk.cpp', 'simulator/ledger.cpp', 'simulator/network.cpp', 'simulator/process.cpp',
+  'simulator/storm.cpp', 'simulator/trial.cpp', 'simulator/world.cpp'))
 floors = [
   # floor, the dependency it declares, uses CAF, suites
   ['mailbox', 'mailbox_dep', false, ['unit']],
@@ -25,6 +28,7 @@ floors = [
   ['cluster', 'cluster_core_dep', false, ['unit', 'concurrency']],
   ['gateway', 'gateway_dep', true, ['unit']],
   ['node', 'node_dep', true, ['unit']],
+  ['simulator', 'simulator_dep', true, ['unit']],
 ]
 
 unit_tests = []
@@ -40,9 +44,11 @@ foreach row : floors
         'cpp_pch': broker_pch,
       }
     endif
-    simulates_much = floor == 'cluster' and get_option('optimization') not in ['0', 'g'] and get_option('sanitize') == 'none'
+    simulates_much = floor in ['cluster', 'simulator'] and get_option('optimization') not in ['0', 'g'] and get_option('sanitize') == 'none'
     if floor == 'cluster'
       arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '1000' : '8')}
+    elif floor == 'simulator'
+      arguments += {'cpp_args': '-DPOSTHORN_SIMULATOR_COUNT=' + (simulates_much ? '300' : '4')}
     endif
     # The code under test is optimized. The tests are compiled in half the time without, but the models of mailbox/ and the
     # cluster's simulator would then run for minutes longer.

@@ -84,7 +84,7 @@ sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys
 stage_unit() {
   build_normally
   catch2 "$build_dir" unit
-  grep -a '^simulator:' "$build_dir/meson-logs/testlog.txt" || true
+  grep -a '^simulator:\|^whole nodes:' "$build_dir/meson-logs/testlog.txt" || true
   check 'clang-tidy finds nothing in the C++ that was changed' python3 tests/checks/tidy.py "$build_dir"
   check 'mailboxes do what their model does, 100,000 times' "$build_dir/tests/mailbox_test" '[.long]'
 }
