@@ -250,7 +250,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=3, help="length of each load (3)")
     parser.add_argument("--window", type=int, default=1000, help="unconfirmed and unacknowledged messages for `rates` (1000)")
     parser.add_argument("--backlogs", type=listed, default="0,100000,1000000", metavar="N,N", help="messages in the queue at a kill")
-    parser.add_argument("--backlog-size", type=int, default=100, metavar="BYTES", help="size of these messages (100)")
+    parser.add_argument("--backlog-size", type=int, default=1024, metavar="BYTES", help="size of these messages (1024)")
     parser.add_argument("--queues", type=int, default=10_000)
     parser.add_argument("--peer", type=listed, default=[], metavar="PORTS")
     parser.add_argument("--peer-pid-files", type=listed, default=[], metavar="FILES")
