@@ -59,6 +59,13 @@ def test_dead_letters_without_a_way_outlive_kill_9(t):
     with node.connect() as connection:
         channel = connection.channel()
         found = bodies(got(channel, "large")) + bodies(got(channel, "small"))
+
+        def has_all():
+            is_over = not any(each["outbox"] for each in node.members())
+            found.extend(bodies(got(channel, "large")) + bodies(got(channel, "small")))
+            return is_over and len(found) >= count
+        if node.home is not node:  # Dead letters leave a replicated queue through an outbox, and wait there for a full queue.
+            poll("the outboxes are empty", has_all)
         equal(sorted(found), sorted(wanted), "each came once")
         equal(channel.count("dying")[0], 0)
 

@@ -37,7 +37,7 @@ class trio(harness.node):
 
     def start(self, timeout=FORMED_WITHIN):
         self.spawn()
-        for each in self.all:
+        for each in (self.front, *self.others):
             each.wait_ready(timeout)
         poll("all three vote", lambda: [each["running"] and each["votes"] for each in self.members()] in ([], [True] * 3), timeout)
         return time.monotonic() - self.started_at
