@@ -6,6 +6,7 @@
 #include "persist/group_change.hpp"
 #include "persist/replicas.hpp"
 
+#include <array>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -16,6 +17,12 @@ namespace {
 constexpr std::size_t under_way_max = 2;
 // No batch joins a change that has so many octets.
 constexpr std::size_t change_size_max = std::size_t{1} << 20;
+// Copying more would hold up the heartbeats on the cluster's thread: 500 MB took it over two seconds.
+constexpr std::size_t copied_size_max = std::size_t{4} << 20;
+
+mailbox_write write_of(write_batch& batch) noexcept {
+  return {batch.mailbox, &batch.batch, batch.with ? &batch.with->writes : nullptr};
+}
 
 // Actors and operators read these from the store's tables.
 bool is_read_from_tables(const atomic_writes& writes) noexcept {
@@ -35,10 +42,17 @@ void add_removed(const write_batch& batch, std::vector<mailbox_id>& dropped) {
 
 }  // namespace
 
+std::string lead_journal::change_of(std::span<const mailbox_write> writes,
+                                    std::span<const mailbox_id> dropped) const {
+  return encoded({.mailboxes = writes, .dropped = dropped, .clock_ahead = with_.node.clock.date_of(0)});
+}
+
 void lead_journal::write(write_batch batch) {
+  const auto size = work_of(batch);
+  auto change = size > copied_size_max ? change_of(std::array{write_of(batch)}, {}) : std::string{};
   std::unique_lock held{mutex_};
   if (is_over_) return;
-  waiting_.push_back(std::move(batch));
+  waiting_.push_back({std::move(batch), size, std::move(change)});
   submit_soon(std::move(held));
 }
 
@@ -71,9 +85,10 @@ result<recovered_mailbox> lead_journal::survey(mailbox_id mailbox, recovered_mai
 void lead_journal::submit_waiting() {
   while (!is_over_ && under_way_.size() < under_way_max && with_.groups.can_submit(group_)) {
     std::unique_lock held{mutex_};
-    std::vector<write_batch> batches;
+    std::vector<waiting_batch> batches;
     for (std::size_t size = 0; !waiting_.empty() && size < change_size_max; waiting_.pop_front()) {
-      size += work_of(waiting_.front());
+      if (!batches.empty() && !waiting_.front().change.empty()) break;
+      size += waiting_.front().size;
       batches.push_back(std::move(waiting_.front()));
     }
     auto dropped = std::exchange(dropped_, {});
@@ -85,12 +100,13 @@ void lead_journal::submit_waiting() {
 }
 
 // On a full disk, new messages and turns go back to their mailboxes, and what makes room is written.
-void lead_journal::submit(std::vector<write_batch> batches, std::vector<mailbox_id> dropped) {
+void lead_journal::submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped) {
   const bool is_full = with_.groups.is_full(group_);
   std::vector<sent_batch> sent;
   sent.reserve(batches.size());
   std::vector<mailbox_write> writes;
-  for (auto& one : batches) {
+  for (auto& waiting : batches) {
+    auto& one = waiting.what;
     const bool goes_back = is_full && one.from;
     if (goes_back && one.with && (!one.with->writes.states.empty() || !one.with->writes.events.empty())) {
       one.from->post(journal_unwritten{std::move(one.batch)});
@@ -100,11 +116,11 @@ void lead_journal::submit(std::vector<write_batch> batches, std::vector<mailbox_
     auto& [what, held_back] = sent.emplace_back(sent_batch{std::move(one)});
     if (goes_back) held_back = std::exchange(what.batch.appends, {});
     if (!held_back.empty() && what.with) what.with->writes.records.clear();
-    writes.push_back({what.mailbox, &what.batch, what.with ? &what.with->writes : nullptr});
+    writes.push_back(write_of(what));
   }
   if (writes.empty() && dropped.empty()) return;
-  auto change =
-      encoded({.mailboxes = writes, .dropped = dropped, .clock_ahead = with_.node.clock.date_of(0)});
+  const bool is_encoded = !is_full && dropped.empty() && !batches.front().change.empty();
+  auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
   under_way_.push_back(std::move(sent));
   with_.groups.submit(group_, std::move(change));
@@ -153,7 +169,7 @@ void lead_journal::answer(sent_batch& sent) const {
 
 void lead_journal::end() {
   under_way_.clear();
-  std::deque<write_batch> unwritten;
+  std::deque<waiting_batch> unwritten;
   const std::lock_guard guard{mutex_};
   is_over_ = true;
   unwritten.swap(waiting_);

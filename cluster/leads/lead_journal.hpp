@@ -42,13 +42,20 @@ public:
   void end();
 
 private:
+  struct waiting_batch {
+    write_batch what;
+    std::size_t size = 0;
+    std::string change{};  // a large batch is a change by itself, which its writer has encoded
+  };
   struct sent_batch {
     write_batch what;
     std::vector<journal_append> held_back{};  // found no room
   };
 
   void submit_soon(std::unique_lock<std::mutex> held);
-  void submit(std::vector<write_batch> batches, std::vector<mailbox_id> dropped);
+  void submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped);
+  [[nodiscard]] std::string change_of(std::span<const mailbox_write> writes,
+                                      std::span<const mailbox_id> dropped) const;
   void answer(sent_batch& sent) const;
 
   const parts with_;
@@ -56,7 +63,7 @@ private:
   std::deque<std::vector<sent_batch>> under_way_;
 
   std::mutex mutex_;  // guards changes of the following
-  std::deque<write_batch> waiting_;
+  std::deque<waiting_batch> waiting_;
   std::vector<mailbox_id> dropped_;
   bool is_due_ = false;  // `submit_waiting` is posted, or follows the next commit
   std::atomic<bool> is_over_{false};
