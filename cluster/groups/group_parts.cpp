@@ -144,19 +144,6 @@ public:
     wake_all();
   }
 
-  std::vector<group_id> lost_without(node_number who) const override {
-    const auto remains = [this, who](store_id store) {
-      return node_.nodes.number_of(store).value_or(who) != who;
-    };
-    std::vector<group_id> lost;
-    for (const auto& [id, one] : groups_) {
-      const auto& replicas = one.claim().replicas;
-      if (votes_in(replicas, node_.nodes.store_of(who)) && !has_majority(replicas, remains))
-        lost.push_back(id);
-    }
-    return lost;
-  }
-
   bool hears(node_number other) const override { return node_.nodes.hears(other); }
 
   bool hears_majority(group_id group) const override {

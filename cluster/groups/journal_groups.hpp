@@ -81,8 +81,6 @@ public:
   // The node is about to leave: its replicas are made elsewhere. `done` is called when it votes in no group. After five seconds
   // it says instead what takes longer, and the work goes on.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
-  // These groups would never have a majority again if that member were forgotten now.
-  [[nodiscard]] virtual std::vector<group_id> lost_without(node_number who) const = 0;
 
   // False: its process is gone, or nothing has come from it for the time of an election.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;

@@ -202,10 +202,8 @@ TEST_CASE("every disk may be wiped in turn, and a forgotten node is replaced", "
 TEST_CASE("nodes leave down to one, and none takes the majority along", "[groups]") {
   busy_group at;
   for (const std::size_t place : {0U, 1U}) {
-    CHECK(at[2].groups->lost_without({place}).size() == place);
     at[place].groups->vacate(at.asker());
     REQUIRE(at.succeeds());
-    CHECK(at[place].groups->lost_without({place}).empty());
     at.forget(place);
     REQUIRE(at.calms(2 - place));
   }
