@@ -93,7 +93,7 @@ private:
 
   outgoing take_outgoing(journal_batch&) override {
     turns_.on_batch_taken();
-    if (port_.is_replicated() && !next_.writes.timers.empty())
+    if (!next_.writes.timers.empty())
       timers_under_way_ = node_.actors->reminders().announce(next_.writes.timers);
     return std::exchange(next_, {});
   }
