@@ -88,6 +88,7 @@ node_client::node_client(timeline& time, ledger& book, process& on)
 
 void node_client::end() {
   withheld_ = {};
+  for (auto& [id, one] : takers_) one.port.reset();
   self_ = nullptr;
 }
 
@@ -107,6 +108,7 @@ request_token node_client::ask_for(taker& who, std::function<void(const reply&)>
 }
 
 void node_client::on_reply(const reply& come) {
+  if (!self_) return;
   const auto asked = asked_.extract(come.token);
   if (asked.empty()) return time_.fail("a request is answered once", name_at(on_.place));
   asked.mapped()(come);
@@ -194,7 +196,8 @@ taker& node_client::add_taker(target which, bool fetches) {
   const auto id = node_context::next_id<consumer_id>(on_.node->context().last_consumer);
   time_.say(name_at(on_.place) + (fetches ? " fetches from " : " consumes ") + name_of(which) + " as " +
             std::to_string(id.value % 65536));
-  auto& made = takers_.emplace(id, taker{on_, which, id, which != target::casual, fetches}).first->second;
+  auto& made =
+      takers_.emplace(id, taker{on_, which, id, which != target::casual, fetches, find(which)}).first->second;
   book_.takers.push_back(&made);
   return made;
 }
@@ -209,7 +212,7 @@ void node_client::consume_from(target which) {
                   {who.id, static_cast<std::uint32_t>(prefetch), who.acknowledges, 16 * 1024}};
   if (which == target::stream)
     request.reading = std::make_shared<stream_reading>(stream_reading{{stream_start::from::first}, {}});
-  find(which)->post(std::move(request));
+  who.port->post(std::move(request));
 }
 
 void node_client::fetch_from(target which) {
@@ -218,7 +221,7 @@ void node_client::fetch_from(target which) {
   const auto token = ask_for(*who, [this, who](const reply& come) {
     if (const auto& got = std::get<fetched>(come.what).message) book_.on_delivery(*who, *got);
   });
-  find(which)->post(fetch_message{self_, id_, token, who->id, true});
+  who->port->post(fetch_message{self_, id_, token, who->id, true});
 }
 
 void node_client::on_deliver(deliver& come) {
@@ -252,15 +255,15 @@ void node_client::take(const std::vector<delivery>& all, bool is_revoked) {
       if (who.from == target::stream)
         back.answers.push_back({who.id, outcome::acknowledged, {{one.at, one.at}}});
     }
-    find(who.from)->post(std::move(back));
+    who.port->post(std::move(back));
   }
 }
 
 void node_client::answer(taker& by, sequence at, outcome how) {
   book_.on_answer(by, at, how);
-  auto& since = uncommitted_since_.try_emplace(find(by.from)->group, time_.now).first->second;
+  auto& since = uncommitted_since_.try_emplace(by.port->group, time_.now).first->second;
   since = std::min(since, by.got_at.at(at));
-  find(by.from)->post(answer_held{{{by.id, how, {{at, at}}}}, {}});
+  by.port->post(answer_held{{{by.id, how, {{at, at}}}}, {}});
 }
 
 void node_client::answer_one() {
@@ -277,8 +280,8 @@ void node_client::answer_one() {
   if (by->from == target::plain || !chance.one_in(4)) return;
   const auto token = ask_for(
       *by, [this, from = by->from, id](const reply&) { book_.on_erased(from, id); },
-      uncommitted_since_.extract(find(by->from)->group).mapped());
-  find(by->from)->post(await_erased{self_, token});
+      uncommitted_since_.extract(by->port->group).mapped());
+  by->port->post(await_erased{self_, token});
 }
 
 void node_client::acknowledge_all() {
@@ -295,8 +298,7 @@ void node_client::leave_one() {
   if (who->acknowledges && time_.chance.one_in(2)) return close(*who);
   time_.say(name_at(on_.place) + " cancels " + std::to_string(who->id.value % 65536));
   who->cancels = true;
-  find(which)->post(
-      cancel_consumer{self_, ask_for(*who, [this, who](const reply&) { close(*who); }), who->id});
+  who->port->post(cancel_consumer{self_, ask_for(*who, [this, who](const reply&) { close(*who); }), who->id});
 }
 
 void node_client::close(taker& who) {
@@ -304,7 +306,7 @@ void node_client::close(taker& who) {
   while (!who.held.empty()) book_.on_answer(who, who.held.begin()->first, outcome::released);
   who.is_open = false;
   who.closed_at = time_.now;
-  find(who.from)->post(release_holders{{who.id}});
+  who.port->post(release_holders{{who.id}});
 }
 
 void node_client::on_cancelled(const consumer_cancelled& come) {

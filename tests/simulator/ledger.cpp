@@ -86,6 +86,18 @@ void ledger::on_delivery(taker& to, const delivery& what) {
   if ((to.acknowledges && !to.fetches) || !is_excused(to.on, now)) check_hand_out(to, what, id);
 }
 
+// As on a node alone, a single active consumer that cancels keeps its messages while the next one goes on, and messages come again
+// in the order of their return, which a second departure can change.
+bool ledger::may_be_overtaken(std::uint64_t id) const {
+  const auto since = published_[id].at;
+  int departures = 0;
+  for (const auto* one : takers) {
+    const bool has_departed = one->is_open ? is_excused(one->on, since) : one->closed_at >= since;
+    if (one->from == target::single && has_departed && (one->cancels || ++departures == 2)) return true;
+  }
+  return false;
+}
+
 void ledger::check_hand_out(taker& to, const delivery& what, std::uint64_t id) {
   const auto now = all_.time.now;
   auto& known = books_[to.from].entries.at(id);
@@ -103,12 +115,7 @@ void ledger::check_hand_out(taker& to, const delivery& what, std::uint64_t id) {
     const bool had_time = quiet != quiet_times_.end() && *quiet - before.since < 1s;
     demand(may_be_lost && !had_time, "acknowledged means gone", to.from, id);
   }
-  // A quorum queue hands messages out again in the order of their return, which a second departure can change.
-  const auto has_departed = [&, since = published_[id].at](const taker* one) {
-    return one->from == to.from && (one->closed_at >= since || is_excused(one->on, since));
-  };
-  if (!what.redelivered || (to.from == target::single && !known.was_out &&
-                            std::count_if(takers.begin(), takers.end(), has_departed) < 2))
+  if (!what.redelivered || (to.from == target::single && !known.was_out && !may_be_overtaken(id)))
     demand(std::exchange(to.last, what.at) < what.at, "order is kept", to.from, id);
   if (to.from == target::single && !to.cancels) {
     const auto* before = std::exchange(active_, &to);

@@ -1,6 +1,7 @@
 // Hears all that the clients do and see, and checks it against the promises of docs/cluster.md.
 #pragma once
 
+#include "actors/queues/queue_port.hpp"
 #include "tests/simulator/world.hpp"
 
 namespace posthorn::cluster::simulated {
@@ -23,6 +24,7 @@ struct taker {
   target from{};
   consumer_id id{};
   bool acknowledges = true, fetches = false;
+  std::shared_ptr<queue_port> port{};  // it keeps this one when its queue gets replicas
   bool is_open = true, cancels = false;
   std::multimap<sequence, std::uint64_t>
       held{};  // the ids of its messages; after a cut it may have one twice
@@ -86,6 +88,7 @@ private:
   void demand(bool holds, const char* promise, target in, std::uint64_t id);
   [[nodiscard]] bool is_excused(const process& who, ms since) const;
   [[nodiscard]] bool may_be_missing(const published& one) const;
+  [[nodiscard]] bool may_be_overtaken(std::uint64_t id) const;
   void check_hand_out(taker& to, const delivery& what, std::uint64_t id);
 
   world& all_;

@@ -89,7 +89,7 @@ void process::on_line(node_context::severity how, const std::string& line) {
   all_.time.say(name_at(place) + ": " + line);
   if (line.ends_with("has its copy")) ++all_.time.totals["copies"];
   if (line.starts_with("group ") && line.find("leads, in term") != std::string::npos &&
-      !all_.elections.insert(line).second)
+      all_.elections.try_emplace(line, place).first->second != place)
     all_.time.fail("a term has one leader", line);
   if (how >= node_context::severity::warning && line.starts_with("actor /"))
     all_.time.fail("no actor fails", line);

@@ -94,7 +94,8 @@ public:
   ms down_after{5000};
   std::function<void(process&)> on_ready, on_ending;
   ms disks_troubled_at{-1}, unquiet_at{0};
-  std::set<std::string> elections;  // as the winners have logged them, with group and term
+  std::map<std::string, std::size_t>
+      elections;  // has the winners by their lines in the log, which name group and term
 
   // It returns false if the time is over first.
   bool run_until(ms limit, const std::function<bool()>& is_done);
