@@ -231,4 +231,21 @@ TEST_CASE("whole nodes show a delivery that needs no permit", "[defects]") {
   expect_found("no_permit", "a second delivery is marked", a_delivery_lies_in_a_frozen_node);
 }
 
+TEST_CASE("whole nodes show a replica that has another message than its leader", "[defects]") {
+  trial run{1, 3};
+  const auto outcome = run.outcome_of([&](trial&) {
+    run.begin();
+    const auto follower = (run.all.leader_of(run.book.groups.at(target::stream))->place + 1) % 3;
+    run.all.net.on_groups_frame = [follower](std::size_t, std::size_t to, frame& what) {
+      auto octets = what.head.asChars();
+      const auto at = std::string_view{octets.begin(), octets.size()}.find("json");
+      if (to == follower && at != std::string_view::npos) octets[at] = 'J';
+    };
+    run.client(0).publish(target::stream, 1);
+    run.all.run_for(50ms);
+    run.finish();
+  });
+  CHECK(outcome.substr(0, outcome.find(':')) == "replicas have equal stores");
+}
+
 }  // namespace posthorn::cluster::simulated

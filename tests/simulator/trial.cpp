@@ -150,8 +150,8 @@ std::string trial::what_is_left() const {
   return {};
 }
 
-bool trial::are_stores_equal() {
-  bool are_level = true;
+// A store that is getting a copy may have its index before it has all slices, so they are compared until they agree.
+bool trial::are_stores_equal() const {
   for (const auto& known : all.at(0).part->groups().figures()) {
     std::vector<group_digest> digests;
     for (const auto& one : all.machines) {
@@ -162,14 +162,11 @@ bool trial::are_stores_equal() {
       const auto digest = node.store.replicas().digest(known.id).value();
       if (!digest) return false;
       digests.push_back(*digest);
-      are_level = are_level && digest->index == digests.front().index;
-      if (digest->index == digests.front().index && *digest != digests.front())
-        all.time.fail("stores of equal index are equal",
-                      "group " + std::to_string(known.id.value) + " on " + name_at(one.running->place));
+      if (*digest != digests.front()) return false;
     }
-    are_level = are_level && digests.size() >= 3;
+    if (digests.size() < 3) return false;
   }
-  return are_level;
+  return true;
 }
 
 void trial::finish() {
@@ -181,7 +178,7 @@ void trial::finish() {
   is_under_load = false;
   // Stores are compared while they hold messages, or when these have gone.
   const bool compares_first = all.time.chance.one_in(2);
-  if (compares_first) await("all replicas catch up", 10s, [this] { return are_stores_equal(); });
+  if (compares_first) await("replicas have equal stores", 10s, [this] { return are_stores_equal(); });
   const auto last = all.time.chance.below(present_.size());
   const auto begun = all.time.now;
   do {
@@ -198,7 +195,7 @@ void trial::finish() {
     all.run_for(20ms);
   } while (!what_is_left().empty() || !book.missing().empty());
   book.check_order();
-  if (!compares_first) await("all replicas catch up", 10s, [this] { return are_stores_equal(); });
+  if (!compares_first) await("replicas have equal stores", 10s, [this] { return are_stores_equal(); });
 }
 
 }  // namespace posthorn::cluster::simulated

@@ -38,7 +38,7 @@ private:
   void act(std::size_t place);
   void administrate(std::size_t place, access_command command);
   [[nodiscard]] std::string what_is_left() const;
-  bool are_stores_equal();
+  [[nodiscard]] bool are_stores_equal() const;
 
   std::deque<node_client> clients_;
   std::vector<node_client*> present_;  // by place
