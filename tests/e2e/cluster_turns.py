@@ -186,11 +186,15 @@ def test_leases_are_held_and_end_under_the_next_leader(t):
 def test_a_reminder_that_is_set_anew_as_it_comes_due_stays(t):
     group = ledger_nodes(t, 1)
     group.start()
-    client, names = lease_client(t, group[0]), [f"lease/{number}" for number in range(60)]
-    for number, name in enumerate(names):
-        client.acquire(name, "a", number // 2)
-        tell(client.channel, name, "Acquire", {"holder": "a", "milliseconds": 100})
-    client.wait_free(*names)
+    alone = t.node("alone", start=False)
+    alone.binary = ledger_node(t)
+    alone.start()
+    for node in (group[0], alone):
+        client, names = lease_client(t, node), [f"lease/{number}" for number in range(60)]
+        for number, name in enumerate(names):
+            client.acquire(name, "a", number // 2)
+            tell(client.channel, name, "Acquire", {"holder": "a", "milliseconds": 100})
+        client.wait_free(*names)
 
 
 def test_reminders_that_nobody_can_send_hold_up_no_others(t):
