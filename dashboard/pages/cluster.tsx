@@ -227,7 +227,7 @@ function Forget({ member }: { member: Member }) {
     >
       <p>This is for a node that is gone for good: it can come back only with an empty data directory.</p>
       <p class="name">
-        {member.queues > 0 ? <b>{queues} will be deleted with all messages</b> : 'No queue lives on it'}
+        {member.queues > 0 ? <b>{queues} will be lost with all messages</b> : 'No queue lives on it'}
         {named.length > 0 && `: ${named.join(', ')}`}
         {named.length > 0 && member.queues > named.length && ` and ${count(member.queues - named.length)} more`}.
         Durable actors and delayed messages that only it keeps are lost. Replicated queues go on with their other
