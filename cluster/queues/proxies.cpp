@@ -14,7 +14,8 @@ namespace posthorn::cluster {
 template <class Request>
 void proxies::answer_for(queue_port& to, const Request& request) const {
   const bool has_its_way = std::is_same_v<Request, cancel_consumer> || std::is_same_v<Request, share_limit>;
-  if (has_its_way || to.is_closed()) return removed_queue{to.described}(request);
+  const auto next = to.successor.load().lock();
+  if (has_its_way || (next ? *next : to).is_closed()) return removed_queue{to.described}(request);
   if constexpr (requires { request.token; }) {
     // A transaction takes `not_found` for a queue that is gone with all that it had.
     const auto why =

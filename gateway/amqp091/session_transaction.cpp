@@ -106,6 +106,17 @@ void session::resume_commit() {
   if (committing_ != nullptr) go_on_with_commit();
 }
 
+namespace {
+
+// A queue that has become replicated goes on at a new port. Null: it is deleted.
+queue_ptr successor_of(const queue_definition& closed, const topology& where) {
+  const auto* now = where.find_queue(closed.name);
+  return now != nullptr && (*now)->id == closed.id && (*now)->port && !port_of(**now).is_closed() ? *now
+                                                                                                  : nullptr;
+}
+
+}  // namespace
+
 void session::go_on_with_commit() {
   using step = transaction::step;
   auto& c = *committing_;
@@ -115,7 +126,10 @@ void session::go_on_with_commit() {
       hold_for_transactions(-static_cast<std::int64_t>(next->size()));
       worker_.turn.spend(1);
       // A message whose queues were all deleted meanwhile is returned, if it is mandatory.
-      std::erase_if(next->queues, [](const queue_ptr& queue) { return port_of(*queue).is_closed(); });
+      for (auto& queue : next->queues) {
+        if (port_of(*queue).is_closed()) queue = successor_of(*queue, *vhost_->snapshot());
+      }
+      std::erase(next->queues, nullptr);
       forward(c, next->message, next->queues, next->replies, next->figures, next->mandatory);
     } else {
       tx.end_publishing(c.published.last());

@@ -83,6 +83,20 @@ def test_clients_only_pause_when_a_policy_replicates_their_queue(t):
         equal(problems, {}, each.queue)
 
 
+def test_a_transaction_outlasts_the_policy_that_replicates_its_queue(t):
+    group = cluster(t)
+    declare("ha", group[0])
+    channels = [group_node.connect().channel() for group_node in group[:2]]
+    for channel, body in zip(channels, numbered(2)):
+        channel.call("tx.select")
+        channel.publish("", "ha", body, delivery_mode=2)
+    set_policy(group[2], "ha")
+    wait_replicas(group[0], 3, "ha")
+    for channel in channels:
+        channel.call("tx.commit")
+    equal(bodies(got(open_channel(t, group[2]), "ha")), numbered(2))
+
+
 def test_a_home_that_is_killed_while_a_policy_replicates_its_queue_loses_nothing(t):
     one, two, _ = group = cluster(t, down_after=2)
     queues = [f"ha{number:04}" for number in range(t.rounds(3))]
