@@ -86,7 +86,9 @@ void lead_journal::submit_waiting() {
   while (!is_over_ && under_way_.size() < under_way_max && with_.groups.can_submit(group_)) {
     std::unique_lock held{mutex_};
     std::vector<waiting_batch> batches;
-    for (std::size_t size = 0; !waiting_.empty() && size < change_size_max; waiting_.pop_front()) {
+    // Drops go first and alone: a change drops last, and an outbox may have been used again.
+    for (std::size_t size = 0; dropped_.empty() && !waiting_.empty() && size < change_size_max;
+         waiting_.pop_front()) {
       if (!batches.empty() && !waiting_.front().change.empty()) break;
       size += waiting_.front().size;
       batches.push_back(std::move(waiting_.front()));
