@@ -6,6 +6,7 @@
 #include "persist/group_change.hpp"
 #include "persist/replicas.hpp"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -22,6 +23,10 @@ constexpr std::size_t copied_size_max = std::size_t{4} << 20;
 
 mailbox_write write_of(write_batch& batch) noexcept {
   return {batch.mailbox, &batch.batch, batch.with ? &batch.with->writes : nullptr};
+}
+
+bool is_parcel_for_stream(const write_batch& batch) noexcept {
+  return !batch.from && batch.with && !batch.with->parcels.empty() && batch.with->parcels.front().to->stream;
 }
 
 // Actors and operators read these from the store's tables.
@@ -52,7 +57,13 @@ void lead_journal::write(write_batch batch) {
   auto change = size > copied_size_max ? change_of(std::array{write_of(batch)}, {}) : std::string{};
   std::unique_lock held{mutex_};
   if (is_over_) return;
-  waiting_.push_back({std::move(batch), size, std::move(change)});
+  // A stream has to get a parcel before it shows later sequences of its own, or its readers would pass the parcel by. The courier
+  // reserves and writes within one call on the cluster's thread, so no batch with such sequences has been submitted.
+  const auto is_of_stream = [](const waiting_batch& one) { return one.what.from && one.what.from->stream; };
+  const auto place = is_parcel_for_stream(batch)
+                         ? std::find_if(waiting_.begin(), waiting_.end(), is_of_stream)
+                         : waiting_.end();
+  waiting_.insert(place, {std::move(batch), size, std::move(change)});
   submit_soon(std::move(held));
 }
 

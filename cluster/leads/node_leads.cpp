@@ -226,7 +226,8 @@ journal_outboxes& node_leads::own_outboxes() {
 
 replication::way node_leads::way_to(const journal& from, queue_port& to, const envelope_ptr& message) {
   const bool is_actor = !to.path.empty();
-  if (to.group == from.group()) {
+  // Only the courier reserves sequences in a stream, even within a group: see lead_journal::write.
+  if (to.group == from.group() && !(to.stream && to.is_proxy())) {
     auto led = is_actor ? with_.node.actors->find_led(to.origin->name) : find(to.group, to.id, {});
     if (led && &led->origin->journal == &from) return {std::move(led), message};
   }

@@ -49,6 +49,21 @@ def test_types_arguments_and_policies_say_which_queues_outlive_their_node(t):
         equal(bodies(got(open_channel(t, two), queue)), [b"kept"], queue)
 
 
+def test_dead_letters_and_publishes_leave_no_gap_in_a_stream(t):
+    """A gap is a message that came behind later ones and was written again, which a change of the leader would lose or double."""
+    one, _, _ = cluster(t, options=["--cluster-groups-per-node", "1"])
+    declare("log", one, **{"x-queue-type": "stream"})
+    declare("dying", one, **QUORUM, **{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "log"})
+    channel, sent = open_channel(t, one), numbered(6000)
+    for number, body in enumerate(sent):
+        channel.publish("", ("dying", "log")[number % 2], body)
+    channel.call("basic.qos", prefetch_count=len(sent))
+    channel.consume("log", arguments={"x-stream-offset": "first"})
+    read = channel.deliveries(len(sent))
+    equal(sorted(bodies(read)), sorted(sent))
+    equal(read[-1].properties["headers"]["x-stream-offset"], len(sent) - 1, "the last offset")
+
+
 def test_a_policy_replicates_all_that_a_queue_has(t):
     one, two, _ = group = cluster(t)
     channel, holder = open_channel(t, one), open_channel(t, two)
@@ -86,7 +101,7 @@ def test_clients_only_pause_when_a_policy_replicates_their_queue(t):
 def test_a_transaction_outlasts_the_policy_that_replicates_its_queue(t):
     group = cluster(t)
     declare("ha", group[0])
-    channels = [group_node.connect().channel() for group_node in group[:2]]
+    channels = [open_channel(t, node) for node in group[:2]]
     for channel, body in zip(channels, numbered(2)):
         channel.call("tx.select")
         channel.publish("", "ha", body, delivery_mode=2)
