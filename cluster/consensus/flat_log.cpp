@@ -177,7 +177,13 @@ result<void> flat_log::create() {
   offset_ = content.size();
   write_count_ = 1;
   content.resize(file_size_);
-  return folder_->create(files_.back().name, content);
+  auto made = folder_->create(files_.back().name, content);
+  // Making a file later holds up confirms for 20 ms, and a steady load turns over three. A small disk has small files, and no
+  // room to spare.
+  constexpr std::size_t first_spare_count = 3, large_file_size = std::size_t{4} << 20U;
+  for (std::size_t i = 0; made && file_size_ >= large_file_size && i < first_spare_count; ++i)
+    static_cast<void>(add_spare(file_size_));
+  return made;
 }
 
 result<void> flat_log::append(const std::vector<group_write>& writes) {
