@@ -193,7 +193,7 @@ bool node_links::has_mishap() const {
 void node_links::send_to_peer(store_id to, frame what) {
   const auto found = std::find_if(sessions_.begin(), sessions_.end(),
                                   [to](const auto& one) { return one.peer.store == to; });
-  if (found == sessions_.end() || !found->out || (*found->out)[0].is_full || has_mishap()) return;
+  if (found == sessions_.end() || !found->out || has_mishap()) return;
   const auto place = static_cast<std::size_t>(found - sessions_.begin());
   if (has_mishap()) {
     auto copy = kj::heapArray<capnp::word>(what.head.size());
