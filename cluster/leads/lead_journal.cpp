@@ -35,6 +35,13 @@ bool is_read_from_tables(const atomic_writes& writes) noexcept {
          !writes.prune_events.empty() || !writes.binned.empty() || !writes.unbinned.empty();
 }
 
+// Whoever has the confirm of a new actor's first message finds that actor by its name.
+bool is_of_new_actor(const write_batch& batch) {
+  if (!batch.from || batch.from->path.empty()) return false;
+  const std::lock_guard guard{batch.from->reserved_mutex};
+  return !batch.from->is_in_store;
+}
+
 // A batch that was made before a queue was removed would bring a part of it back.
 void add_removed(const write_batch& batch, std::vector<mailbox_id>& dropped) {
   const auto add = [&dropped](queue_port& port) {
@@ -147,7 +154,7 @@ void lead_journal::on_committed() {
   {
     const run_here mailboxes{with_.node.system};
     for (auto& one : committed) {
-      if (one.what.with && is_read_from_tables(one.what.with->writes)) {
+      if ((one.what.with && is_read_from_tables(one.what.with->writes)) || is_of_new_actor(one.what)) {
         later.push_back(std::move(one));
       } else {
         answer(one);
