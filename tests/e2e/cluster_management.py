@@ -185,13 +185,15 @@ def test_durable_actors_of_a_program_are_reached_through_any_node(t):
     home.do("add sink")
     twin.do("add sink")
     for node in (broker, twin):
-        equal(columns(node, "actors/kinds", "name", "node"), [("sink", "mq1")])
+        poll("the kind's group has its leader", lambda node=node: columns(node, "actors/kinds", "name", "node") == [("sink", "mq1")])
         require(node.api("POST", "actors/ask", {"name": "sink/a", "type": "Show"})["answered"], "the actor answers")
         equal(node.api("GET", "actors/names?prefix=sink/"), ["sink/a"])
         equal(node.api("GET", "actors/inside?name=sink/a")["name"], "sink/a")
     home.end()
     broker.wait_down(home)
-    equal(broker.api("GET", "actors/state?name=sink/a", status=503)["reason"], "the node 'mq1' is down")
+    poll("the other program runs the kind", lambda: columns(broker, "actors/kinds", "name", "node") == [("sink", "mq2")])
+    require(broker.api("POST", "actors/ask", {"name": "sink/a", "type": "Show"})["answered"], "the actor answers")
+    equal(broker.api("GET", "actors/state?name=sink/a")["turns"], 3)
 
 
 def test_an_alarm_anywhere_blocks_publishers_until_it_or_its_node_is_gone(t):

@@ -55,13 +55,15 @@ def test_dead_letters_and_publishes_leave_no_gap_in_a_stream(t):
     declare("log", one, **{"x-queue-type": "stream"})
     declare("dying", one, **QUORUM, **{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "log"})
     channel, sent = open_channel(t, one), numbered(6000)
-    for number, body in enumerate(sent):
-        channel.publish("", ("dying", "log")[number % 2], body)
+    for body in sent:
+        channel.publish("", t.random.choice(("dying", "log")), body)
+        if t.random.random() < 0.3:
+            channel.call("basic.qos")  # so that they come a few at a time
     channel.call("basic.qos", prefetch_count=len(sent))
     channel.consume("log", arguments={"x-stream-offset": "first"})
     read = channel.deliveries(len(sent))
     equal(sorted(bodies(read)), sorted(sent))
-    equal(read[-1].properties["headers"]["x-stream-offset"], len(sent) - 1, "the last offset")
+    equal(read[-1].properties["headers"]["x-stream-offset"].value, len(sent) - 1, "the last offset")
 
 
 def test_a_policy_replicates_all_that_a_queue_has(t):
