@@ -59,6 +59,7 @@ public:
       if (const auto unused = unused_at(); unused && node_.now() >= *unused) ask_for_removal();
     }
     run();
+    on_idle();  // a retirement may have waited only for the end of the writer's pause
   }
   void on_down(const caf::down_msg& down) override {
     // The connection's last answers must not come behind its end.

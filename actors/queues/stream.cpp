@@ -90,6 +90,7 @@ public:
       default: break;
     }
     run();
+    on_idle();  // a retirement may have waited only for the end of the writer's pause
   }
   void on_down(const caf::down_msg& down) override {
     const auto readers = peers_.remove(down);
