@@ -32,6 +32,7 @@ group_replica::group_replica(group_context& node, group_definition definition, g
   if (claim_.replicas.empty()) {
     for (const auto store : group_.founders) claim_.replicas.push_back({store, true});
   }
+  settled_ = claim_.replicas;
   if (raft_.term() == 1 && group_.founders.front() != node.nodes.self())
     raft_.stand_at(node.nodes.awake_time() + group_silence_max);
   if (raft_.lacks_store()) {
@@ -63,6 +64,7 @@ void group_replica::on_claims(store_id from, const std::vector<leader_claim>& cl
     if (from == claimant_) claimant_ = {};
   } else if (found->term >= claim_.term) {
     claim_ = *found;
+    if (claim_.is_settled) settled_ = claim_.replicas;
     claimant_ = from;
     const bool is_out =
         claim_.is_settled && claim_.term >= raft_.term() && !is_among(claim_.replicas, node_.nodes.self());
@@ -133,6 +135,7 @@ void group_replica::follow_role() {
   claim_.commit = raft_.commit_index();
   claim_.replicas = raft_.replicas();
   claim_.is_settled = raft_.are_replicas_committed();
+  if (claim_.is_settled) settled_ = claim_.replicas;
 }
 
 void group_replica::send() {
@@ -242,7 +245,9 @@ group_figures group_replica::figures() const {
   for (const auto& [store, votes] : claim_.replicas) {
     const auto number = node_.nodes.number_of(store);
     if (!number) continue;
-    auto& one = made.replicas.emplace_back(group_figures::replica_figures{*number, votes});
+    // An operator may count on a vote only when its promotion is committed.
+    auto& one = made.replicas.emplace_back(
+        group_figures::replica_figures{*number, votes && votes_in(settled_, store)});
     if (leading() == nullptr) continue;
     one.answers = raft_.answers(store, node_.nodes.awake_time());
     one.gets_copy = leader_->gets_copy(store);

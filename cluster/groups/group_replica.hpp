@@ -79,6 +79,7 @@ private:
   std::size_t trailing_max_;
 
   leader_claim claim_;
+  replica_set settled_;  // the last replicas of a claim that were committed
   store_id claimant_{};
   std::vector<asked_hand_over> hand_overs_;
 };
