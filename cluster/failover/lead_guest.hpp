@@ -50,7 +50,7 @@ public:
   void send_gathered();
   void send_end();
   // The node's process seems to be gone. Unless it is heard again, it gets no new permit, and is given up when the last has ended.
-  void on_refused() noexcept { is_refused_ = true; }
+  void on_refused();
   [[nodiscard]] bool is_given_up() const;
 
 private:
