@@ -231,6 +231,25 @@ TEST_CASE("whole nodes show a delivery that needs no permit", "[defects]") {
   expect_found("no_permit", "a second delivery is marked", a_delivery_lies_in_a_frozen_node);
 }
 
+TEST_CASE("a leader that all nodes refuse for a moment takes nothing from their clients", "[defects]") {
+  expect_found("no_claims", "a connected client keeps what it holds", [](trial& run) {
+    run.client(1).consume_from(watched);
+    run.client(0).publish(watched, 1);
+    // The refusal has to meet a write of the leader, whose end renews the lease.
+    for (int round = 0; round < 12; ++round) {
+      run.all.run_for(1s);
+      run.client(0).publish(watched, 1);
+      run.all.run_for(ms{round % 4});
+      run.all.net.cuts_refuse = true;
+      run.all.isolate(0);
+      run.all.run_for(100ms);
+      run.all.mend();
+      run.all.run_for(300ms);
+      run.hand_over(run.book.groups.at(watched), 0);
+    }
+  });
+}
+
 TEST_CASE("whole nodes show a replica that has another message than its leader", "[defects]") {
   trial run{1, 3};
   const auto outcome = run.outcome_of([&](trial&) {
