@@ -230,6 +230,8 @@ private:
     auto& made = groups_.try_emplace(group.id, node_, group, std::move(state)).first->second;
     if (is_retired_) made.retire();
     if (auto asked = early_asks_.extract(group.id)) made.on_note(std::move(asked.mapped()));
+    // Its leader may have spoken already, and clients are served by it before it speaks again.
+    for (const auto& [store, claims] : last_claims_) made.on_claims(store, claims);
     node_.has_news = true;
     wake(group.id);
   }
@@ -260,6 +262,7 @@ private:
 
   void lose(node_number other) {
     const auto store = node_.nodes.store_of(other);
+    last_claims_.erase(store);
     if (!is_ticking_ || !node_.nodes.hears(store)) return;
     node_.nodes.lose(other);
     for (auto& [id, one] : groups_) one.on_lost(store);
@@ -289,6 +292,7 @@ private:
       one.on_claims(store, *read->claims);
       if (one.leader() != before) publish();
     }
+    last_claims_[store] = std::move(*read->claims);
   }
 
   void on_copy(node_number from, const frame& what) {
@@ -430,6 +434,7 @@ private:
   std::map<group_id, group_replica> groups_;  // none is ever removed
   std::set<group_id> begun_, woken_;
   std::map<group_id, raft_note> early_asks_;
+  std::map<store_id, std::vector<leader_claim>> last_claims_;  // of the nodes that are heard
   bool is_serving_ = false, is_ticking_ = false, is_retired_ = false, has_failed_ = false,
        is_round_posted_ = false;
   // These go by the clock of `awake_time`.

@@ -46,6 +46,17 @@ TEST_CASE("the home of a new group has a lease at once, and every node knows the
   CHECK(at[3].groups->hears_majority(at.first));
 }
 
+TEST_CASE("a node that hears of a group after its leader has spoken knows that leader at once", "[groups]") {
+  group_world at{GENERATE(range(0U, 5U)), 2};
+  at.definitions.push_back({at.first, node_number{1}, 1, {at.hosts[1].self.store}, false});
+  at[1].groups->define(at.definitions);
+  at.run_for(ms{210});
+  REQUIRE(at.has_lease(1));
+  at[0].groups->define(at.definitions);
+  at.run_for(ms{1});
+  CHECK(at[0].groups->leader_of(at.first) == node_number{1});
+}
+
 TEST_CASE("idle groups keep their leases, share their frames, and write nothing", "[groups]") {
   group_world at{1, 3};
   for (std::size_t i = 0; i < 12; ++i) at.found({i % 3, (i + 1) % 3, (i + 2) % 3});
