@@ -366,6 +366,7 @@ struct write_batch {
 struct write_topology {
   std::shared_ptr<vhost_port> from;
   std::vector<topology_change> changes;
+  std::vector<mailbox_id> erased_later{};  // see `topology_write`
 };
 struct write_access {
   std::shared_ptr<access_port> from;

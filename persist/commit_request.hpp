@@ -31,6 +31,8 @@ struct mailbox_write {
 struct topology_write {
   std::string vhost;
   std::span<const topology_change> changes;
+  // In order: mailboxes that are removed here, and whose messages stay until a later batch erases them.
+  std::span<const mailbox_id> erased_later{};
 };
 
 // Some parts of a message that is larger than a commit should be, ahead of the message: see put_parts.

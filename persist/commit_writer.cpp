@@ -6,6 +6,7 @@
 #include "persist/record.hpp"
 #include "persist/replica_tables.hpp"
 
+#include <algorithm>
 #include <variant>
 #include <vector>
 
@@ -31,6 +32,7 @@ result<void> commit_writer::write(const commit_request& request) {
 // --- definitions ------------------------------------------------------------------------------------------------
 
 result<void> commit_writer::write_topology(const topology_write& write) {
+  erased_later_ = write.erased_later;
   for (const auto& change : write.changes) {
     const auto written = std::visit([&](const auto& c) { return write_change(write.vhost, c); }, change);
     if (!written) return written;
@@ -60,7 +62,7 @@ result<void> commit_writer::write_change(const std::string& vhost, const exchang
   if (exchange.id.value == 0) return {};  // it keeps nothing in the store
   if (auto r = tables_.receipts.erase(txn_, exchange.id); !r) return r;
   erasures_.add_exchange(exchange.id);
-  return erasures_.add_mailbox(txn_, exchange.id);
+  return erase_removed(exchange.id);
 }
 
 result<void> commit_writer::write_change(const std::string& vhost, const queue_added& change) {
@@ -85,7 +87,12 @@ result<void> commit_writer::write_change(const std::string&, const queue_removed
   if (standing->group != group_id{}) return {};
   if (change.into_bin) return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
   if (auto r = tables_.bin.erase(txn_, queue.id); !r) return r;
-  return erasures_.add_mailbox(txn_, queue.id);
+  return erase_removed(queue.id);
+}
+
+result<void> commit_writer::erase_removed(mailbox_id mailbox) {
+  if (std::binary_search(erased_later_.begin(), erased_later_.end(), mailbox)) return {};
+  return erasures_.add_mailbox(txn_, mailbox);
 }
 
 result<void> commit_writer::write_change(const std::string& vhost, const binding_added& change) {

@@ -37,6 +37,7 @@ private:
   result<void> write_change(const std::string& vhost, const queue_removed& change);
   result<void> write_change(const std::string& vhost, const binding_added& change);
   result<void> write_change(const std::string& vhost, const binding_removed& change);
+  result<void> erase_removed(mailbox_id mailbox);
   result<void> put_definition(table_id table, std::span<const std::byte> key, std::uint64_t id,
                               std::span<const std::byte> bytes);
   result<void> write_parts(std::span<const part_write> parts);
@@ -54,6 +55,7 @@ private:
   const store_tables& tables_;
   pending_erasures& erasures_;
   std::size_t erased_max_;
+  std::span<const mailbox_id> erased_later_;  // of the topology that is being written
   const std::function<void(std::string_view)>& at_point_;
 };
 

@@ -239,7 +239,7 @@ private:
     }
     std::vector<store::topology_write> topologies;
     topologies.reserve(topologies_.size());
-    for (const auto& t : topologies_) topologies.push_back({t.from->name(), t.changes});
+    for (const auto& t : topologies_) topologies.push_back({t.from->name(), t.changes, t.erased_later});
     access_records_.clear();
     for (auto& a : accesses_) {
       access_records_.insert(access_records_.end(), std::make_move_iterator(a.records.begin()),

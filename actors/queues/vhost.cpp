@@ -6,6 +6,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/alternate_exchanges.hpp"
 #include "actors/queues/exchange_histories.hpp"
+#include "actors/queues/late_erasure.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/succession.hpp"
@@ -77,6 +78,7 @@ struct topology_step {
   // Those who hear of it when the copy is published.
   std::vector<pending_answer> answers;
   std::vector<std::shared_ptr<queue_port>> removed;
+  std::vector<mailbox_id> erased_later;  // see late_erasure.hpp
   std::vector<std::function<void()>> finished;
   std::vector<importing_ptr> imported;
   std::map<connection_id, names> owned;  // exclusive queues that this step declares
@@ -193,7 +195,7 @@ private:
   }
 
   [[nodiscard]] topology_step copy() const override {
-    return {{}, *port_->snapshot(), {}, {}, {}, {}, {}, {}};
+    return {{}, *port_->snapshot(), {}, {}, {}, {}, {}, {}, {}};
   }
   [[nodiscard]] bool has_room(const topology_step& step) const override {
     return step.requests.size() < step_size_max && step.changes.size() < step_size_max;
@@ -206,7 +208,8 @@ private:
     if (std::none_of(step.changes.begin(), step.changes.end(),
                      [this](const auto& c) { return needs_writing(c); }))
       return false;
-    node_.to_committer(write_topology{port_->shared_from_this(), step.changes});
+    step_->erased_later = read_while_removed(step.changes, *port_->snapshot());
+    node_.to_committer(write_topology{port_->shared_from_this(), step.changes, step_->erased_later});
     return true;
   }
 
@@ -449,7 +452,13 @@ private:
   void answer(topology_step& s) override {
     const auto published = port_->snapshot();
     if (to_look_at_.empty()) applying_.clear();
-    for (const auto& queue : s.removed) queue->post(queue_removed_now{queue});
+    for (const auto& queue : s.removed) {
+      if (std::binary_search(s.erased_later.begin(), s.erased_later.end(), queue->id)) {
+        remove_then_erase(queue);
+      } else {
+        queue->post(queue_removed_now{queue});
+      }
+    }
     for (const auto& finished : s.finished) finished();
     for (const auto& import : s.imported) answer(*import);
     for (auto& a : s.answers) {
