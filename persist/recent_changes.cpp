@@ -2,28 +2,54 @@
 
 #include "persist/message_record.hpp"
 
+#include <algorithm>
+
 namespace posthorn {
+
+std::size_t recent_changes::changes::index_of(sequence at) const noexcept {
+  if (messages.empty() || messages.back().at < at) return messages.size();
+  std::size_t low = 0, high = messages.size() - 1;
+  while (low < high) {
+    const auto middle = (low + high) / 2;
+    if (messages[middle].at < at) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return low;
+}
 
 void recent_changes::add(mailbox_id mailbox, const journal_batch& batch) {
   auto& its = mailboxes_[mailbox];
+  if (!its.empty()) --mailbox_count_;
   for (const auto& a : batch.appends) {
-    if (!its.messages.try_emplace(a.at, a).second) continue;
+    const auto index = its.index_of(a.at);
+    if (index == its.messages.size() || its.messages[index].at != a.at) {
+      its.messages.insert(index, a);
+    } else if (!its.messages[index].message) {
+      its.messages[index] = a;
+    } else {
+      continue;
+    }
     size_ += a.message->bytes().size();
     growth_ += growth_of(*a.message);
   }
   for (const auto& range : batch.erasures) erase(its, range);
-  if (its.messages.empty() && its.erasures.empty()) mailboxes_.erase(mailbox);
+  if (!its.empty()) ++mailbox_count_;
 }
 
 void recent_changes::erase(changes& its, sequence_range range) {
   std::uint64_t here = 0;
-  auto at = its.messages.lower_bound(range.first);
-  while (at != its.messages.end() && at->first <= range.last) {
-    size_ -= at->second.message->bytes().size();
-    growth_ -= growth_of(*at->second.message);
-    at = its.messages.erase(at);
+  auto& all = its.messages;
+  for (auto index = its.index_of(range.first); index < all.size() && all[index].at <= range.last; ++index) {
+    const auto gone = std::move(all[index].message);
+    if (!gone) continue;
+    size_ -= gone->bytes().size();
+    growth_ -= growth_of(*gone);
     ++here;
   }
+  while (!all.empty() && !all.front().message) all.pop_front();
   if (here == range.last.value - range.first.value + 1) return;  // the tables have none of them
   if (!its.erasures.empty() && its.erasures.back().last.value + 1 == range.first.value) {
     its.erasures.back().last = range.last;
@@ -34,19 +60,20 @@ void recent_changes::erase(changes& its, sequence_range range) {
 
 void recent_changes::clear() noexcept {
   mailboxes_.clear();
-  size_ = 0;
+  mailbox_count_ = size_ = 0;
   growth_ = 0;
 }
 
 std::vector<std::pair<mailbox_id, journal_batch>> recent_changes::batches() const {
-  std::vector<std::pair<mailbox_id, journal_batch>> out;
-  out.reserve(mailboxes_.size());
+  std::vector<mailbox_id> ids;
   for (const auto& [mailbox, its] : mailboxes_) {
-    auto& batch = out.emplace_back(mailbox, journal_batch{}).second;
-    batch.appends.reserve(its.messages.size());
-    for (const auto& [at, message] : its.messages) batch.appends.push_back(message);
-    batch.erasures = its.erasures;
+    if (!its.empty()) ids.push_back(mailbox);
   }
+  std::sort(ids.begin(), ids.end());
+  std::vector<std::pair<mailbox_id, journal_batch>> out;
+  out.reserve(ids.size());
+  for (const auto id : ids)
+    out.emplace_back(id, journal_batch{messages(id, {{0}, {UINT64_MAX}}, SIZE_MAX), erasures(id)});
   return out;
 }
 
@@ -56,9 +83,9 @@ std::vector<journal_append> recent_changes::messages(mailbox_id mailbox, sequenc
   const auto found = mailboxes_.find(mailbox);
   if (found == mailboxes_.end()) return out;
   const auto& all = found->second.messages;
-  for (auto at = all.lower_bound(where.first);
-       at != all.end() && at->first <= where.last && out.size() < count_max; ++at) {
-    out.push_back(at->second);
+  for (auto index = found->second.index_of(where.first);
+       index < all.size() && all[index].at <= where.last && out.size() < count_max; ++index) {
+    if (all[index].message) out.push_back(all[index]);
   }
   return out;
 }

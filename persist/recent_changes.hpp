@@ -6,10 +6,11 @@
 
 #include "mailbox/ids.hpp"
 #include "mailbox/mailbox_effects.hpp"
+#include "mailbox/ring.hpp"
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -19,15 +20,18 @@ class recent_changes {
 public:
   // Appends and erasures of one mailbox, the next ones that became durable.
   void add(mailbox_id mailbox, const journal_batch& batch);
+  // Also gives back the memory of mailboxes that have nothing left.
   void clear() noexcept;
 
-  [[nodiscard]] bool empty() const noexcept { return mailboxes_.empty(); }
+  [[nodiscard]] bool empty() const noexcept { return mailbox_count_ == 0; }
+  // Counts those that have something left.
+  [[nodiscard]] std::size_t mailbox_count() const noexcept { return mailbox_count_; }
   // Octets of the messages.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
   // How much larger the tables may become by them: see growth_of.
   [[nodiscard]] std::uint64_t growth() const noexcept { return growth_; }
 
-  // One for each mailbox.
+  // One for each mailbox, in the order of their ids.
   [[nodiscard]] std::vector<std::pair<mailbox_id, journal_batch>> batches() const;
   // Up to `count_max` messages of a mailbox, in order.
   [[nodiscard]] std::vector<journal_append> messages(mailbox_id mailbox, sequence_range where,
@@ -37,14 +41,18 @@ public:
 
 private:
   struct changes {
-    std::map<sequence, journal_append> messages;
+    ring<journal_append> messages;  // in order; behind the first, those that are erased have no envelope
     std::vector<sequence_range> erasures;
+
+    [[nodiscard]] bool empty() const noexcept { return messages.empty() && erasures.empty(); }
+    // The index of the first message that is not before this one.
+    [[nodiscard]] std::size_t index_of(sequence at) const noexcept;
   };
 
   void erase(changes& its, sequence_range range);
 
-  std::map<mailbox_id, changes> mailboxes_;
-  std::size_t size_ = 0;
+  std::unordered_map<mailbox_id, changes> mailboxes_;
+  std::size_t mailbox_count_ = 0, size_ = 0;
   std::uint64_t growth_ = 0;
 };
 

@@ -21,6 +21,11 @@ constexpr std::uint64_t log_size_min = std::uint64_t{256} << 10;
 constexpr std::size_t logged_size_max = std::size_t{256} << 10, logged_count_max = 512;
 // So much may wait for the tables, in octets of messages. It is what one commit then has to do more.
 constexpr std::size_t recent_size_max = std::size_t{1} << 20;
+// In the tables, each mailbox of a commit costs a page of its own. So a commit of many goes into the log whatever its size, as
+// long as they have less than a page each; and more of that may wait, so that most of it is acknowledged meanwhile (ADR 10).
+constexpr std::size_t spread_count_min = 16, spread_size_each = 4096;
+constexpr std::size_t recent_spread_min = 512, recent_spread_size_max = std::size_t{4} << 20;
+constexpr std::size_t recent_mailbox_count_max = 16'384;
 
 // A small part of the disk and of the map.
 std::uint64_t log_size_for(const store_settings& settings) {
@@ -33,11 +38,14 @@ std::uint64_t log_size_for(const store_settings& settings) {
   return size < log_size_min ? 0 : size;
 }
 
-// Whether the log knows all that the request has, and it is small.
-bool is_for_log(const commit_request& request) {
+// Whether the log knows all that the request has, and it costs less there than in the tables.
+bool is_for_log(const commit_request& request, const recent_changes& recent) {
   if (!request.topologies.empty() || !request.events.empty() || !request.parts.empty() ||
       !request.access.empty())
     return false;
+  const bool is_spread = request.mailboxes.size() >= spread_count_min;
+  const auto size_max =
+      std::max(logged_size_max, is_spread ? request.mailboxes.size() * spread_size_each : 0);
   std::size_t size = 0, count = 0;
   for (const auto& m : request.mailboxes) {
     if (m.batch == nullptr || m.with != nullptr || m.parts_are_there || m.without_appends ||
@@ -45,16 +53,18 @@ bool is_for_log(const commit_request& request) {
       return false;
     }
     count += m.batch->appends.size() + m.batch->erasures.size();
-    if (count > logged_count_max) return false;
+    if (count > logged_count_max && !is_spread) return false;
     for (const auto& a : m.batch->appends) {
       size += a.message->bytes().size();
-      if (a.transient || size > logged_size_max) return false;
+      if (a.transient || size > size_max) return false;
     }
     for (const auto& range : m.batch->erasures) {
       if (range.last.value - range.first.value >= wide_erasure_min) return false;
     }
   }
-  return true;
+  const bool waits_spread = is_spread || recent.mailbox_count() >= recent_spread_min;
+  return recent.size() <= (waits_spread ? recent_spread_size_max : recent_size_max) &&
+         recent.mailbox_count() <= recent_mailbox_count_max;
 }
 
 // No two are ever the same, also not in a store that went on from a copy.
@@ -116,7 +126,7 @@ result<void> store::open_log() {
 }
 
 bool store::write_into_log(const commit_request& request) {
-  if (!log_.is_open() || !is_for_log(request) || recent_.size() > recent_size_max) return false;
+  if (!log_.is_open() || !is_for_log(request, recent_)) return false;
   const bool is_written = log_.write(request.mailboxes, settings_.at_point);
   const std::lock_guard guard{recent_mutex_};
   if (!is_written) {
@@ -149,8 +159,10 @@ log_figures store::figures_of_log() const {
 }
 
 result<void> store::empty_log() {
-  if (log_.empty() || recent_.empty()) return {};
-  return commit_within({}, {});
+  if (!log_.empty() && !recent_.empty()) return commit_within({}, {});
+  const std::lock_guard guard{recent_mutex_};
+  if (recent_.empty()) recent_.clear();
+  return {};
 }
 
 }  // namespace posthorn

@@ -26,6 +26,20 @@ void batch_writer::write(journal_batch batch, outgoing with) {
   port_.origin->node.reached("batch.sent");
 }
 
+void batch_writer::write_unawaited(journal_batch batch) {
+  is_unawaited_ = true;
+  port_.answer = queue_port::answer_state::not_awaited;
+  write(std::move(batch));
+}
+
+bool batch_writer::await_answer() noexcept {
+  if (!std::exchange(is_unawaited_, false)) return false;
+  if (port_.answer.exchange(queue_port::answer_state::awaited) != queue_port::answer_state::written)
+    return false;
+  is_writing_ = false;
+  return true;
+}
+
 bool batch_writer::on_written() {
   if (!std::exchange(is_writing_, false)) return false;
   under_way_.reset();

@@ -5,6 +5,9 @@
 //                      |------on_unwritten, try_later--> waiting --on_tick--> free
 //                      |------on_lead_lost--> the actor ends for good, and its port answers nobody
 //
+// A batch may be written without waiting for it. If it succeeds before `await_answer`, no message says so: with many queues, that
+// spares one of the four times that a message wakes its queue.
+//
 // Only its owner knows the messages in a batch, and what an answer means for them.
 //
 // Ownership   a part of the mailbox's logic; it outlives the actor, as that does.
@@ -40,6 +43,10 @@ public:
   [[nodiscard]] batch_limits batch_max() const noexcept { return journal().batch_max(); }
   // `with` is what goes to other mailboxes in the same transaction.
   void write(journal_batch batch, outgoing with = {});
+  // Nothing waits for this batch until the next call of `await_answer`.
+  void write_unawaited(journal_batch batch);
+  // True: the unawaited batch is written by now, and no answer will come. Otherwise any batch under way is answered as ever.
+  [[nodiscard]] bool await_answer() noexcept;
 
   // The journal's answers. False: no batch is under way, and there is nothing to do.
   [[nodiscard]] bool on_written();
@@ -67,7 +74,7 @@ private:
   queue_port& port_;
   worker_actor::pointer self_ = nullptr;  // the actor of now
   std::shared_ptr<outgoing> under_way_;   // went with the batch under way; the journal reads it
-  bool is_writing_ = false, is_waiting_ = false, is_finishing_ = false;
+  bool is_writing_ = false, is_waiting_ = false, is_finishing_ = false, is_unawaited_ = false;
 };
 
 }  // namespace posthorn

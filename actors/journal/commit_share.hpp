@@ -57,6 +57,8 @@ public:
     return answer::wait;
   }
 
+  [[nodiscard]] bool has_room_for_small() const noexcept { return small_ + batch_work <= work_max; }
+
 private:
   void pass(mailbox_id mailbox, bool ordered) {
     passed_.insert(mailbox.value);

@@ -8,10 +8,13 @@
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/run_here.hpp"
+#include "actors/runtime/woken_together.hpp"
 #include "persist/replica_writer.hpp"
 
 #include <algorithm>
 #include <chrono>
+#include <deque>
+#include <iterator>
 #include <thread>
 
 namespace posthorn {
@@ -170,18 +173,21 @@ private:
         std::count_if(batches_.begin(), batches_.end(), [](const waiting& w) { return w.is_large(); });
     const auto small = static_cast<std::ptrdiff_t>(batches_.size()) - large;
     if (large == 0 || (small == 0 && topologies_.empty()) || std::exchange(large_waited_, true)) {
-      return choose(commit_share::large_ones::go);
+      return choose(commit_share::large_ones::go, large);
     }
-    choose(commit_share::large_ones::wait);
+    choose(commit_share::large_ones::wait, 0);
     // Small ones may stand behind large ones, for the sake of an order.
-    if (writing_.empty() && topologies_.empty()) choose(commit_share::large_ones::go);
+    if (writing_.empty() && topologies_.empty()) choose(commit_share::large_ones::go, large);
   }
 
-  void choose(commit_share::large_ones what) {
+  // Thousands may wait, so those are not touched that stand behind the last one that could go.
+  void choose(commit_share::large_ones what, std::ptrdiff_t large_count) {
     if (what == commit_share::large_ones::go) large_waited_ = false;
     commit_share share{what};
     std::vector<waiting> left;
-    for (auto& w : batches_) {
+    for (; !batches_.empty() && (large_count > 0 || share.has_room_for_small()); batches_.pop_front()) {
+      auto& w = batches_.front();
+      large_count -= w.is_large() ? 1 : 0;
       const bool ordered = w.batch.with || !w.batch.from;
       switch (share.offer(w.batch.mailbox, w.work, ordered, w.parts_done < w.parts)) {
         case commit_share::answer::whole: writing_.push_back(std::move(w)); break;
@@ -189,7 +195,11 @@ private:
         case commit_share::answer::wait: left.push_back(std::move(w)); break;
       }
     }
-    batches_ = std::move(left);
+    put_in_front(std::move(left));
+  }
+
+  void put_in_front(std::vector<waiting> older) {
+    std::move(older.rbegin(), older.rend(), std::front_inserter(batches_));
   }
 
   // The next parts of its messages are in this commit. Until the last commit, which has the messages themselves, none of
@@ -213,14 +223,14 @@ private:
   // Messages of which parts were written, while their batches are not whole: these parts have to go again.
   std::vector<std::pair<mailbox_id, sequence>> unfinished() const {
     std::vector<std::pair<mailbox_id, sequence>> out;
-    for (const auto* list : {&batches_, &writing_}) {
-      for (const auto& w : *list) {
-        if (w.parts_done == 0) continue;
-        each_message(w.batch, [&](mailbox_id mailbox, sequence at, const envelope& message) {
-          if (part_count(message) != 0) out.emplace_back(mailbox, at);
-        });
-      }
-    }
+    const auto add = [&](const waiting& w) {
+      if (w.parts_done == 0) return;
+      each_message(w.batch, [&](mailbox_id mailbox, sequence at, const envelope& message) {
+        if (part_count(message) != 0) out.emplace_back(mailbox, at);
+      });
+    };
+    std::for_each(batches_.begin(), batches_.end(), add);
+    std::for_each(writing_.begin(), writing_.end(), add);
     return out;
   }
 
@@ -285,10 +295,7 @@ private:
     parts_.clear();
     const bool has_more = !batches_.empty();
     no_room_ = no_room_ && !has_more;
-    // They stay in front of the batches that came later.
-    again_.insert(again_.end(), std::make_move_iterator(batches_.begin()),
-                  std::make_move_iterator(batches_.end()));
-    batches_ = std::exchange(again_, {});
+    put_in_front(std::exchange(again_, {}));
     erase_pending_later();
     // A batch that found no room is tried again with whatever comes next, or in a while.
     if (has_more && !std::exchange(deferred_, true)) {
@@ -364,6 +371,7 @@ private:
   void answer_written() {
     node_.counters.commits->inc();
     const run_here mailboxes{node_.system, last_work_ <= brief_work_max * writing_.size()};
+    const woken_together others;
     for (auto& w : writing_) answer(w.batch);
     for (const auto& t : topologies_) t.from->post(topology_written{});
     for (const auto& a : accesses_) a.from->post(access_written{});
@@ -388,7 +396,7 @@ private:
       for (const auto& a : b.batch.appends) bytes += static_cast<std::int64_t>(a.message->bytes().size());
       node_.counters.bytes_written->inc(bytes);
       node_.counters.messages_written->inc(static_cast<std::int64_t>(b.batch.appends.size()));
-      if (!node_.faults.confirm_before_commit && b.from) b.from->post(journal_written{});
+      if (!node_.faults.confirm_before_commit && b.from) b.from->tell_written();
     }
     if (b.when_written) b.when_written();
   }
@@ -455,7 +463,7 @@ private:
     }
     note_kept(is_kept);
     // A batch that was begun in parts goes back as a whole.
-    std::vector<waiting> left;
+    std::deque<waiting> left;
     for (auto& w : batches_) {
       if (w.parts_done != 0) {
         give_back(std::move(w.batch));
@@ -565,7 +573,7 @@ private:
   worker_actor::pointer self_ = nullptr;  // the actor of now
   node_context& node_;
 
-  std::vector<waiting> batches_;   // the oldest first
+  std::deque<waiting> batches_;    // the oldest first
   std::vector<waiting> writing_;   // in the commit of now
   std::vector<waiting> again_;     // found no room, and nobody waits for an answer
   std::vector<part_write> parts_;  // in the commit of now; their batches go on waiting

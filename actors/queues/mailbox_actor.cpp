@@ -223,7 +223,16 @@ void mailbox_actor::write() {
     records_->add_to(with, box_.settled_by_batch());
   if (repairs_) [[unlikely]]
     repairs_->on_batch_taken();
+  if (with.empty() && needs_no_answer(batch)) return writer_.write_unawaited(std::move(batch));
   writer_.write(std::move(batch), std::move(with));
+}
+
+// The batch only erases what consumers have acknowledged, and the queue has nothing else to do.
+bool mailbox_actor::needs_no_answer(const journal_batch& batch) const noexcept {
+  return batch.appends.empty() && !batch.moves && batch.counts.empty() && !box_.has_unsent() &&
+         !box_.waits_for_memory() && purges_.empty() && unsettled_.empty() && noted_.empty() &&
+         next_.empty() && !records_ && !repairs_ && !writer_.is_finishing() && port_.path.empty() &&
+         port_.retires == queue_port::retirement::none;
 }
 
 void mailbox_actor::handle(journal_written&) {
@@ -286,6 +295,7 @@ void mailbox_actor::finish() {
 // --- the steps of `run` -----------------------------------------------------------------------------------------
 
 void mailbox_actor::run(std::int64_t now) {
+  if (writer_.await_answer()) box_.on_committed(fx());
   if (repairs_) [[unlikely]]
     repairs_->go_on(fx());
   dispatch(now);

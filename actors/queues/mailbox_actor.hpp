@@ -166,6 +166,7 @@ private:
     if (noted_.release(fx(), batch)) hand_over();
   }
   [[nodiscard]] bool lingers();
+  [[nodiscard]] bool needs_no_answer(const journal_batch& batch) const noexcept;
   void forget_everything();
   void answer_purges();
   void finish();

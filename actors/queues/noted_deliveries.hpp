@@ -25,6 +25,7 @@ public:
   // Back into the mailbox: the consumer, or all of them, never got these, and is not to blame.
   void give_back(consumer_id consumer, mailbox& box);
   void give_all_back(mailbox& box);
+  [[nodiscard]] bool empty() const noexcept { return waiting_.empty(); }
   // The mailbox is gone.
   void clear() { waiting_.clear(); }
 

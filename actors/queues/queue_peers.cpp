@@ -1,5 +1,7 @@
 #include "actors/queues/queue_peers.hpp"
 
+#include <boost/container/small_vector.hpp>
+
 #include <algorithm>
 #include <utility>
 
@@ -98,7 +100,8 @@ void queue_peers::clear() {
 }
 
 void queue_peers::send(worker_actor::pointer self, effects& out, queue_figures* figures) {
-  std::vector<peer*> touched;
+  if (out.deliveries.empty() && out.settlements.empty()) return;
+  boost::container::small_vector<peer*, 8> touched;
   const auto touch = [&](peer& p) {
     if (p.deliveries.empty() && p.settlements.empty()) touched.push_back(&p);
   };

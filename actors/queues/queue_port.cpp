@@ -90,6 +90,11 @@ void queue_port::post(queue_message message) {
   if (!elsewhere || unreachable) std::visit(removed_queue{described, unreachable}, message);
 }
 
+void queue_port::tell_written() {
+  auto expected = answer_state::not_awaited;
+  if (!answer.compare_exchange_strong(expected, answer_state::written)) post(journal_written{});
+}
+
 std::optional<node_number> queue_port::home() const {
   if (!is_proxy()) return origin->node.number;
   return is_replicated() ? origin->node.groups->leader_of(group) : remote_home;

@@ -106,6 +106,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
 
   // Any thread.
   void post(queue_message message);
+  // The node's journal answers a batch by this. If nothing waits for the answer, it stays in `answer` and wakes nobody.
+  void tell_written();
   // A sequence for a message that another actor will store here. Nothing: the mailbox is closed.
   [[nodiscard]] std::optional<sequence> reserve();
   // Messages have come for which sequences were reserved. By its actor.
@@ -129,6 +131,14 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
 
   // False: there is nothing to do yet, and it has no actor. Changes once, by the first message.
   std::atomic<bool> is_wanted{true};
+
+  // The state of the answer to the batch under way: actors/journal/batch_writer.hpp.
+  enum class answer_state : std::uint8_t { awaited, not_awaited, written };
+  std::atomic<answer_state> answer{answer_state::awaited};
+
+  // The figures of a queue count its messages only if they are `known`: actors/queues/unread_queues.hpp.
+  enum class content_state : std::uint8_t { known, unread, damaged };
+  std::atomic<content_state> content{content_state::known};
 
   // fixed after construction
   std::unique_ptr<const queue_origin> origin;  // what its actor begins with; null in a forwarding port

@@ -11,6 +11,7 @@
 
 #include "actors/runtime/own_actors.hpp"
 #include "actors/runtime/run_here.hpp"
+#include "actors/runtime/woken_together.hpp"
 #include "mailbox/ring.hpp"
 
 #include <caf/policy/unprofiled.hpp>
@@ -55,8 +56,17 @@ public:
     two_lines<caf::resumable*> waiting;
     std::condition_variable changed;
   };
-  struct coordinator_data {
+  struct coordinator_data final : job_line {
     explicit coordinator_data(caf::scheduler::abstract_coordinator*) {}
+    void add_all(std::span<caf::resumable* const> jobs) override {
+      {
+        const std::lock_guard guard{lock};
+        for (auto* job : jobs) of_node.waiting.push(job, true);
+      }
+      if (jobs.size() == 1) return of_node.changed.notify_one();
+      of_node.changed.notify_all();
+    }
+
     side of_node, of_program;
     std::mutex lock;
   };
@@ -70,7 +80,7 @@ public:
     // A single thread serves all.
     auto& of_program = self->num_workers() > 1 ? shared.of_program : shared.of_node;
     if (is_of_queue(*job)) {
-      if (!run_here::take(job)) add(shared, shared.of_node, job, true);
+      if (!run_here::take(job) && !woken_together::take(shared, job)) add(shared, shared.of_node, job, true);
     } else if (is_of_durable_actor(*job)) {
       add(shared, of_program, job, true);
     } else {

@@ -213,4 +213,19 @@ TEST_CASE("without room for a log, the tables take everything", "[log]") {
   CHECK(bodies(**s, one) == strings{"a"});
 }
 
+TEST_CASE("a commit that is spread over many mailboxes goes into the log, and the same for one does not",
+          "[persist]") {
+  scratch_directory directory;
+  const auto s = store_with_messages(directory, 0, small_map, small_log);
+  const std::uint64_t mailbox_count = GENERATE(1U, 100U);
+  std::vector<journal_batch> batches(mailbox_count);
+  for (std::uint64_t n = 0; n < 1000; ++n)
+    batches[n % mailbox_count].appends.push_back(append(n + 1, "body"));
+  std::vector<mailbox_write> writes;
+  for (auto& batch : batches) writes.push_back({{writes.size() + 1}, &batch});
+  REQUIRE(s->commit({.mailboxes = writes}));
+  CHECK(s->figures_of_log().commits == (mailbox_count == 1 ? 0 : 1));
+  CHECK(bodies(*s, one).size() == 1000 / mailbox_count);
+}
+
 }  // namespace commit_log_test
