@@ -1,6 +1,6 @@
 // A connection's socket: input that was not decoded yet, output that has not left, and what the passing of time does to both.
 //
-// It knows no frames but the heartbeat. Handlers are called on the connection's thread, and keep the connection alive.
+// Of frames it knows only the size, and the heartbeat. Handlers are called on the connection's thread, and keep the connection alive.
 //
 // Owns      the transport, with TLS or without, both buffers, and one timer.
 // Threads   its connection's.
@@ -14,6 +14,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -71,21 +72,13 @@ public:
   // The rest is kept: the begin of a frame, all that waits for an answer, or the rest of a turn.
   template <class Decode>
   void take_input(bytes chunk, Decode&& decode) {
-    if (input_.empty()) {
-      const std::size_t used = decode(chunk);
-      if (used < chunk.size())
-        input_.assign(reinterpret_cast<const char*>(chunk.data()) + used, chunk.size() - used);
-      return;
+    // Only the frame that the last chunk has cut is put together here. What follows it is decoded where it lies.
+    if (const auto missing = missing_of_frame(); missing != 0 && missing < chunk.size()) {
+      take_more(chunk.first(missing), decode);
+      chunk = chunk.subspan(missing);
+      if (!input_.empty()) return keep(chunk);
     }
-    if (!chunk.empty()) {
-      input_.erase(0, std::exchange(input_used_, 0));
-      input_.append(reinterpret_cast<const char*>(chunk.data()), chunk.size());
-    }
-    input_used_ += decode(std::as_bytes(std::span{input_}).subspan(input_used_));
-    if (input_used_ == input_.size()) {
-      input_.clear();
-      input_used_ = 0;
-    }
+    take_more(chunk, decode);
   }
   [[nodiscard]] bool has_input() const noexcept { return !input_.empty(); }
 
@@ -138,6 +131,30 @@ public:
 
 private:
   static constexpr std::size_t output_max = std::size_t{1} << 20;
+
+  template <class Decode>
+  void take_more(bytes chunk, Decode& decode) {
+    if (input_.empty()) return keep(chunk.subspan(decode(chunk)));
+    keep(chunk);
+    input_used_ += decode(std::as_bytes(std::span{input_}).subspan(input_used_));
+    if (input_used_ == input_.size()) {
+      input_.clear();
+      input_used_ = 0;
+    }
+  }
+  void keep(bytes more) {
+    if (more.empty()) return;
+    input_.erase(0, std::exchange(input_used_, 0));
+    input_.append(reinterpret_cast<const char*>(more.data()), more.size());
+  }
+  // 0: the input is not the begin of one frame with its size.
+  [[nodiscard]] std::size_t missing_of_frame() const noexcept {
+    const auto size = input_.size() - input_used_;
+    if (size < frame_header_size) return 0;
+    const auto begin = std::as_bytes(std::span{input_}).subspan(input_used_);
+    const auto whole = frame_overhead + big_endian::load<std::uint32_t>(&begin[3]);
+    return whole - std::min(whole, size);
+  }
 
   net::transport transport_;
   boost::asio::steady_timer timer_;

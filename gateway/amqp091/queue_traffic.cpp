@@ -1,5 +1,7 @@
 #include "gateway/amqp091/queue_traffic.hpp"
 
+#include "actors/runtime/woken_together.hpp"
+
 #include <algorithm>
 
 namespace posthorn::amqp091 {
@@ -123,7 +125,7 @@ void queue_traffic::return_unsent(const delivery& d) {
 // --- sending ------------------------------------------------------------------------------------------------------
 
 queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
-  const auto [found, added] = parcel_index_.try_emplace(port_key(*queue), parcel_count_);
+  const auto [found, added] = parcel_index_.try_emplace(port_key(*queue).value, parcel_count_);
   if (!added) return parcels_[found->second];
   if (parcel_count_ == parcels_.size()) parcels_.emplace_back();
   auto& p = parcels_[parcel_count_++];
@@ -133,6 +135,7 @@ queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
 
 void queue_traffic::send() {
   if (parcel_count_ == 0) return;
+  const woken_together queues;
   std::vector<proxied_message> for_others;
   const auto post = [&](queue_port& queue, auto& message) {
     if (!queue.is_proxy()) return queue.post(std::exchange(message, {}));

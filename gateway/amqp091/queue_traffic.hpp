@@ -9,7 +9,7 @@
 //
 // Ownership   a channel's part (`channel_traffic`) is owned by the channel, and known here from `open` to `close`.
 // Threads     plain values, of one connection's thread.
-// Limits      `in_flight_max` bytes of publishes that are not settled: the caller takes no more while `is_full`.
+// Limits      `in_flight_max` bytes of publishes that are not settled, and one large one: the caller takes no more while `is_full`.
 //             Deliveries: a queue sends a consumer no more than the credit that it was granted.
 #pragma once
 
@@ -20,6 +20,8 @@
 #include "gateway/amqp091/ledgers.hpp"
 #include "mailbox/envelope.hpp"
 #include "mailbox/topology.hpp"
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -104,7 +106,8 @@ public:
     const auto number = c.published.enter(static_cast<std::uint32_t>(queues.size()), size);
     if (queues.empty()) return number;
     in_flight_ += size;
-    if (in_flight_ > in_flight_max) is_full_ = true;
+    large_size_ = size > in_flight_max / 2 ? size : 0;
+    if (in_flight_ > in_flight_max + large_size_) is_full_ = true;
     const publisher_id from{(client_.value << 16) | c.incarnation};
     for (const auto& queue : queues) parcel_for(queue).publishes.messages.push_back({message, from, number});
     return number;
@@ -226,7 +229,7 @@ private:
   }
   parcel& find_parcel(const queue_ptr& queue);
   void look_for_room() noexcept {
-    if (is_full_ && in_flight_ <= in_flight_max / 2) is_full_ = false;
+    if (is_full_ && in_flight_ <= in_flight_max / 2 + large_size_) is_full_ = false;
   }
 
   // fixed after start
@@ -243,11 +246,13 @@ private:
 
   std::vector<parcel> parcels_;  // the first `parcel_count_` are filled; the others keep their memory
   std::size_t parcel_count_ = 0;
-  std::unordered_map<mailbox_id, std::size_t> parcel_index_;
-  std::size_t turns_gathered_ = 0;  // since parcels were sent
+  boost::unordered_flat_map<std::uint64_t, std::size_t> parcel_index_;  // by `port_key`
+  std::size_t turns_gathered_ = 0;                                      // since parcels were sent
 
   std::size_t in_flight_ = 0;          // bytes of publishes that some queue has not settled
   std::size_t in_flight_counted_ = 0;  // the part of them that the node's budget knows
+  // The last publish does not count if it would fill the room alone, so that the next one is read while it is written.
+  std::size_t large_size_ = 0;
   bool is_full_ = false;
 };
 

@@ -129,6 +129,23 @@ TEST_CASE("more than 16 MiB on their way are too much until half of it is settle
   CHECK_FALSE(traffic.is_full());
 }
 
+TEST_CASE("two large messages may be on their way at once, and no third", "[queue_traffic]") {
+  publish_budget budget;
+  queue_traffic traffic{connection_id{7}, {}, budget};
+  listening_queue queue{1};
+  channel_traffic c;
+  traffic.open(c);
+  const auto large = a_message(std::size_t{16} << 20);
+  traffic.publish(c, large, {queue.known_as});
+  CHECK_FALSE(traffic.is_full());
+  traffic.publish(c, large, {queue.known_as});
+  CHECK(traffic.is_full());
+  traffic.send();
+  const auto from = std::get<publish_batch>(queue.heard.front()).messages.front().from;
+  traffic.settle(settled{{{from, 1, 1}}}, [](channel_traffic&, std::uint64_t) {});
+  CHECK_FALSE(traffic.is_full());
+}
+
 TEST_CASE("answers to neighbours are one range, and an idle fetcher is forgotten", "[queue_traffic]") {
   publish_budget budget;
   queue_traffic traffic{connection_id{7}, {}, budget};
