@@ -60,6 +60,9 @@ Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
   --producers N --consumers N   Connections that publish (1), that consume (1)
   --channels N --threads N      Channels of each (1), threads for all (8)
   --queues N --queue-type TYPE  Durable queues (1); classic, quorum, ...
+  --queue-argument NAME=VALUE   A further argument of the queues; repeatable
+  --priorities N                Messages have N priorities in turn (0: none)
+  --reject-every N              Reject one of N deliveries for good (0: none)
   --exchange TYPE               direct, fanout, topic, headers (the default one)
   --keys N --fan-out N          Keys per queue (1), queues per message (1)
   --size BYTES                  1024; in turn 100,5000; at random 100-5000
@@ -111,6 +114,10 @@ std::string contradiction_in(const load_options& load) {
   if (std::uint64_t{load.queues} * load.keys > bindings_max / load.fan_out) {
     return "--queues times --keys times --fan-out must not be more than " + with_thousands(bindings_max);
   }
+  if (std::uint64_t{load.queues} * load.keys * load.priorities > bindings_max)
+    return "--queues times --keys times --priorities must not be more than " + with_thousands(bindings_max);
+  if (load.reject_every != 0 && load.is_auto_ack)
+    return "--reject-every needs acknowledgements: leave out --auto-ack";
   constexpr std::uint64_t memory_max = std::uint64_t{1} << 30U;
   const auto window = std::uint64_t{std::bit_ceil(load.confirm_window + 1)} * 32;
   if (load.confirm_window != 0 && window * load.channels * load.producers > memory_max) {
@@ -254,6 +261,13 @@ void add_bench(CLI::App& app, command_context& context) {
   number("--threads", load.threads, 1, 256);
   number("--queues", load.queues, 1, 1'000'000);
   command->add_option("--queue-type", load.queue_type);
+  const auto has_name = [](const std::string& text) {
+    const auto name_size = text.find('=');
+    return name_size >= 1 && name_size <= 255 ? "" : "expected NAME=VALUE, not " + text;
+  };
+  command->add_option("--queue-argument", load.queue_arguments)->check(has_name);
+  number("--priorities", load.priorities, 0, 256);
+  number("--reject-every", load.reject_every, 0, 1e9);
   command->add_option("--exchange", load.exchange_type)
       ->check(CLI::IsMember({"direct", "fanout", "topic", "headers"}));
   number("--keys", load.keys, 1, 1'000'000);

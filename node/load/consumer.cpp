@@ -147,7 +147,13 @@ result<std::uint64_t> consumer::take_deliveries(std::uint64_t count_max) {
     if (channel.body_left != 0) continue;
     ++count;
     if (stage_.options.is_auto_ack) continue;
+    if (const auto every = stage_.options.reject_every;
+        every != 0 && (consumed_ + count + index_) % every == 0) {
+      reject_last(number);
+      continue;
+    }
     has_unacknowledged_ = true;
+    channel.kept_tag = channel.tag;
     if (++channel.unacknowledged >= ack_every_) acknowledge(number);
   }
   return count;
@@ -166,9 +172,16 @@ void consumer::acknowledge(std::uint16_t number) {
   if (channel.unacknowledged == 0) return;
   channel.unacknowledged = 0;
   method::basic_ack ack;
-  ack.delivery_tag = channel.tag;
+  ack.delivery_tag = channel.kept_tag;
   ack.multiple = true;
   amqp::encode(number, ack, unsent_);
+}
+
+void consumer::reject_last(std::uint16_t number) {
+  method::basic_reject reject;
+  reject.delivery_tag = channels_[number - 1U].tag;
+  reject.requeue = false;
+  amqp::encode(number, reject, unsent_);
 }
 
 void consumer::acknowledge_all() {

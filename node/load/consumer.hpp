@@ -22,7 +22,8 @@ public:
 
 private:
   struct channel_state {
-    std::uint64_t tag = 0;  // of the last message
+    std::uint64_t tag = 0;       // of the last message
+    std::uint64_t kept_tag = 0;  // of the last one that was not rejected
     std::uint64_t body_left = 0;
     unsigned unacknowledged = 0;
     bool is_first_piece = false;
@@ -32,6 +33,7 @@ private:
   [[nodiscard]] result<std::uint64_t> take_deliveries(std::uint64_t count_max);
   void record_latency(std::span<const std::byte> body, std::uint64_t now);
   void acknowledge(std::uint16_t channel);
+  void reject_last(std::uint16_t number);
   void acknowledge_all();
   [[nodiscard]] std::uint64_t allowed() const noexcept;
 

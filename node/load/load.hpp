@@ -44,10 +44,13 @@ struct load_options {
   std::string exchange_type;  // empty: the default exchange
   unsigned fan_out = 1;       // queues that each message gets to; an exchange of type fanout reaches all
   unsigned keys = 1;          // routing keys per queue, each with a binding of its own
+  unsigned priorities = 0;    // messages have so many priorities in turn, from 0; 0: none
+  unsigned reject_every = 0;  // one of so many deliveries is rejected for good; 0: none is
   std::string queue_type;     // x-queue-type
-  std::string name = "posthorn-bench";  // what the queues' names begin with
-  bool keep = false;                    // use the queues as they are, and leave them
-  idle_options idle;                    // what there is besides, and does nothing
+  std::vector<std::string> queue_arguments;  // further ones, each NAME=VALUE
+  std::string name = "posthorn-bench";       // what the queues' names begin with
+  bool keep = false;                         // use the queues as they are, and leave them
+  idle_options idle;                         // what there is besides, and does nothing
 };
 
 struct load_counts {

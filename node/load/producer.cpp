@@ -24,6 +24,11 @@ constexpr std::uint16_t any_channel = 1;
 constexpr std::uint64_t messages_per_time = 16;
 constexpr std::size_t bytes_per_time = 4096;
 
+// A queue gets its messages with each key and priority in turn.
+unsigned kinds_of(const load_options& options) noexcept {
+  return options.keys * std::max(1U, options.priorities);
+}
+
 template <class Number>
 void store_big_endian(Number value, char* to) {
   for (std::size_t i = sizeof value; i-- > 0; value = static_cast<Number>(value >> 8U)) {
@@ -33,14 +38,15 @@ void store_big_endian(Number value, char* to) {
 
 }  // namespace
 
-message_heads::message_heads(const load_options& options) : keys_{options.keys} {
+message_heads::message_heads(const load_options& options) : keys_{kinds_of(options)} {
   const std::string exchange = exchange_name_of(options);
   heads_.reserve(std::size_t{options.queues} * keys_);
   for (unsigned queue = 0; queue < options.queues; ++queue) {
     for (unsigned key = 0; key < keys_; ++key) {
-      const std::string routing_key = routing_key_of(options, queue, key);
+      const std::string routing_key = routing_key_of(options, queue, key % options.keys);
       basic_properties properties;
       properties.delivery_mode = options.is_transient ? std::uint8_t{1} : std::uint8_t{2};
+      if (options.priorities != 0) properties.priority = static_cast<std::uint8_t>(key / options.keys);
       if (options.exchange_type == "headers") {
         properties.headers = field_table{{"queue", field_value::of_string(routing_key)}};
       }
@@ -216,7 +222,7 @@ void producer::append_one(std::uint64_t now) {
   channel_at_ = static_cast<std::uint16_t>(channel + 1 < stage_.options.channels ? channel + 1 : 0);
   if (++queue_at_ == queues_.size()) {
     queue_at_ = 0;
-    if (++key_at_ == stage_.options.keys) key_at_ = 0;
+    if (++key_at_ == kinds_of(stage_.options)) key_at_ = 0;
   }
   ++sent_;
 }

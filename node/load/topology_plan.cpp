@@ -2,6 +2,7 @@
 
 #include "mailbox/field_table.hpp"
 #include "node/load/load_stage.hpp"
+#include "node/load/number_list.hpp"
 #include "node/load/request_pipe.hpp"
 
 #include <algorithm>
@@ -35,8 +36,14 @@ unsigned copies_of(const load_options& options) {
   return options.exchange_type == "fanout" ? options.queues : options.fan_out;
 }
 
-std::string queue_arguments_of(std::string_view type) {
+std::string queue_arguments_of(std::string_view type, std::span<const std::string> others) {
   field_table arguments;
+  for (const auto& one : others) {
+    const auto name = one.substr(0, one.find('='));
+    const auto text = one.substr(std::min(one.size(), name.size() + 1));
+    const auto number = number_from<std::int64_t>(text);
+    arguments.add(name, number ? field_value::of_long(*number) : field_value::of_string(text));
+  }
   if (!type.empty()) arguments.add("x-queue-type", field_value::of_string(std::string{type}));
   return table_body(arguments);
 }
@@ -81,7 +88,7 @@ result<void> make_topology(const load_options& options) {
     request.durable = true;
     if (auto ok = pipe.add(request); !ok) return ok;
   }
-  const auto arguments = queue_arguments_of(options.queue_type);
+  const auto arguments = queue_arguments_of(options.queue_type, options.queue_arguments);
   for (unsigned i = 0; i < options.queues; ++i) {
     const std::string name = queue_name_of(options, i);
     if (auto ok = pipe.add(durable_queue(name, arguments)); !ok) return ok;

@@ -7,13 +7,14 @@
 #include "mailbox/result.hpp"
 #include "node/load/load.hpp"
 
+#include <span>
 #include <string>
 #include <string_view>
 
 namespace posthorn {
 
 // The table of arguments that queues are declared with, without its length. Empty `type`: no argument.
-[[nodiscard]] std::string queue_arguments_of(std::string_view type);
+[[nodiscard]] std::string queue_arguments_of(std::string_view type, std::span<const std::string> others = {});
 // A durable queue.
 [[nodiscard]] amqp091::method::queue_declare durable_queue(std::string_view name, std::string_view arguments);
 
