@@ -12,6 +12,7 @@
 #include "actors/queue_problems.hpp"
 #include "actors/queues/mailbox_actor.hpp"
 #include "actors/queues/queue_port.hpp"
+#include "actors/queues/unread_queues.hpp"
 #include "actors/runtime/event_bus.hpp"
 #include "actors/runtime/fair_sharing.hpp"
 #include "actors/runtime/memory.hpp"
@@ -95,6 +96,7 @@ struct broker::runtime {
         context{*system, opened,
                 simulated == nullptr ? node_clock::source{} : [simulated] { return simulated->clocks(); }},
         bus{context} {
+    context.unread = &unread;
     if (simulated == nullptr) return;
     context.simulated = simulated;
     simulated->attach(*system);
@@ -103,6 +105,7 @@ struct broker::runtime {
   }
   // The system waits for the last actor, and actors use the context: so the system goes first.
   ~runtime() {
+    unread.stop();
     root.reset();
     vhosts.reset();
     context.access.reset();
@@ -119,6 +122,7 @@ struct broker::runtime {
   node_numbers numbers{context};
   health_history history;
   queue_problems piles;
+  unread_queues unread{context};
   event_bus bus;
   std::shared_ptr<supervisor> root;
   std::shared_ptr<supervisor> vhosts;
@@ -154,6 +158,7 @@ caf::actor_system& broker::system() noexcept { return *runtime_->system; }
 node_context& broker::context() const noexcept { return runtime_->context; }
 const health_history& broker::history() const noexcept { return runtime_->history; }
 queue_problems& broker::piles() const noexcept { return runtime_->piles; }
+std::size_t broker::unread_queue_count() const noexcept { return runtime_->unread.count(); }
 const node_numbers& broker::numbers() const noexcept { return runtime_->numbers; }
 
 result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
@@ -170,6 +175,7 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (!made->settings_.others) warn_of_outboxes(made->context(), *recovered);
   if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
   keep_start(made->context(), made->data_directory());
+  made->runtime_->unread.start();
   return made;
 }
 
@@ -197,7 +203,8 @@ result<void> broker::open_store() {
     };
   }
   auto opened = store::open({s.data_directory, s.map_size, !s.faults.skip_fsync, std::move(at_point),
-                             read_ahead_max, std::move(on_progress)});
+                             read_ahead_max, std::move(on_progress), std::nullopt,
+                             s.simulated == nullptr ? s.read_at_start_max : UINT64_MAX});
   if (!opened) return opened.error();
   store_ = std::move(*opened);
   // The copy of a member's store has no such file.
@@ -344,6 +351,7 @@ void broker::stop(std::string_view how) {
   if (settings_.others) settings_.others->stop();
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
   logins_->stop();
+  runtime_->unread.stop();
   keep_event(runtime_->context, "node_stopped", "node", how);
   runtime_->context.stopping = true;
   runtime_->root->shut_down();

@@ -66,6 +66,8 @@ struct broker_settings {
   simulation* simulated = nullptr;
   // Set by cluster_node::prepare. Null: the node is alone.
   std::shared_ptr<other_nodes> others{};
+  // If the store has more bytes of messages, its queues are read after the start, and those that are wanted first.
+  std::uint64_t read_at_start_max = std::uint64_t{64} << 20;
 };
 
 // Counts what the broker has done since it was started.
@@ -79,7 +81,7 @@ struct broker_totals {
 
 class broker {
 public:
-  // Opens the store and brings back what it holds. Returns when every durable queue can be used.
+  // Opens the store and brings back what it holds. Returns when every durable queue can be asked.
   static result<std::unique_ptr<broker>> start(broker_settings settings);
   ~broker();
   broker(const broker&) = delete;
@@ -162,7 +164,9 @@ public:
   // The node notes its figures here, for 24 hours.
   [[nodiscard]] const health_history& history() const noexcept;
 
-  // How many messages the store held when the node started.
+  // How many queues are still to be read from the store.
+  [[nodiscard]] std::size_t unread_queue_count() const noexcept;
+  // How many messages the node has read from the store when it started.
   [[nodiscard]] std::uint64_t message_count_at_start() const noexcept { return messages_at_start_; }
   // Counted since the start, over all queues.
   [[nodiscard]] broker_totals totals() const;

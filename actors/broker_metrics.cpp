@@ -248,6 +248,9 @@ std::string broker::metrics() const {
   lines.gauge("posthorn_store_log_failed",
               "1 when the store's log could not be made or written: small commits take longer.",
               log.fault.empty() ? 0 : 1);
+  lines.gauge("posthorn_queues_unread",
+              "Queues whose messages are still to be read from the store after the start.",
+              unread_queue_count());
   if (const auto& copies = store_->replicas().writer(); shared().others != nullptr) {
     lines.gauge("posthorn_store_replicas_waiting_bytes",
                 "Committed changes of journal groups that wait in memory for the store.",

@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queue_problems.hpp"
 #include "actors/queues/queue.hpp"
+#include "actors/queues/unread_queues.hpp"
 #include "actors/queues/working_port.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "persist/lock_file.hpp"
@@ -75,6 +76,7 @@ std::vector<problem> broker::problems() const {
   auto out = actor_problems();
   if (node.removals_wait || lock_file_lacks_room())
     out.push_back({problem_kind::journal, "/journal", "the disk is full, and acknowledgements are not kept"});
+  for (auto& one : node.unread->problems()) out.push_back(std::move(one));
   tree().find_low_restarts(out);
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
   find_ending_certificate(node, out);

@@ -102,6 +102,7 @@ class actor_registry;
 class committer_logic;
 class schema_log;
 class replication;
+class unread_queues;
 
 // The committer's address, with the messages that wait for it (actors/runtime/worker.hpp).
 struct committer_port {
@@ -155,6 +156,7 @@ struct node_context {
   std::atomic<bool> removals_wait{false};  // acknowledgements and the like found no room on the disk
   std::shared_ptr<committer_port> committer;
   message_bin bin;
+  unread_queues* unread = nullptr;  // fixed before the first queue
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
   // none waits long for another's commit.
   std::atomic<bool> is_store_shared{false};
@@ -203,6 +205,13 @@ struct node_context {
   [[nodiscard]] std::uint64_t next_chance() noexcept {
     return last_chance.fetch_add(1, std::memory_order_relaxed);
   }
+
+  // Marks a message that goes to so many queues, if they are several: see `fanned_out`.
+  void mark_fan_out(envelope_ptr& message, std::size_t queue_count) {
+    if (queue_count > 1)
+      message = fanned_out(std::move(message), last_fan_out.fetch_add(1, std::memory_order_relaxed) + 1);
+  }
+  std::atomic<std::uint32_t> last_fan_out{0};
 
   // Set by the AMQP door while it is open.
   std::atomic<std::shared_ptr<const direct_answers>> answers;

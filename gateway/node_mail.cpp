@@ -160,7 +160,7 @@ void node_mail::publish(http::publish_order order, std::function<void(std::varia
   const auto octets = std::as_bytes(std::span{properties});
   if (auto wrong = may.fault_in(octets)) return answer(refusal{precondition_failed, std::move(*wrong)});
   if (auto wrong = invalid_copies(octets)) return answer(refusal{precondition_failed, std::move(*wrong)});
-  const auto message =
+  auto message =
       make_envelope(order.exchange, order.routing_key, octets,
                     order.properties.delivery_mode == persistent_mode, std::as_bytes(std::span{order.body}));
   if (auto no = may.publish_topics(*exchange, *message)) return answer(std::move(*no));
@@ -169,6 +169,7 @@ void node_mail::publish(http::publish_order order, std::function<void(std::varia
   std::vector<std::string_view> histories;
   const auto queues =
       node.actors->route(*now, *message, {.chance = node.next_chance(), .histories = &histories});
+  node.mark_fan_out(message, queues.size());
   if (node.tracer.is_watching())
     node.tracer.on_published(order.vhost, *message, queues, order.user + " over HTTP");
   if (!histories.empty()) {

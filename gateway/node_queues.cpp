@@ -42,6 +42,16 @@ std::uint64_t value_of(const std::atomic<std::uint64_t>& counter) {
   return counter.load(std::memory_order_relaxed);
 }
 
+// Null: the queue's messages are counted.
+const char* uncounted_state_of(const queue_port& port) noexcept {
+  switch (port.content.load(std::memory_order_relaxed)) {
+    case queue_port::content_state::unread: return "starting";
+    case queue_port::content_state::damaged: return "damaged";
+    case queue_port::content_state::known: break;
+  }
+  return nullptr;
+}
+
 void add_counts(http::queue_summary& out, const queue_port& port) {
   out.messages_ready = value_of(port.ready);
   out.messages_unacknowledged = value_of(port.held);
@@ -92,6 +102,7 @@ http::queue_summary summary_of(const queue_definition& queue, const std::string&
     out.type = actor_type;
     out.state = "asleep";
   } else {
+    if (const auto* const state = uncounted_state_of(*port)) out.state = state;
     add_counts(out, *port);
   }
   return out;
@@ -235,6 +246,8 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
     if (awake != nullptr) return state_of(problems, awake->path);
     if (one.queue->of_actor) return "asleep";
     if (is_queue_down(*one.queue, running.context())) return "down";
+    if (const auto* const its = one.queue->port ? uncounted_state_of(port_of(*one.queue)) : nullptr)
+      return its;
     return some_are_given_up ? state_of(problems, path_of(one.vhost, one.name)) : "running";
   };
   queue_page page{which, *rules, running.context().now(), state};

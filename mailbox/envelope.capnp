@@ -15,4 +15,5 @@ struct Envelope {
   deliveredBefore @6 :Bool;  # only read: in stores up to version 4, failures were not counted
   byKeyAlone @7 :Bool;  # its keys were replaced by one: what CC and BCC name does not count any more
   failures @8 :UInt16;  # deliveries that failed in the queues that gave it up
+  fanOut @9 :UInt32;  # not 0: it goes to several mailboxes. Messages of about the same time have numbers near each other
 }

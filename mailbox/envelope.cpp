@@ -47,6 +47,15 @@ std::span<const std::byte> as_bytes(std::string_view text) noexcept {
 
 // Segment table, root pointer, one word of data and four pointers stand before the first field's bytes.
 constexpr std::size_t fixed_size = (1 + 1 + 1 + 4) * word_size;
+// Behind the segment table, `envelope_builder` writes this root pointer. The number of a fan-out ends the word of data.
+constexpr std::uint64_t own_root = std::uint64_t{4} << 48U | std::uint64_t{1} << 32U;
+constexpr std::size_t fan_out_offset = 2 * word_size + 4;
+
+bool has_own_layout(std::span<const std::byte> bytes) noexcept {
+  constexpr std::uint32_t one_segment = 0;
+  return std::memcmp(bytes.data(), &one_segment, sizeof one_segment) == 0 &&
+         std::memcmp(bytes.data() + word_size, &own_root, word_size) == 0;
+}
 
 }  // namespace
 
@@ -87,6 +96,7 @@ result<envelope_ptr> envelope::read(std::span<const std::byte> stored) {
     made->properties_ = part_of(fields.getProperties());
     made->body_ = part_of(fields.getBody());
     made->persistent_ = fields.getPersistent();
+    made->is_fanned_out_ = fields.getFanOut() != 0;
     made->marks_ = {fields.getDeadLettered(), fields.getByKeyAlone(),
                     std::max<std::uint16_t>(fields.getFailures(), fields.getDeliveredBefore() ? 1 : 0)};
   } catch (const kj::Exception& e) {
@@ -96,6 +106,13 @@ result<envelope_ptr> envelope::read(std::span<const std::byte> stored) {
     return corrupted("an envelope's exchange or routing key is longer than 255 bytes");
   }
   return envelope_ptr{std::move(made)};
+}
+
+std::uint32_t envelope::fan_out_number() const {
+  if (!is_fanned_out_) return 0;
+  capnp::FlatArrayMessageReader reader{
+      kj::arrayPtr(reinterpret_cast<const capnp::word*>(words()), size_ / word_size)};
+  return reader.getRoot<wire::Envelope>().getFanOut();
 }
 
 envelope_builder::envelope_builder(std::string_view exchange, std::string_view routing_key,
@@ -166,6 +183,21 @@ envelope_ptr make_envelope(std::string_view exchange, std::string_view routing_k
   envelope_builder builder{exchange, routing_key, properties, persistent, body.size(), marks};
   builder.append_body(body);
   return builder.finish();
+}
+
+envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number) {
+  if (message->is_fanned_out_) return message;
+  if (message->references_.load(std::memory_order_acquire) != 1 || !has_own_layout(message->bytes())) {
+    const auto copy = make_envelope(message->exchange(), message->routing_key(), message->properties(),
+                                    message->persistent_, message->body(), message->marks_);
+    copy->set_trace_mark(message->trace_mark());
+    message = copy;
+  }
+  auto& own = const_cast<envelope&>(*message);
+  if (number == 0) number = 1;
+  std::memcpy(own.words() + fan_out_offset, &number, sizeof number);
+  own.is_fanned_out_ = true;
+  return message;
 }
 
 }  // namespace posthorn

@@ -57,6 +57,10 @@ public:
   [[nodiscard]] std::uint16_t failures() const noexcept { return marks_.failures; }
   [[nodiscard]] bool by_key_alone() const noexcept { return marks_.by_key_alone; }
 
+  // The message goes to several mailboxes, and a store keeps it once for all of them: see `fanned_out`.
+  [[nodiscard]] bool is_fanned_out() const noexcept { return is_fanned_out_; }
+  [[nodiscard]] std::uint32_t fan_out_number() const;
+
   // A trace follows the message if this is not 0 (actors/message_tracer.hpp). The mark is in memory only.
   [[nodiscard]] std::uint16_t trace_mark() const noexcept {
     return trace_mark_.load(std::memory_order_relaxed);
@@ -72,6 +76,7 @@ public:
 
 private:
   friend class envelope_builder;
+  friend envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number);
   friend void intrusive_ptr_add_ref(const envelope* e) noexcept {
     e->references_.fetch_add(1, std::memory_order_relaxed);
   }
@@ -101,7 +106,7 @@ private:
   mutable std::atomic<std::uint32_t> references_{0};
   std::uint32_t size_;
   part exchange_, routing_key_, properties_, body_;
-  bool persistent_ = false;
+  bool persistent_ = false, is_fanned_out_ = false;
   envelope_marks marks_;
   mutable std::atomic<std::uint16_t> trace_mark_{0};  // takes the two octets that alignment leaves
 };
@@ -131,5 +136,9 @@ private:
 [[nodiscard]] envelope_ptr make_envelope(std::string_view exchange, std::string_view routing_key,
                                          std::span<const std::byte> properties, bool persistent,
                                          std::span<const std::byte> body, const envelope_marks& marks = {});
+
+// Gives the same message with the mark that it goes to several mailboxes. `number` counts such messages. An envelope that
+// somebody else has, too, is copied.
+[[nodiscard]] envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number);
 
 }  // namespace posthorn

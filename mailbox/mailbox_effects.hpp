@@ -100,7 +100,7 @@ struct journal_batch {
   // Dead letters came out since the batch before: their copies belong in this transaction. Some of the erasures may be
   // theirs, so these are not to be written alone.
   bool moves = false;
-  // Only the last batch before the node stops has these.
+  // The last batch before the node stops has these; one that is `interrupted` takes them back.
   std::shared_ptr<const past_deliveries> deliveries{};
   // Failed deliveries of messages, for the case that the node is killed; those of messages that are gone are to be
   // forgotten.

@@ -51,6 +51,9 @@ struct recovered_mailbox {
   // Only a replicated mailbox has these, by their keys: see `mailbox_record`.
   std::map<std::string, std::string> records{};
 
+  // The start has not looked at its messages, so none is counted: persist/unread_mailbox.hpp.
+  bool is_unread = false;
+
   // Adds the next message, in order, to all of the above but `used`.
   void count_message(sequence at, const envelope& message, std::int64_t expires_at);
 };

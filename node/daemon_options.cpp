@@ -65,17 +65,26 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
 namespace {
 
 // Few operators ever set these. The short help, which has to fit a screen, leaves them out.
-constexpr std::array<std::string_view, 19> rare_settings{
-    "amqp.channel_max",        "amqp.consumer_max",
-    "amqp.frame_max",          "amqp.handshake_timeout",
-    "amqp.dead_letter_retry",  "amqp.product",
-    "tls.login_from",          "http.metrics_listen",
-    "http.allow_origins",      "http.definitions_size_max",
-    "store.map_size",          "access.default_vhost",
-    "access.definitions_at",   "access.password_hash",
-    "cluster.down_after",      "cluster.keeps_queues",
-    "cluster.groups_per_node", "threads.io",
-    "threads.actors"};
+constexpr std::array<std::string_view, 20> rare_settings{"amqp.channel_max",
+                                                         "amqp.consumer_max",
+                                                         "amqp.frame_max",
+                                                         "amqp.handshake_timeout",
+                                                         "amqp.dead_letter_retry",
+                                                         "amqp.product",
+                                                         "tls.login_from",
+                                                         "http.metrics_listen",
+                                                         "http.allow_origins",
+                                                         "http.definitions_size_max",
+                                                         "store.map_size",
+                                                         "store.read_at_start_max",
+                                                         "access.default_vhost",
+                                                         "access.definitions_at",
+                                                         "access.password_hash",
+                                                         "cluster.down_after",
+                                                         "cluster.keeps_queues",
+                                                         "cluster.groups_per_node",
+                                                         "threads.io",
+                                                         "threads.actors"};
 
 }  // namespace
 

@@ -60,6 +60,7 @@ broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   // For the broker, 0 means "auto"; who wrote 0 wants no reserve.
   wanted.disk_free_min =
       chosen.store_disk_free_min ? std::max<std::uint64_t>(1, chosen.store_disk_free_min->bytes) : 0;
+  wanted.read_at_start_max = chosen.store_read_at_start_max.bytes;
   wanted.memory_messages_max = chosen.memory_messages_max.bytes;
   wanted.memory_publishes_max = chosen.memory_publishes_max.bytes;
   wanted.consumer_timeout = chosen.amqp_consumer_timeout;

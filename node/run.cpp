@@ -232,8 +232,9 @@ private:
       return found;
     };
     const auto began = std::chrono::steady_clock::now();
-    const damage_guard guard{"posthornd", settings_.node_data_dir};
+    damage_guard_.emplace("posthornd", settings_.node_data_dir);
     auto started = broker::start(std::move(wanted));
+    if (!started || (*started)->unread_queue_count() == 0) damage_guard_.reset();
     if (!started) {
       starts_anew_ = membership_.gives_up_joining(started.error().text);
       return fail(is_first_user_known ? exit_code_of(started.error()) : exit_code::bad_config,
@@ -246,6 +247,11 @@ private:
                {{"directory", settings_.node_data_dir.string()},
                 {"messages", std::to_string(broker_->message_count_at_start())},
                 {"milliseconds", std::to_string(took.count())}});
+    if (const auto unread = broker_->unread_queue_count(); unread != 0) {
+      log_.write(log_level::info,
+                 "the queues are read while the node serves, and those that clients want first",
+                 {{"queues", std::to_string(unread)}});
+    }
     if (auto* const part = membership_.part()) peers_.attach(*broker_, *part);
     membership_.serve(*broker_);
     if (membership_.is_removed()) return exit_code::ok;
@@ -312,6 +318,7 @@ private:
     idle_.expires_after(idle_interval);
     idle_.async_wait([this](boost::system::error_code aborted) {
       if (aborted || !is_watching_) return;
+      if (broker_->unread_queue_count() == 0) damage_guard_.reset();
       const auto totals = broker_->totals();
       const auto moved = totals.published + totals.delivered + totals.acknowledged + totals.commits;
       if (moved == std::exchange(moved_, moved) && ::mallinfo2().fordblks > idle_memory_max) ::malloc_trim(0);
@@ -466,6 +473,8 @@ private:
   bool is_watching_ = true;   // that thread's; what it is to do for the broker is done only as long
   std::uint64_t moved_ = 0;   // messages, when idle_ last fired
   bool is_stopping_ = false;  // that thread's
+  std::optional<damage_guard>
+      damage_guard_;  // stands until all queues are read; after the start it is that thread's
   std::string stop_cause_ = "its program";  // is set before the stop is asked for
   std::atomic<bool> is_starting_ = true;
   std::atomic<bool> is_signalled_ = false;

@@ -78,6 +78,8 @@ std::span<const setting> setting_table() {
        &settings::store_map_size, 1ULL << 20, 1ULL << 46},
       {"store", "disk_free_min", "--store-disk-free-min", "SIZE", "auto", "free disk below which writes wait",
        &settings::store_disk_free_min, 0, 1ULL << 50},
+      {"store", "read_at_start_max", "--store-read-at-start-max", "SIZE", "64 MiB",
+       "with more messages, queues are read later", &settings::store_read_at_start_max, 0, 1ULL << 50},
       {"memory", "messages_max", "--memory-messages-max", "SIZE", "128 MiB", "message bodies kept in memory",
        &settings::memory_messages_max, 1ULL << 20, 1ULL << 46},
       {"memory", "publishes_max", "--memory-publishes-max", "SIZE", "32 MiB",

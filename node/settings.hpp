@@ -150,6 +150,7 @@ struct settings {
 
   std::optional<byte_size> store_map_size;
   std::optional<byte_size> store_disk_free_min;
+  byte_size store_read_at_start_max;
 
   byte_size memory_messages_max;
   byte_size memory_publishes_max;

@@ -17,6 +17,7 @@
 #include <fstream>
 #include <iterator>
 #include <optional>
+#include <unordered_map>
 
 namespace posthorn {
 
@@ -30,7 +31,8 @@ struct entry_header {
 };
 static_assert(sizeof(entry_header) == 24);
 
-constexpr std::uint32_t transient_flag = 1;
+// A message that is `repeated` has the number of an earlier envelope of its entry in place of its size, and no octets.
+constexpr std::uint32_t transient_flag = 1, repeated_flag = 2;
 
 constexpr std::size_t up_to_sector(std::size_t size) noexcept {
   return (size + commit_log::sector - 1) / commit_log::sector * commit_log::sector;
@@ -72,6 +74,8 @@ private:
 };
 
 void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
+  std::unordered_map<const envelope*, std::uint32_t> numbers;  // of those that go to several mailboxes
+  std::uint32_t envelope_count = 0;
   put_number(out, static_cast<std::uint32_t>(mailboxes.size()));
   for (const auto& m : mailboxes) {
     const auto& batch = *m.batch;
@@ -82,8 +86,14 @@ void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
       const auto octets = a.message->bytes();
       put_number(out, a.at.value);
       put_number(out, a.expires_at);
-      put_number(out, a.transient ? transient_flag : 0U);
-      put_number(out, static_cast<std::uint32_t>(octets.size()));
+      const auto number = a.message->is_fanned_out()
+                              ? numbers.try_emplace(a.message.get(), envelope_count).first->second
+                              : envelope_count;
+      const bool is_repeated = number != envelope_count;
+      put_number(out, (a.transient ? transient_flag : 0U) | (is_repeated ? repeated_flag : 0U));
+      put_number(out, is_repeated ? number : static_cast<std::uint32_t>(octets.size()));
+      if (is_repeated) continue;
+      ++envelope_count;
       out.append(reinterpret_cast<const char*>(octets.data()), octets.size());
     }
     for (const auto& range : batch.erasures) {
@@ -96,6 +106,7 @@ void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
 result<logged_batches> decode_entry(std::span<const std::byte> entry) {
   entry_reader in{entry};
   logged_batches out;
+  std::vector<envelope_ptr> envelopes;
   for (auto mailboxes = in.number<std::uint32_t>(); mailboxes > 0 && in.is_sound(); --mailboxes) {
     auto& [mailbox, batch] = out.emplace_back();
     mailbox.value = in.number<std::uint64_t>();
@@ -104,11 +115,17 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
       journal_append a;
       a.at.value = in.number<std::uint64_t>();
       a.expires_at = in.number<std::int64_t>();
-      a.transient = in.number<std::uint32_t>() == transient_flag;
-      const auto size = in.number<std::uint32_t>();
-      auto message = envelope::read(in.take(size));
-      if (!message) return message.error();
-      a.message = std::move(*message);
+      const auto flags = in.number<std::uint32_t>(), size = in.number<std::uint32_t>();
+      a.transient = (flags & transient_flag) != 0;
+      if ((flags & repeated_flag) == 0) {
+        auto message = envelope::read(in.take(size));
+        if (!message) return message.error();
+        a.message = envelopes.emplace_back(std::move(*message));
+      } else if (size < envelopes.size()) {
+        a.message = envelopes[size];
+      } else {
+        return corrupted("an entry of the log repeats a message that it does not have");
+      }
       batch.appends.push_back(std::move(a));
     }
     for (; erasures > 0 && in.is_sound(); --erasures) {

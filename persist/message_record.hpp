@@ -6,6 +6,8 @@
 // erased it looks through its whole list of free pages for them, and writes back what it looked through: a commit of one
 // body of 64 KiB took 9 ms in the median and 139 ms at most, and takes 0.1 ms and 8 ms in parts; bodies of 2 pages suffer
 // already.
+//
+// A message that goes to several mailboxes has a reference in each, and stands once: persist/shared_bodies.hpp.
 #pragma once
 
 #include "mailbox/envelope.hpp"
@@ -27,7 +29,7 @@ struct message_record {
   envelope_ptr message;
 };
 
-// How many parts go on behind the record of such a message; 0: it needs none.
+// How many parts go on behind the record of such a message; 0: it needs none, or is shared and written in one transaction.
 [[nodiscard]] std::uint32_t part_count(const envelope& message) noexcept;
 
 // How much larger the store may become by it: whole pages of which the last is half empty, or a page for two, if a third does
@@ -49,6 +51,9 @@ struct message_record {
 // The same for one that has no parts.
 [[nodiscard]] result<message_record> read_message(std::span<const std::byte> value, mailbox_id mailbox,
                                                   sequence at);
+
+// The place among the shared messages to which this record refers. Nothing: it is another kind of record, or damaged.
+[[nodiscard]] std::optional<sequence> place_referred_to(const cursor::item& item);
 
 // The outcome of `erase_messages`.
 struct erased_records {

@@ -75,6 +75,7 @@ result<void> past_deliveries_table::write(write_transaction& txn, mailbox_id mai
                                           const past_deliveries& known) const {
   // The id of an outbox between journals would be taken for the key of a message.
   if ((mailbox.value & is_message) != 0) return {};
+  if (known.interrupted) return txn.erase(table_, id_key{mailbox.value});
   std::vector<std::byte> bytes(head_size + known.returned.size() * returned_size);
   auto* to = reinterpret_cast<char*>(bytes.data());
   big_endian::store(to, known.doubtful_up_to.value);

@@ -21,6 +21,7 @@ public:
   using content = std::map<mailbox_id, past_deliveries>;
 
   result<void> open(const write_transaction& txn);
+  // Writes the record of a whole mailbox. One that is `interrupted` has none, so that erases it.
   result<void> write(write_transaction& txn, mailbox_id mailbox, const past_deliveries& known) const;
   // `note` writes records of single messages, as they are now. `forget` erases them, which makes room.
   result<void> note(write_transaction& txn, mailbox_id mailbox,

@@ -22,6 +22,8 @@ struct record {
   static constexpr std::uint32_t expires = 2;
   // A message that goes on in parts: 8 octets with the size of the whole stand in front of its beginning.
   static constexpr std::uint32_t in_parts = 4;
+  // A message that several mailboxes share: 8 octets with its place stand here instead of it.
+  static constexpr std::uint32_t refers = 8;
 
   std::uint32_t flags = 0;
   std::span<const std::byte> bytes;

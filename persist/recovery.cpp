@@ -11,13 +11,20 @@
 
 namespace posthorn {
 
+std::unique_ptr<read_ahead> store::begin_read_ahead() const {
+  return std::make_unique<read_ahead>(settings_.directory, settings_.read_ahead_max);
+}
+
 result<recovered_store> store::recover() {
   recovered_store out;
   recovery_remains remains;
-  const read_ahead whole_file{settings_.directory, settings_.read_ahead_max};
+  std::unique_ptr<read_ahead> whole_file;
   {
     auto txn = read_transaction::begin(environment_.get());
     if (!txn) return txn.error();
+    remains.leaves_queues_unread =
+        size_of_table(txn->handle(), tables_.messages) > settings_.read_at_start_max;
+    if (!remains.leaves_queues_unread) whole_file = begin_read_ahead();
     if (auto r = read_all(*txn, out, remains); !r) {
       if (r.error().code != errc::corrupted) return r.error();
       const auto directory = settings_.directory.string();
@@ -59,7 +66,16 @@ result<void> store::restore_deliveries(past_deliveries_table::content known, rec
     return write([&](write_transaction& txn) -> result<void> {
       if (auto r = tables_.deliveries.clear(txn); !r) return r;
       for (auto& [mailbox, its] : known) {
-        if (!out.mailboxes.contains(mailbox)) continue;
+        const auto owner = out.mailboxes.find(mailbox);
+        if (owner == out.mailboxes.end()) continue;
+        if (owner->second.is_unread) {
+          if (!with_counts) continue;
+          // All stays true until it is read, however the node ends before that.
+          auto kept = its.interrupted ? tables_.deliveries.note(txn, mailbox, its.returned)
+                                      : tables_.deliveries.write(txn, mailbox, its);
+          if (!kept) return kept;
+          continue;
+        }
         // A group that has adopted the mailbox has its counts, too.
         const auto standing = replica_tables{txn.handle(), tables_}.standing(mailbox);
         if (!standing) return standing.error();

@@ -25,6 +25,7 @@ struct recovery_remains {
   std::vector<mailbox_id> deleted_exchanges;  // they left something in the table `seen`
   past_deliveries_table::content deliveries;
   recovery_progress progress;
+  bool leaves_queues_unread = false;  // decided before anything is read
 };
 
 // Exchanges, queues, bindings, and the records of users and virtual hosts. Each queue, and each exchange that has a state,

@@ -4,6 +4,7 @@
 #include "persist/keys.hpp"
 #include "persist/message_record.hpp"
 #include "persist/replica_tables.hpp"
+#include "persist/shared_bodies.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -34,12 +35,19 @@ public:
     if (auto r = check_lmdb(mdb_stat(txn_.handle(), tables_.messages, &stat), "counting messages"); !r)
       return r;
     progress_.total = stat.ms_entries;
+    if (remains_.leaves_queues_unread) {
+      if (auto r = mark_unread(); !r) return r;
+    }
     auto c = cursor::open(txn_.handle(), tables_.messages);
     if (!c) return c.error();
     auto item = c->first();
     while (item && *item) {
       if ((*item)->key.size() < sizeof(std::uint64_t)) return odd_key();
       const auto mailbox = message_key::mailbox_of((*item)->key);
+      if (const auto next = first_to_read(mailbox); next != mailbox) {
+        item = c->seek(message_key{next, {0}});
+        continue;
+      }
       out_.count_in(mailbox);
       const auto standing = replica_tables{txn_.handle(), tables_}.standing(mailbox);
       if (!standing) return standing.error();
@@ -75,6 +83,30 @@ private:
     if (progress_.read < next_told_) return;
     next_told_ = progress_.read + told_every;
     if (on_progress_) on_progress_(progress_);
+  }
+
+  // Replicas are read by their leaders. The start has to count the entries of the bin, and to know which actors have messages.
+  result<void> mark_unread() {
+    for (const auto& [name, vhost] : out_.vhosts) {
+      for (const auto& queue : vhost.queues) {
+        if (queue.group != group_id{} || !bin_of(queue.id).empty()) continue;
+        const auto standing = replica_tables{txn_.handle(), tables_}.standing(queue.id);
+        if (!standing) return standing.error();
+        const auto actor = tables_.actors.actor_of(txn_.handle(), queue.id);
+        if (!actor) return actor.error();
+        out_.mailboxes[queue.id].is_unread = standing->group == group_id{} && !*actor;
+      }
+    }
+    return {};
+  }
+
+  // Unread mailboxes whose ids are in a row are passed without a look at the disk. Shared messages are read with their references.
+  [[nodiscard]] mailbox_id first_to_read(mailbox_id from) const {
+    if (holds_shared(from)) return {from.value + 1};
+    auto known = out_.mailboxes.find(from);
+    for (; known != out_.mailboxes.end() && known->first == from && known->second.is_unread; ++known)
+      ++from.value;
+    return from;
   }
 
   // The mailbox of a queue, an exchange or an actor; null: the messages belong to nobody.

@@ -8,7 +8,8 @@
 //              `refused` (from open): not ours to open; the text says why.
 //
 // The code stands in parts: store.cpp opens it and writes; store_log.cpp has the log; store_full_disk.cpp writes what a full
-// disk still takes; store_reading.cpp reads while the node runs, recovery.cpp when it starts.
+// disk still takes; store_reading.cpp reads while the node runs, recovery.cpp when it starts, and unread_mailbox.cpp
+// what a start has left out.
 #pragma once
 
 #include "mailbox/ids.hpp"
@@ -24,6 +25,7 @@
 #include "persist/store_room.hpp"
 #include "persist/store_tables.hpp"
 #include "persist/transaction.hpp"
+#include "persist/unread_mailbox.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -41,6 +43,7 @@ namespace posthorn {
 
 struct recovery_remains;
 class commit_writer;
+class read_ahead;
 class replicas;
 
 struct store_settings {
@@ -57,6 +60,8 @@ struct store_settings {
   std::function<void(const recovery_progress&)> on_progress{};
   // The log's size in octets; nothing: up to 16 MiB, as the disk and the map allow. 0: there is none.
   std::optional<std::uint64_t> log_size{};
+  // If the messages take more bytes than this, `recover` leaves those of queues unread.
+  std::uint64_t read_at_start_max = UINT64_MAX;
 };
 
 struct store_space {
@@ -99,6 +104,13 @@ public:
   // Reads definitions and messages once, checking every record, and clears away what does not survive a restart. Before
   // the first commit. Actors without messages, timers and events are not looked at: they may be many.
   result<recovered_store> recover();
+  // Reads the next slice of a mailbox that `recover` has left unread. The batch that it gives clears away what does not survive a
+  // restart, and has to be committed before the next call, and before the mailbox is used. `corrupted`: this mailbox is damaged.
+  [[nodiscard]] result<journal_batch> read_on(unread_mailbox& what) const;
+  // The highest sequence that the tables have of a mailbox; 0: they have none.
+  [[nodiscard]] result<sequence> last_stored(mailbox_id mailbox) const;
+  // The whole file is brought into memory as long as the answer lives.
+  [[nodiscard]] std::unique_ptr<read_ahead> begin_read_ahead() const;
 
   // Makes all of the request durable, or nothing. A message is committed once: whoever does not know what became of a commit
   // starts again from the store. `refused`: `check` refuses a turn, or it takes a mailbox or a path that is another's; nothing

@@ -22,15 +22,22 @@ result<void> raise_version(write_transaction& txn, table_id meta) {
   return put_store_version(txn, meta);
 }
 
+std::uint64_t size_of_pages(const MDB_stat& stat) noexcept {
+  return (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
+}
+
 }  // namespace
+
+std::uint64_t size_of_table(MDB_txn* txn, table_id table) noexcept {
+  MDB_stat stat{};
+  return mdb_stat(txn, table, &stat) == MDB_SUCCESS ? size_of_pages(stat) : 0;
+}
 
 std::uint64_t size_of_tables(MDB_txn* txn) noexcept {
   std::uint64_t size = 0;
   constexpr table_id first = 1;  // 0 are the free pages
   MDB_stat stat{};
-  for (auto table = first; mdb_stat(txn, table, &stat) == MDB_SUCCESS; ++table) {
-    size += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
-  }
+  for (auto table = first; mdb_stat(txn, table, &stat) == MDB_SUCCESS; ++table) size += size_of_pages(stat);
   return size;
 }
 

@@ -19,7 +19,7 @@ namespace posthorn {
 
 // The version that this code writes. A store of a newer one is refused and left untouched. One of an older version is
 // raised to this one when it is opened.
-inline constexpr std::uint32_t store_version = 9;
+inline constexpr std::uint32_t store_version = 10;
 
 struct store_tables {
   table_id meta = 0, exchanges = 0, queues = 0, bindings = 0, messages = 0;
@@ -36,7 +36,8 @@ struct store_tables {
   result<void> open(write_transaction& txn);
 };
 
-// Counts the octets in the pages of all tables, as the transaction leaves them.
+// These count the octets in the pages of one table and of all, as the transaction leaves them.
+[[nodiscard]] std::uint64_t size_of_table(MDB_txn* txn, table_id table) noexcept;
 [[nodiscard]] std::uint64_t size_of_tables(MDB_txn* txn) noexcept;
 
 // Writes the version of a store into its table `meta`.

@@ -105,6 +105,11 @@ public:
   result<std::optional<item>> previous() { return move({}, MDB_PREV); }
   // The first item whose key is not less.
   result<std::optional<item>> seek(std::span<const std::byte> key) { return move(key, MDB_SET_RANGE); }
+  result<std::optional<item>> find(std::span<const std::byte> key) { return move(key, MDB_SET_KEY); }
+  // Opens another cursor over the same table, in the same transaction.
+  [[nodiscard]] result<cursor> sibling() const {
+    return open(mdb_cursor_txn(cursor_), mdb_cursor_dbi(cursor_));
+  }
 
   // Room for a value of that size under the key, to be filled before anything else is done with the transaction.
   result<std::span<std::byte>> reserve(std::span<const std::byte> key, std::size_t size);

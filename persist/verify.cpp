@@ -18,6 +18,7 @@
 #include "persist/record.hpp"
 #include "persist/replica_tables.hpp"
 #include "persist/seen_table.hpp"
+#include "persist/shared_bodies.hpp"
 #include "persist/store_tables.hpp"
 #include "persist/transaction.hpp"
 #include "persist/tree_events.hpp"
@@ -78,6 +79,7 @@ public:
     read_receipts();
     read_replicas();
     read_messages();
+    compare_references();
     return std::move(report_);
   }
 
@@ -350,6 +352,8 @@ private:
       }
       const auto mailbox = message_key::mailbox_of(item.key);
       const auto at = message_key::sequence_of(item.key);
+      if (holds_shared(mailbox)) return read_shared(item, mailbox, at);
+      if (const auto place = place_referred_to(item)) ++shared_[*place].found;
       const auto where =
           "message " + std::to_string(at.value) + " of mailbox " + std::to_string(mailbox.value) + ": ";
       // Parts without their message: cut off, or behind one that is a problem already.
@@ -377,6 +381,26 @@ private:
     });
   }
 
+  // The message itself is checked with each of its references.
+  void read_shared(const cursor::item& item, mailbox_id kind, sequence place) {
+    auto& its = shared_[place];
+    if (kind != shared_counts) return;
+    const auto count = read_reference_count(item);
+    if (count) its.counted = *count;
+  }
+
+  void compare_references() {
+    for (const auto& [place, its] : shared_) {
+      if (its.found == its.counted && its.found != 0) continue;
+      problem("shared message " + std::to_string(place.value) + " has " + std::to_string(its.found) +
+              " references, and its count says " + std::to_string(its.counted));
+    }
+  }
+
+  struct references {
+    std::uint64_t found = 0, counted = 0;
+  };
+
   MDB_txn* txn_;
   const std::filesystem::path& directory_;
   const progress& on_progress_;
@@ -387,6 +411,7 @@ private:
   verify_report report_;
   std::set<mailbox_id> mailboxes_;
   erasure_map erasures_;
+  std::map<sequence, references> shared_;  // by place
 };
 
 }  // namespace

@@ -92,7 +92,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     if (!correlation.empty()) properties.correlation_id = std::string{correlation};
     std::string encoded;
     encode_properties(properties, encoded);
-    const auto message = make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
+    auto message = make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
     auto& context = node.context();
     const auto where = context.actors_vhost.lock()->snapshot();
     const auto* source = where->find_exchange(exchange);
@@ -107,6 +107,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     std::vector<std::string_view> histories;
     const auto targets =
         context.actors->route(*where, *message, {.chance = context.next_chance(), .histories = &histories});
+    context.mark_fan_out(message, targets.size());
     if (context.tracer.is_watching()) [[unlikely]]
       context.tracer.on_published(where->vhost(), *message, targets, "the program");
     if (!histories.empty()) {

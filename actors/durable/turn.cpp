@@ -111,10 +111,11 @@ envelope_ptr raw_turn::make(std::string_view exchange, std::string_view key, con
   return make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
 }
 
-void raw_turn::deliver(const envelope_ptr& message, bool must_exist, std::string_view to) {
+void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view to) {
   std::vector<std::string_view> histories;
   const auto targets =
       p_.node.actors->route(p_.where, *message, {.chance = p_.node.next_chance(), .histories = &histories});
+  p_.node.mark_fan_out(message, targets.size());
   p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
   if (targets.empty() && must_exist) throw turn_error{p_.node.actors->why_nowhere(to).text};
   for (auto port : targets) {

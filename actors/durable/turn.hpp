@@ -164,7 +164,7 @@ private:
                                   const extras& with) const;
   [[nodiscard]] envelope_ptr to_itself(const typed_message& m, const std::string& what,
                                        const extras& with) const;
-  void deliver(const envelope_ptr& message, bool must_exist, std::string_view to);
+  void deliver(envelope_ptr message, bool must_exist, std::string_view to);
   void set_timer(std::string_view timer, std::int64_t due, std::int64_t period, const typed_message& m);
   void set_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
                     std::chrono::milliseconds period);

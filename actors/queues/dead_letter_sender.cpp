@@ -90,7 +90,7 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   if (!rules.dead_letter_exchange) return true;
   const auto where = vhost->snapshot();
   if (all_or_none && where->find_exchange(*rules.dead_letter_exchange) == nullptr) return false;
-  const auto copy = copy_of(dead, rules, now);
+  auto copy = copy_of(dead, rules, now);
   if (!copy) {
     if (all_or_none) return false;
     node_.log(node_context::severity::warning,
@@ -115,6 +115,7 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
     if (const auto actor = node_.actors->find((*copy)->routing_key())) add(actor);
   }
   if (all_or_none && (targets.empty() || !all_take)) return false;
+  node_.mark_fan_out(*copy, targets.size());
   node_.tracer.on_dead_letter(port_.origin->name, dead, **copy);
   next.note_passage(vhost, histories, *copy);
   bool all_added = true;

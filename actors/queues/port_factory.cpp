@@ -6,6 +6,7 @@
 #include "actors/queues/queue.hpp"
 #include "actors/queues/stream.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/when_read.hpp"
 #include "actors/queues/within_lead.hpp"
 #include "actors/replication.hpp"
 #include "actors/runtime/supervisor.hpp"
@@ -188,7 +189,9 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
   }
   if (!node.is_home(queue.id)) make_proxy(*port);
   auto child = child_of(node, port, queue_supervision, queue.name, port->is_proxy() ? "outbox" : "queue");
-  if (recovered.count == 0 && recovered.binned.empty() && (!port->rules()->expires || port->is_proxy())) {
+  if (recovered.is_unread) port->state = when_read(*port, recovered, make_logic);
+  if (recovered.is_unread ||
+      (recovered.count == 0 && recovered.binned.empty() && (!port->rules()->expires || port->is_proxy()))) {
     port->is_wanted = false;
     child.is_wanted = [weak = std::weak_ptr<queue_port>{port}] {
       const auto alive = weak.lock();

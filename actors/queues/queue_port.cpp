@@ -106,7 +106,25 @@ void queue_port::wake() {
   if (const auto vhost = origin->vhost.lock()) vhost->queues->wake(path_part(origin->name));
 }
 
+sequence queue_port::last_at_start() {
+  const std::lock_guard guard{reserved_mutex};
+  if (knows_last_sequence) return last_at_start_;
+  const auto stored = origin->node.store.last_stored(id);
+  if (!stored) origin->node.on_fatal("cannot read from the store: " + described + ": " + stored.error().text);
+  last_at_start_ = std::max(*stored, sequence{last_sequence});
+  last_sequence = last_at_start_.value;
+  knows_last_sequence = true;
+  return last_at_start_;
+}
+
+sequence queue_port::last_given() {
+  if (!knows_last_sequence) [[unlikely]]
+    (void)last_at_start();
+  return {last_sequence};
+}
+
 std::optional<sequence> queue_port::reserve() {
+  (void)last_given();
   const std::lock_guard guard{reserved_mutex};
   if (closed) return std::nullopt;
   ++reserved_count;

@@ -175,7 +175,12 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::function<bool(queue_message&)> elsewhere;
 
   // The last sequence that was given to a message, by the mailbox's actor or by another that stores the message here.
+  // Only its actor may read it directly: others call `last_given`, since that of an unread queue is still in the store.
   std::atomic<std::uint64_t> last_sequence{0};
+  std::atomic<bool> knows_last_sequence{true};
+  [[nodiscard]] sequence last_given();
+  // The messages of an unread queue up to this one are from before the node's start. Any thread.
+  [[nodiscard]] sequence last_at_start();
   std::mutex reserved_mutex;         // guards the three below
   std::uint32_t reserved_count = 0;  // sequences that were reserved, and whose messages have not come
   bool closed = false;
@@ -227,6 +232,7 @@ private:
   void make_figures();
 
   std::atomic<bool> is_silent_{false};
+  sequence last_at_start_{};  // under `reserved_mutex`
   std::unique_ptr<queue_figures> own_figures_;
   std::atomic<const queue_figures*> shown_figures_{nullptr};
   std::atomic<std::shared_ptr<const mailbox_rules>> rules_ = std::make_shared<const mailbox_rules>();

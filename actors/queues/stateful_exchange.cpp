@@ -207,8 +207,9 @@ private:
     return out;
   }
 
-  void send_on(const envelope_ptr& message, const std::vector<std::shared_ptr<queue_port>>& targets,
+  void send_on(envelope_ptr message, const std::vector<std::shared_ptr<queue_port>>& targets,
                std::int64_t now) {
+    node_.mark_fan_out(message, targets.size());
     // One that closes meanwhile goes with what it has.
     for (const auto& to : targets) (void)outgoing_.add(*node_.journal, *to, message, now);
     if (targets.empty()) node_.counters.unroutable->inc();

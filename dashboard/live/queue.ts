@@ -26,6 +26,10 @@ export interface QueueRow {
   message_stats: { publish_details: Rate; deliver_get_details: Rate };
 }
 
+/** Says why nobody knows how many messages the queue has; their counts are null then. Undefined: they are known. */
+export const uncounted = ({ state }: QueueRow): string | undefined =>
+  ({ starting: 'being read', damaged: 'damaged' })[state];
+
 export const queueColumns = [
   'name',
   'vhost',

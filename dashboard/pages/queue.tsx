@@ -5,7 +5,7 @@ import { useOrder } from '../app/orders';
 import { address, link, names, setQuery } from '../app/router';
 import { isAdministrator, isMonitoring, may } from '../app/session';
 import { usePath } from '../live/polled';
-import type { Consumer, QueueDetail } from '../live/queue';
+import { type Consumer, type QueueDetail, uncounted } from '../live/queue';
 import { settingsOf } from '../live/settings-of';
 import { Open } from '../parts/act';
 import { filterOf } from '../parts/filter';
@@ -162,7 +162,7 @@ function Figures({ queue }: { queue: QueueDetail }) {
     ['wait to be dead letters', queue.messages_dead_waiting],
   ];
   const figures: [string, string][] = [
-    [stream ? 'messages' : 'ready', count(queue.messages_ready)],
+    [stream ? 'messages' : 'ready', uncounted(queue) ?? count(queue.messages_ready)],
     ...(stream
       ? ([
           ['first offset', count(stream.first_offset)],

@@ -3,7 +3,7 @@
 import { address, link, setQuery } from '../app/router';
 import { openVhosts } from '../app/session';
 import { useList } from '../live/lists';
-import { type QueueRow, queueColumns } from '../live/queue';
+import { type QueueRow, queueColumns, uncounted } from '../live/queue';
 import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
 import { NodeIsDown, withNode } from '../parts/node';
@@ -25,7 +25,13 @@ const columns: Column<QueueRow>[] = [
     cell: row => <a href={hrefOf(row)}>{shortened(row.name, 90)}</a>,
   },
   { title: 'Type', sort: 'type', width: '62px', from: 700, cell: row => <span class="muted">{row.type}</span> },
-  { title: 'Ready', sort: 'messages_ready', width: '74px', isNumber: true, cell: row => figure(row.messages_ready) },
+  {
+    title: 'Ready',
+    sort: 'messages_ready',
+    width: '74px',
+    isNumber: true,
+    cell: row => uncounted(row) ?? figure(row.messages_ready),
+  },
   {
     title: 'Unacked',
     sort: 'messages_unacknowledged',
@@ -115,7 +121,7 @@ export function Queues() {
         onClear={() => setQuery({ name: null })}
         phone={row => ({
           title: shortened(row.name, 36),
-          figure: row.state !== 'down' && count(row.messages),
+          figure: row.state !== 'down' && (uncounted(row) ?? count(row.messages)),
           detail:
             row.state === 'down' ? (
               <NodeIsDown node={row.node} />

@@ -126,6 +126,8 @@ function tellOfNode(problem: Problem): ToldProblem {
       return { ...seen, title: `${actorName(path)} runs out of restarts`, detail };
     case 'certificate':
       return { ...seen, href: null, title: detail, detail: `To renew it, ${problem.remedy}.` };
+    case 'damaged':
+      return { ...inQueue, title: `${queue} is damaged, and has stopped`, detail: `${detail}; ${problem.remedy}` };
     case 'nobody_takes':
       return { ...inQueue, title: `Nobody takes the messages of ${queue}${others}` };
     case 'stuck':
@@ -169,6 +171,7 @@ export function summary(problems: Problem[]): string {
     sum('no_leader') > 0 && 'queues have no leader',
     sum('journal') > 0 && 'the store cannot write',
     sum('memory', 'disk') > 0 && 'publishers have to wait',
+    sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
     ended > 0 && `${counted(ended, 'actor')} ${ended === 1 ? 'is' : 'are'} given up`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'tries' : 'try'} again`,
     piled > 0 && `messages pile up in ${counted(piled, 'queue')}`,

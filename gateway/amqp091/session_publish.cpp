@@ -178,7 +178,7 @@ bool session::on_body(channel& c, bytes payload) {
 void session::on_message(channel& c) {
   auto& content = c.content;
   content.expected = content_in_progress::part::none;
-  const auto message = content.builder.finish();
+  auto message = content.builder.finish();
   const auto counted_until_forwarded = std::move(content.upload);
   constexpr auto about = id_of<method::basic_publish>;
   const auto* queues = known_route(c, *message);
@@ -195,6 +195,7 @@ void session::on_message(channel& c) {
     }
     queues = &find_route(c, *exchange, *message);
   }
+  server_.node.context().mark_fan_out(message, queues->size());
   if (c.tx != nullptr) [[unlikely]]
     return hold(c, message, *queues);
   forward(c, message, *queues, c.route.replies, c.route.figures, content.mandatory);

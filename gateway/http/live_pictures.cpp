@@ -59,8 +59,8 @@ json::value time_or_null(std::int64_t at) { return at == 0 ? json::value(nullptr
 
 // Those that stop or endanger work are bad; others are being tried again.
 std::string_view severity_of(std::string_view code) {
-  constexpr std::array<std::string_view, 8> bad{"no_majority", "no_leader", "node_down", "journal",
-                                                "memory",      "disk",      "given_up",  "unable"};
+  constexpr std::array<std::string_view, 9> bad{"no_majority", "no_leader", "node_down", "journal", "memory",
+                                                "disk",        "damaged",   "given_up",  "unable"};
   return std::find(bad.begin(), bad.end(), code) == bad.end() ? "trying" : "bad";
 }
 

@@ -60,6 +60,9 @@ json::object to_json(const queue_summary& queue, const json::storage_ptr& memory
   of_messages({"messages_ready", "messages_ready_details"}, queue.messages_ready, queue.ready_rate);
   of_messages({"messages_unacknowledged", "messages_unacknowledged_details"}, queue.messages_unacknowledged,
               queue.unacknowledged_rate);
+  // A script must not take a queue for empty whose messages nobody has counted.
+  if (queue.state == "starting" || queue.state == "damaged")
+    out["messages"] = out["messages_ready"] = nullptr;
   json::object stats{memory};
   add_figures(stats, queue_figure_names, queue.passed);
   out["message_stats"] = std::move(stats);

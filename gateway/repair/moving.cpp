@@ -259,7 +259,7 @@ private:
     if (pick.targets.size() != 1) return pick;
     if (const working_port target{*pick.targets.front()};
         !target->stream && !target->delays && !target->is_proxy())
-      targets_.try_emplace(target->origin->name, sequence{target->last_sequence + 1});
+      targets_.try_emplace(target->origin->name, sequence{target->last_given().value + 1});
     return pick;
   }
 

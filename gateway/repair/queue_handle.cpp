@@ -98,7 +98,7 @@ result<bool> queue_handle::read(sequence_range places, std::size_t at_once, cons
 }
 
 sequence queue_handle::last_place() const noexcept {
-  return port && !port->is_proxy() ? sequence{port->last_sequence} : sequence_end;
+  return port && !port->is_proxy() ? port->last_given() : sequence_end;
 }
 
 std::uint64_t queue_handle::waiting_count() const noexcept { return port ? port->ready + port->delayed : 0; }

@@ -89,8 +89,9 @@ exit_code list_queues(const command_context& context, const std::string& vhost, 
                                  cell(*queue, "messages_unacknowledged"),
                                  cell(*queue, "messages"),
                                  cell(*queue, "consumers")};
-    // Nobody knows the counts of a queue whose node is down.
-    if (cell(*queue, "state") == "down") std::fill(row.end() - 4, row.end(), "-");
+    const bool is_uncounted = cell(*queue, "state") == "starting" || cell(*queue, "state") == "damaged";
+    // Nobody knows the counts of a queue that is not read, or whose node is down.
+    if (cell(*queue, "state") == "down" || is_uncounted) std::fill(row.end() - 4, row.end(), "-");
     if (names_nodes) row.push_back(cell(*queue, "node"));
     if (with_policies) {
       for (const auto& [key, title] : further_columns) row.push_back(cell(*queue, key.data()));

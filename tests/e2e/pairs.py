@@ -18,7 +18,8 @@ LEFT_OUT = {
         "settings.", "commands.", "operating.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
         "monitoring.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
-    "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored."],
+    "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
+                                                              "many_queues.a_body"],
     "their node is a part of an example's program": ["bank.", "examples."],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "every_route.", "tls."],
 }

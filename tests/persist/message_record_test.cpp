@@ -66,7 +66,7 @@ TEST_CASE("a message with flags that nobody knows, or without what its flags pro
           "[persist]") {
   const auto message = message_of("body");
   const auto bytes = message->bytes();
-  for (const auto flags : {8U, 16U, 0x8000'0000U, record::expires | 8U}) {
+  for (const auto flags : {16U, 32U, 0x8000'0000U, record::expires | 16U}) {
     const auto read = read_message(record_of(flags, bytes), one, {1});
     REQUIRE_FALSE(read);
     CHECK(read.error().code == errc::corrupted);
