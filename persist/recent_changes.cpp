@@ -22,7 +22,7 @@ std::size_t recent_changes::changes::index_of(sequence at) const noexcept {
 
 void recent_changes::add(mailbox_id mailbox, const journal_batch& batch) {
   auto& its = mailboxes_[mailbox];
-  if (!its.empty()) --mailbox_count_;
+  const bool was_empty = its.empty();
   for (const auto& a : batch.appends) {
     const auto index = its.index_of(a.at);
     if (index == its.messages.size() || its.messages[index].at != a.at) {
@@ -36,7 +36,11 @@ void recent_changes::add(mailbox_id mailbox, const journal_batch& batch) {
     growth_ += growth_of(*a.message);
   }
   for (const auto& range : batch.erasures) erase(its, range);
-  if (!its.empty()) ++mailbox_count_;
+  if (its.empty() == was_empty) return;
+  // The tables copy a page for each mailbox. The reserve has room for those of the first thousand.
+  constexpr std::size_t in_reserve = 1000, page = 4096;
+  if (was_empty && ++mailbox_count_ > in_reserve) growth_ += page;
+  if (!was_empty && mailbox_count_-- > in_reserve) growth_ -= page;
 }
 
 void recent_changes::erase(changes& its, sequence_range range) {

@@ -16,7 +16,8 @@ std::shared_ptr<unread_queue> unread_queues::add(queue_port& port, const recover
   port.knows_last_sequence = false;
   ++count_;
   const std::lock_guard guard{mutex_};
-  others_.push_back(made);
+  // An outbox holds up the dead letters of other queues, and no client asks for it.
+  others_.insert(port.is_proxy() ? others_.begin() : others_.end(), made);
   return made;
 }
 
