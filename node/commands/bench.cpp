@@ -61,8 +61,7 @@ Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
   --channels N --threads N      Channels of each (1), threads for all (8)
   --queues N --queue-type TYPE  Durable queues (1); classic, quorum, ...
   --queue-argument NAME=VALUE   A further argument of the queues; repeatable
-  --priorities N                Messages have N priorities in turn (0: none)
-  --reject-every N              Reject one of N deliveries for good (0: none)
+  --priorities N --reject-every N   N priorities in turn; reject one of N (0)
   --exchange TYPE               direct, fanout, topic, headers (the default one)
   --keys N --fan-out N          Keys per queue (1), queues per message (1)
   --size BYTES                  1024; in turn 100,5000; at random 100-5000
@@ -73,8 +72,7 @@ Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
   --prefetch N --ack-every N    Unacknowledged messages (1000), per ack (100)
   --auto-ack --transient        No acks; messages that need not survive
   --seconds N --count N         Seconds to measure (10), or messages to send
-  --idle-connections N          Others that do nothing meanwhile (0)
-  --idle-queues N               Others that nobody uses (0)
+  --idle-connections N --idle-queues N   Others that do nothing meanwhile (0)
   --broker-pid PID              Tell its memory, and that of each idle one in kB
   --name NAME --keep            Of queues (posthorn-bench); use and leave them
   --histogram --json            All latencies, in ms; JSON, latencies in us
