@@ -133,8 +133,18 @@ def test_a_store_damaged_in_the_middle(t):
         require(verified.returncode > 0 and verified.stderr.strip(),
                 f"verify of a damaged store: {verified.returncode} {verified.stdout!r} {verified.stderr!r}")
         equal(digest(path), before, "the store after verify")
+        node.environment = {"POSTHORN_STORE_READ_AT_START_MAX": "1 GiB"}
         t.note(refused_start(node, also_in=node.data_dir))
         equal(digest(path), before, "the store after the refused start")
+        # Read after the start, a damaged record stops its queue, and a damaged page of LMDB's own may end the node.
+        node.environment = {}
+        node.spawn()
+        poll("the damage is found", lambda node=node: "is damaged" in node.log_tail(), 30)
+        if "and has stopped" in node.log_tail():
+            poll("the node is healthy", node.healthy)
+        else:
+            equal(node.process.wait(10), 65, "the exit code")
+        node.stop()
 
 
 def test_a_store_cut_short(t):
