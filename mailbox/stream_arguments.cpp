@@ -213,7 +213,37 @@ refusal not_of_streams(std::string_view what, std::string_view described) {
           std::string{what} + " not supported by stream queues " + std::string{described}};
 }
 
+namespace {
+
+// Most messages have no headers. Building a table for their offset would be a third of what a delivery costs its connection.
+std::optional<std::string> with_only_header(std::span<const std::byte> properties, std::uint64_t offset) {
+  const auto found = property_offsets::scan(properties);
+  if (!found) return std::nullopt;
+  std::size_t before = 2;
+  for (const auto text : {property::content_type, property::content_encoding}) {
+    if (found->has(text)) before += 1 + found->value(properties, text).size();
+  }
+  const std::string_view all{reinterpret_cast<const char*>(properties.data()), properties.size()};
+  const auto table_size = 1 + stream_offset_header.size() + 1 + sizeof offset;
+  std::string out;
+  out.reserve(all.size() + 4 + table_size);
+  out += all.substr(0, before);
+  big_endian::store(out.data(),
+                    static_cast<std::uint16_t>(big_endian::load<std::uint16_t>(properties.data()) |
+                                               flag_of(property::headers)));
+  big_endian::append(out, static_cast<std::uint32_t>(table_size));
+  out += static_cast<char>(stream_offset_header.size());
+  out += stream_offset_header;
+  out += 'l';
+  big_endian::append(out, offset);
+  out += all.substr(before);
+  return out;
+}
+
+}  // namespace
+
 std::optional<std::string> with_stream_offset(std::span<const std::byte> properties, std::uint64_t offset) {
+  if (properties.size() >= 2 && !has_headers(properties)) return with_only_header(properties, offset);
   auto headers = decode_table(headers_of(properties));
   if (!headers) return std::nullopt;
   headers->erase("BCC");

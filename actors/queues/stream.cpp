@@ -8,6 +8,7 @@
 #include "actors/queues/removed_queue.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
+#include "mailbox/recent_chunks.hpp"
 #include "mailbox/stream_log.hpp"
 
 #include <algorithm>
@@ -24,6 +25,8 @@ constexpr int chunks_at_once_max = 4;
 // Operators see figures of readers that are not older than this; and of many readers, only those furthest behind.
 constexpr auto figures_delay = std::chrono::milliseconds{250};
 constexpr std::size_t lags_shown_max = 100;
+// Readers that are no further apart than so many bytes share what is read from the store.
+constexpr std::size_t shared_chunks_size_max = std::size_t{8} << 20;
 
 // Beside batch_writer::retry_tick.
 constexpr std::uint64_t retention_tick = 2, next_chunk_tick = 3, figures_tick = 4;
@@ -373,7 +376,12 @@ private:
 
   void load() {
     const auto request = *std::exchange(out_.load, std::nullopt);
-    auto messages = writer_.load(request);
+    auto messages = chunks_.find(request);
+    if (messages.empty()) {
+      messages = writer_.load(request);
+      if (log_.reader_count() > 1)
+        chunks_.add(request.where.first, messages, std::min(shared_chunks_size_max, memory_max_ / 4));
+    }
     log_.on_loaded(messages);
   }
 
@@ -392,12 +400,14 @@ private:
   }
 
   void publish_counts() {
-    log_.limit_memory(node_.share_memory(log_.resident_size(), counted_));
+    const auto resident = log_.resident_size() + chunks_.size();
+    memory_max_ = node_.share_memory(resident, counted_);
+    log_.limit_memory(memory_max_ - std::min(memory_max_, chunks_.size()));
     port_.ready.store(log_.message_count(), std::memory_order_relaxed);
     port_.held.store(log_.held_count(), std::memory_order_relaxed);
     port_.consumers.store(log_.reader_count(), std::memory_order_relaxed);
     port_.ready_size.store(log_.stored_size(), std::memory_order_relaxed);
-    port_.resident.store(log_.resident_size(), std::memory_order_relaxed);
+    port_.resident.store(resident, std::memory_order_relaxed);
     if (port_.known_figures() != nullptr || log_.message_count() != 0 || log_.reader_count() != 0)
       port_.figures().publish(node_.now(), log_.message_count(), log_.held_count(), log_.reader_count());
     auto& shown = *port_.stream;
@@ -415,6 +425,10 @@ private:
     }
     std::sort(lags.begin(), lags.end(), std::greater<>{});
     port_.stream->lag_max.store(lags.empty() ? 0 : lags.front().lag, std::memory_order_relaxed);
+    if (chunks_.size() != 0 && (lags.size() < 2 || lags[1].lag == 0)) {
+      chunks_ = {};
+      publish_counts();
+    }
     if (lags.size() > lags_shown_max) lags.resize(lags_shown_max);
     port_.stream->set_readers(std::move(lags));
   }
@@ -430,6 +444,8 @@ private:
   node_context& node_;
 
   stream_log log_;
+  recent_chunks chunks_;
+  std::size_t memory_max_ = 0;  // this stream's share of the node's memory, in bytes
   batch_writer writer_;
   queue_peers peers_;
   std::unique_ptr<led_records> records_;  // null, as the next is: the stream is not replicated

@@ -1,6 +1,7 @@
 // Streams: their arguments, the steps in which they are cut, and what one reader sees. Long sequences of everything are in
 // stream_log_model_test.cpp.
 #include "mailbox/properties.hpp"
+#include "mailbox/recent_chunks.hpp"
 #include "mailbox/stream_log.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -351,6 +352,24 @@ TEST_CASE("steps of a stream can be made longer, and hold the same messages", "[
   CHECK(stream_segments{}.joined(5).empty());
 }
 
+TEST_CASE("readers find the chunks that were read last, within their request and the bound of memory",
+          "[stream]") {
+  const auto message = make_envelope("", "key", {}, true, {});
+  const auto chunk_of = [&](std::uint64_t first) {
+    return std::vector<loaded_message>{{{first}, message}, {{first + 1}, message}, {{first + 3}, message}};
+  };
+  recent_chunks chunks;
+  for (const std::uint64_t from : {1U, 11U, 21U})
+    chunks.add({from}, chunk_of(from + 1), 6 * message->footprint());
+  CHECK(chunks.size() == 6 * message->footprint());
+  CHECK(chunks.find({{{2}, {99}}, 9, 0}).empty());
+  CHECK(chunks.find({{{10}, {99}}, 9, 0}).empty());
+  CHECK(chunks.find({{{11}, {99}}, 9, 0}).size() == 3);
+  CHECK(chunks.find({{{11}, {13}}, 9, 0}).size() == 2);
+  CHECK(chunks.find({{{14}, {99}}, 1, 0}).at(0).at == sequence{15});
+  CHECK(chunks.find({{{16}, {99}}, 9, 0}).empty());
+}
+
 TEST_CASE("a receiver sees at which offset a message stands", "[stream]") {
   const auto m = message(
       "x", {{"a", number(1)}, {"BCC", field_value::of_array({text("k")})}, {"x-stream-offset", number(7)}});
@@ -359,6 +378,17 @@ TEST_CASE("a receiver sees at which offset a message stands", "[stream]") {
   const auto decoded = decode_properties(std::as_bytes(std::span{*properties}));
   CHECK(*decoded->headers == field_table{{"a", number(1)}, {"x-stream-offset", number(42)}});
   CHECK(with_stream_offset({}, 0).has_value());
+  for (const unsigned texts : {0U, 1U, 2U, 3U}) {
+    basic_properties plain;
+    if ((texts & 1U) != 0) plain.content_type = "text/plain";
+    if ((texts & 2U) != 0) plain.content_encoding = "gzip";
+    plain.message_id = "7";
+    std::string without, with;
+    encode_properties(plain, without);
+    plain.headers = field_table{{std::string{stream_offset_header}, field_value::of_long(42)}};
+    encode_properties(plain, with);
+    CHECK(with_stream_offset(std::as_bytes(std::span{without}), 42) == with);
+  }
 }
 
 }  // namespace stream_test
