@@ -59,7 +59,7 @@ export function EmptyQueue({ queue, filter = '' }: { queue: QueueRow; filter?: s
 }
 
 export function DeleteQueue({ queue }: { queue: QueueRow }) {
-  const [erase, setErase] = useState(queue.group !== undefined || queue.state === 'damaged');
+  const [erase, setErase] = useState(queue.group !== undefined);
   const messages = counted(queue.messages, 'message');
   return (
     <Sheet

@@ -27,8 +27,25 @@ export function Queue() {
   const { answer } = usePath<QueueDetail>(apiPath('queues', vhost, name));
   return (
     <Answer of={answer.value}>
-      {queue => (queue.state === 'down' ? <Down queue={queue} /> : <Shown queue={queue} />)}
+      {queue => {
+        if (queue.state === 'damaged') return <Damaged queue={queue} />;
+        return queue.state === 'down' ? <Down queue={queue} /> : <Shown queue={queue} />;
+      }}
     </Answer>
+  );
+}
+
+function Damaged({ queue }: { queue: QueueDetail }) {
+  return (
+    <>
+      <h1 class="name">{shortened(queue.name, 120)}</h1>
+      <Empty title="It is damaged, and has stopped">
+        <p>
+          The store has lost one of its messages. Restore a backup, or give up all of its messages by deleting it with{' '}
+          <code>posthorn delete_queue</code>.
+        </p>
+      </Empty>
+    </>
   );
 }
 
