@@ -10,7 +10,6 @@ import contextlib
 import mmap
 import os
 import pathlib
-import shutil
 import statistics
 import subprocess
 import tempfile
@@ -23,15 +22,15 @@ Figures = tuple[float, ...]
 
 
 @contextlib.contextmanager
-def a_node(posthornd: str) -> Iterator[tuple[int, int, pathlib.Path]]:
-    """Gives its port, its process id and its data directory."""
+def a_node(posthornd: str) -> Iterator[tuple[int, int]]:
+    """Gives its port and its process id."""
     with tempfile.TemporaryDirectory(prefix="posthorn-few-") as directory:
         port, data = free_port(), pathlib.Path(directory, "data")
         with subprocess.Popen([posthornd, "--amqp", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{free_port()}", "--data-dir", data,
                                "--log-level", "error"], stdout=subprocess.DEVNULL) as node:
             try:
                 wait_for(port)
-                yield port, node.pid, data
+                yield port, node.pid
             finally:
                 node.terminate()
 
@@ -62,7 +61,7 @@ def medians(rounds: int, measure: Callable[[], Figures]) -> Figures:
 
 def ordinary_day(chosen: argparse.Namespace, load: Bench) -> str:
     def measure() -> Figures:
-        with a_node(chosen.posthornd) as (port, pid, _):
+        with a_node(chosen.posthornd) as (port, pid):
             own = load.measure_day(port, pid, 10)
         return own + (load.measure_day(chosen.peer, chosen.peer_pid, 10) if chosen.peer else ())
 
@@ -72,7 +71,7 @@ def ordinary_day(chosen: argparse.Namespace, load: Bench) -> str:
 
 
 def one_at_a_time(chosen: argparse.Namespace, load: Bench) -> str:
-    with a_node(chosen.posthornd) as (port, _, _):
+    with a_node(chosen.posthornd) as (port, _):
         def measure() -> Figures:
             confirm = load.run(port, "--count", "3000", "--size", "1024", "--confirm", "1", "--consumers", "0")["confirm_us"]["p50"]
             sync = statistics.median(bare_syncs(3000))
@@ -80,27 +79,6 @@ def one_at_a_time(chosen: argparse.Namespace, load: Bench) -> str:
 
         confirm, sync, more = medians(chosen.rounds * 3, measure)
     return f"a confirm after {confirm:.0f} µs; a sync alone {sync:.0f} µs; the difference {more:.0f} µs"
-
-
-def beside_a_backup(chosen: argparse.Namespace, load: Bench) -> str:
-    with a_node(chosen.posthornd) as (port, _, data):
-        load.run(port, "--count", "2000000", "--size", "1024", "--confirm", "10000", "--consumers", "0", "--name", "deep", "--keep")
-        copy = data.with_name("copy")
-
-        def measure() -> Figures:
-            own = bare_syncs(2000, pause=0.001)
-            with subprocess.Popen([chosen.bench, "--quiet", "backup", data, copy], stdout=subprocess.DEVNULL) as backup:
-                seconds = []
-                while backup.poll() is None:
-                    seconds.append(load.run(port, "--seconds", "1", "--rate", "1000", "--consumers", "0")["confirm_us"]["p99"])
-            if backup.returncode != 0:
-                raise SystemExit("the backup has failed")
-            shutil.rmtree(copy)
-            os.sync()
-            return statistics.median(seconds), max(seconds), own[len(own) * 99 // 100]
-
-        usual, worst, own = (each / 1000 for each in medians(chosen.rounds, measure))
-    return f"p99 of confirms {usual:.1f} ms, in the worst second {worst:.1f} ms; p99 of the idle disk's syncs {own:.1f} ms"
 
 
 def main() -> None:
@@ -114,7 +92,7 @@ def main() -> None:
     chosen = parser.parse_args()
     if bool(chosen.peer) != bool(chosen.peer_pid):
         parser.error("--peer and --peer-pid go together")
-    for case in (ordinary_day, one_at_a_time, beside_a_backup):
+    for case in (ordinary_day, one_at_a_time):
         name = case.__name__.replace("_", " ")
         if chosen.only in name:
             print(f"{name}: {case(chosen, Bench(chosen.bench))}", flush=True)

@@ -140,8 +140,8 @@ class consumer:
                 pass
 
 
-def run(publishers, consumers=(), deliveries=0):
-    """Until all is confirmed and `deliveries` came; returns the seconds that took."""
+def run(publishers, consumers=(), deliveries=0, whole=True):
+    """Until all is confirmed and `deliveries` came; returns the seconds that took. Unless `whole`, more may be on their way then."""
     poller = select.epoll()
     by_fd = {each.sock.fileno(): each for each in (*publishers, *consumers)}
     for fd in by_fd:
@@ -179,7 +179,7 @@ def run(publishers, consumers=(), deliveries=0):
         while each.out:
             select.select([], [each.sock], [], 1.0)
             each.write()
-        if each.bytes % each.size:
+        if whole and each.bytes % each.size:
             raise wrong(f"a consumer read {each.bytes} bytes, which are no whole deliveries of {each.size}")
     poller.close()
     return took
