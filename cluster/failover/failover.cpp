@@ -88,7 +88,7 @@ private:
     up_.erase(other);
     gate_.on_down(other);
     for (auto& [group, proxy] : proxies_) proxy.on_down(other);
-    for (const auto& [group, lead] : leads_) lead->dismiss(other);
+    for (const auto& [group, lead] : leads_) lead->on_down(other);
   }
   void on_refused(node_number other) {
     for (const auto& [group, lead] : leads_) lead->on_refused(other);

@@ -52,6 +52,7 @@ public:
   // The node's process seems to be gone. Unless it is heard again, it gets no new permit, and is given up when the last has ended.
   void on_refused();
   [[nodiscard]] bool is_given_up() const;
+  [[nodiscard]] std::chrono::milliseconds permit_end() const noexcept { return permit_end_; }
 
 private:
   struct early_calls {

@@ -21,9 +21,10 @@ public:
   lead_guests(failover_way& way, group_id group, std::uint64_t epoch);
   ~lead_guests() { news_->close(); }
 
-  // A node that was attached loses what it holds, in both cases.
+  // A node that was attached loses what it holds.
   void invite(node_number node);
-  void dismiss(node_number node);
+  // The same, when its permit is over: a node that stands still has not seen its session end.
+  void on_down(node_number node);
   // The nodes that are up have been invited: the lead is opened when they have answered, or their time is over.
   void await_claims();
 
@@ -45,6 +46,7 @@ private:
   };
 
   [[nodiscard]] lead_guest* find(node_number node, std::uint64_t attachment);
+  void dismiss(node_number node);
   void on_claim(node_number from, lead_guest& guest, lead_part& claim);
   void retry_later();
   void open_if_ready();
