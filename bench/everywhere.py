@@ -150,7 +150,7 @@ def main() -> int:
     parser.add_argument("--peer-pids", type=lambda text: [int(each) for each in text.split(",")], metavar="PIDS")
     parser.add_argument("--replicated", action="store_true", help="three nodes, and quorum queues")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--only", action="append", metavar="TEXT", help="rows with this in their names; may be repeated")
+    parser.add_argument("--only", action="append", metavar="TEXT", help="rows with this in their names, or with ^ at their start; may be repeated")
     parser.add_argument("--worse-max", type=float, default=10, metavar="PERCENT", help="three rounds tell no less from chance (10)")
     chosen = parser.parse_args()
     if bool(chosen.peer) != bool(chosen.peer_pids):
@@ -158,7 +158,7 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
     def is_chosen(name: str) -> bool:
-        return any(text in name for text in chosen.only or [""])
+        return any(text in f"^{name}" for text in chosen.only or [""])
 
     table = Table(chosen)
     for row in ROWS:

@@ -90,7 +90,8 @@ class publisher:
             part = bytes(self.answers[:whole * CONFIRM_SIZE])
             if part.count(CONFIRM) < whole:
                 raise wrong(f"a publisher was answered with {part[:200]!r}")
-            self.confirmed = struct.unpack_from(">Q", part, (whole - 1) * CONFIRM_SIZE + 11)[0]
+            # RabbitMQ confirms out of order among queues, so there this is the highest number, and a few below it may still be due.
+            self.confirmed = max(self.confirmed, *(tag for tag, in struct.iter_unpack(">11xQ2x", part)))
             del self.answers[:whole * CONFIRM_SIZE]
         self.write()
 
