@@ -29,6 +29,7 @@ export async function ask<T>(
   const headers: Record<string, string> = { 'X-Posthorn': '1', ...options.headers };
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   let answer: Response;
+  let text: string;
   try {
     answer = await fetch(path, {
       method,
@@ -37,11 +38,11 @@ export async function ask<T>(
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       ...(options.signal ? { signal: options.signal } : {}),
     });
+    text = await answer.text();
   } catch (error) {
     if (error instanceof DOMException && error.name === 'AbortError') throw error;
     throw new ApiError(0, 'The node does not answer');
   }
-  const text = await answer.text();
   if (!answer.ok) {
     if (answer.status === 401 && path !== '/api/session') void checkSession();
     const said = objectIn(text);

@@ -26,7 +26,8 @@ export async function followMove(first: Move): Promise<void> {
     show(await untilOver(first, show));
   } catch (error) {
     dropLine(first.id);
-    const isCutOff = error instanceof ApiError && [0, 404].includes(error.status);
+    // The node is away, has started again without the move, or is starting.
+    const isCutOff = error instanceof ApiError && [0, 404, 503].includes(error.status);
     say(
       isCutOff
         ? 'The node went away during the move. No message is lost or doubled: see what is left.'
