@@ -2,6 +2,17 @@
 
 namespace posthorn::cluster::simulated {
 
+namespace {
+
+// The other one leads a group that this one knows.
+bool leads_for(const process& one, const process& other) {
+  const auto groups = one.part->groups().figures();
+  return std::any_of(groups.begin(), groups.end(),
+                     [&](const auto& group) { return other.has_lease(group.id); });
+}
+
+}  // namespace
+
 world::world(std::uint64_t seed, std::size_t count)
     : time{{seed}}, net{time, std::vector<node_links*>(count)}, machines(count) {}
 
@@ -176,6 +187,9 @@ bool world::is_connected(const process& one) const {
   for (std::size_t place = 0; place < machines.size(); ++place) {
     const bool runs = takes_part(place);
     if (runs && !net.passes(one.place, place)) return false;
+    if (runs && place != one.place && !one.wires->is_up_with(place) &&
+        leads_for(one, *machines[place].running))
+      return false;
     if (!runs || machines[place].is_blank || (place != one.place && !one.wires->is_up_with(place))) ++missing;
   }
   return missing < 2;
