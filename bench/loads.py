@@ -214,7 +214,7 @@ def starts(broker: Broker) -> Iterator[Callable[[bool], float]]:
     yield measure
 
 
-# Of 100 bodies, 90 have up to a kilobyte, and one has 100 KiB.
+# The sizes of the mix's bodies: of 100, 90 are up to a kilobyte, and one is 100 KiB.
 MIX_SIZES = ",".join(map(str, random.Random(7).sample([1] * 5 + [200] * 55 + [1000] * 30 + [10_000] * 9 + [102_400], 100)))
 
 
