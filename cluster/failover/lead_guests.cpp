@@ -131,6 +131,13 @@ void lead_guests::open_if_ready() {
     if (node == way_.node.number || way_.gate.holds_back(node) || (is_patient && way_.groups.hears(node)))
       return;
   }
+  // A node that has a seat may not have its session with this one yet.
+  const auto is_coming = [this](const seating::seat& one) {
+    return !guests_.contains(one.node) && way_.groups.hears(one.node);
+  };
+  for (const auto& [node, one] : gathering_->shown) {
+    if (is_patient && std::any_of(one.seats.begin(), one.seats.end(), is_coming)) return;
+  }
   open(*std::exchange(gathering_, std::nullopt));
 }
 

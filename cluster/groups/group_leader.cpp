@@ -24,6 +24,7 @@ group_leader::group_leader(group_context& node, const group_definition& group, c
       raft_{raft},
       term_{raft.term()},
       epoch_{raft.last_index()},
+      begun_at_{node.nodes.awake_time()},
       trailing_max_{node.settings.trailing_size_max} {
   // Every lead that ever had a lease has its first entry in this log.
   const auto before = raft.entry(epoch_ - 1);
@@ -69,6 +70,11 @@ void group_leader::work() {
   if (std::exchange(is_plan_due_, false)) follow_roster();
   if (is_handing_over()) pass_lead_on();
   if (phase_ != phase::leading) return;
+  // The sessions of a node that stood still may have ended, which must not cost the others what they hold: a new lead asks them.
+  if (begun_at_ < node_.nodes.back_at() && raft_.can_submit()) {
+    end();
+    return begin_anew();
+  }
   renew_lease();
   append_waiting();
   const bool is_full_now = is_full();
@@ -84,6 +90,13 @@ void group_leader::end() {
   appended_size_ = 0;
   if (std::exchange(phase_, phase::released) == phase::leading)
     node_.tell(&journal_groups::listener::on_ended, group_.id);
+}
+
+void group_leader::begin_anew() {
+  begun_at_ = node_.nodes.awake_time();
+  raft_.submit_entry({}, begun_at_);
+  epoch_ = raft_.last_index();
+  phase_ = phase::starting;
 }
 
 void group_leader::renew_lease() {
@@ -244,9 +257,7 @@ void group_leader::pass_lead_on() {
     raft_.cancel_hand_over();
     if (phase_ == phase::released) {
       if (!raft_.can_submit()) return;
-      raft_.submit_entry({}, now);
-      epoch_ = raft_.last_index();
-      phase_ = phase::starting;
+      begin_anew();
     }
     successor_ = {};
     rests_until_ = now + hand_over_rest;

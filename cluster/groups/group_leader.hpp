@@ -1,6 +1,7 @@
 // All that a replica does while it is the leader of one term: leads and their leases, the flow of entries, and the replicas.
 //
 //   starting --its entry is carried out--> leading --release--> released --nobody takes over--> starting
+//                                          leading --the node stood still--> starting
 //
 // Threads   the cluster's. Only `work`, `on_carried_out` and `end` call listeners.
 #pragma once
@@ -55,6 +56,7 @@ private:
 
   void advance(follower& one, std::uint64_t position);
   void append_waiting();
+  void begin_anew();
   void renew_lease();
   void pass_lead_on();
   void follow_roster();
@@ -71,7 +73,7 @@ private:
 
   phase phase_ = phase::starting;
   std::uint64_t epoch_;
-  time lease_end_{0};
+  time begun_at_, lease_end_{0};  // the first is of `awake_time`
   std::deque<std::shared_ptr<std::string>> waiting_;
   std::size_t appended_size_ = 0;  // so much of the first that waits is in the log
   std::map<std::uint64_t, change_ptr> spread_;

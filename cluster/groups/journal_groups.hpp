@@ -82,7 +82,7 @@ public:
   // it says instead what takes longer, and the work goes on.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
 
-  // False: its process is gone, or nothing has come from it for the time of an election.
+  // False: its process is gone, or nothing has come from it while this node ran for the time of an election.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;
   // The following also work on a node that has no replica of the group.
   [[nodiscard]] virtual bool hears_majority(group_id group) const = 0;

@@ -3,8 +3,18 @@
 namespace posthorn::cluster {
 
 neighbours::time neighbours::awake_time() {
-  const auto now = network_.now();
-  return awake_ += std::min(now - std::exchange(looked_at_, now), 3 * group_tick);
+  const auto now = network_.now(), passed = now - std::exchange(looked_at_, now);
+  awake_ += std::min(passed, 3 * group_tick);
+  if (passed >= group_silence_max) {
+    back_at_ = awake_;
+    met_.clear();
+  }
+  return awake_;
+}
+
+neighbours::time neighbours::back_at() {
+  awake_time();
+  return back_at_;
 }
 
 std::optional<node_number> neighbours::number_of(store_id store) const noexcept {
@@ -25,7 +35,10 @@ const neighbours::neighbour* neighbours::find(store_id store) const {
   return found != up_.end() ? &found->second : nullptr;
 }
 
-void neighbours::on_up(node_number node) { up_[node] = {awake_time()}; }
+void neighbours::on_up(node_number node) {
+  up_[node] = {awake_time()};
+  met_.insert(node);
+}
 
 bool neighbours::on_frame(node_number from, const groups_frame& what) {
   auto& one = up_[from];
@@ -49,11 +62,15 @@ std::vector<node_number> neighbours::newly_silent() {
 }
 
 void neighbours::excuse_silence() {
-  for (auto& [number, one] : up_) one.heard_at = awake_time();
+  for (auto& [number, one] : up_) {
+    one.heard_at = awake_time();
+    met_.insert(number);
+  }
 }
 
 bool neighbours::hears(node_number node) const {
-  if (!network_.is_up(node)) return store_of(node) == self_;
+  if (!network_.is_up(node))
+    return store_of(node) == self_ || (!met_.contains(node) && awake_ - back_at_ < group_silence_max);
   // Other listeners of the links may ask before `on_up` has come here.
   const auto found = up_.find(node);
   return found == up_.end() || !found->second.is_lost;

@@ -7,6 +7,7 @@
 #include "cluster/groups/group_frames.hpp"
 
 #include <map>
+#include <set>
 
 namespace posthorn::cluster {
 
@@ -21,6 +22,8 @@ public:
 
   // This clock leaves out the time in which the node stood still. Silence is measured by it, and a lease never is.
   time awake_time();
+  // The node started at this time of that clock, or last went on after it had stood still for the time of an election.
+  time back_at();
 
   void set_roster(std::shared_ptr<const roster> all) { roster_ = std::move(all); }
   [[nodiscard]] const roster& members() const noexcept { return *roster_; }
@@ -38,6 +41,7 @@ public:
   [[nodiscard]] std::vector<node_number> newly_silent();
   void excuse_silence();
 
+  // A node that is just back gives the others the time of an election to connect.
   [[nodiscard]] bool hears(node_number node) const;
   [[nodiscard]] bool hears(store_id store) const;
   // Each of the two hears the other.
@@ -67,8 +71,9 @@ private:
   store_id self_;
   std::shared_ptr<const roster> roster_ = std::make_shared<const roster>();
   std::map<node_number, neighbour> up_;
+  std::set<node_number> met_;  // these have come up since `back_at_`
   node_condition own_;
-  time looked_at_{0}, awake_{0};
+  time looked_at_{0}, awake_{0}, back_at_{0};
 };
 
 }  // namespace posthorn::cluster

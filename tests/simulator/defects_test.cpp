@@ -250,6 +250,38 @@ TEST_CASE("a leader that all nodes refuse for a moment takes nothing from their 
   });
 }
 
+TEST_CASE("a leader that stood still until its sessions ended takes nothing from clients of others",
+          "[defects]") {
+  expect_found("no_claims", "a connected client keeps what it holds", [](trial& run) {
+    run.client(1).consume_from(watched);
+    run.client(0).publish(watched, 1);
+    run.all.run_for(50ms);
+    intercept(run, [](std::size_t, std::size_t, std::vector<raft_note>& notes, groups_frame&) {
+      std::erase_if(notes, [](const raft_note& one) { return one.what == note_kind::ask_vote; });
+    });
+    run.all.freeze(0, true);
+    run.all.run_for(run.all.down_after + 500ms);
+    run.all.freeze(0, false);
+    run.all.run_for(1s);
+  });
+}
+
+TEST_CASE("a leader that has just started waits for a node that is not connected yet", "[defects]") {
+  expect_found("no_claims", "a connected client keeps what it holds", [](trial& run) {
+    run.client(1).consume_from(watched);
+    run.client(0).publish(watched, 1);
+    run.all.run_for(50ms);
+    intercept(run, [](std::size_t from, std::size_t, std::vector<raft_note>& notes, groups_frame&) {
+      std::erase_if(notes,
+                    [from](const raft_note& one) { return from != 0 && one.what == note_kind::ask_vote; });
+    });
+    run.all.crash(0);
+    run.all.net.connects_at[{0, 1}] = run.all.time.now + 600ms;
+    run.all.start(0);
+    run.all.run_for(1500ms);
+  });
+}
+
 TEST_CASE("whole nodes show a replica that has another message than its leader", "[defects]") {
   trial run{1, 3};
   const auto outcome = run.outcome_of([&](trial&) {

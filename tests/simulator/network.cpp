@@ -100,6 +100,7 @@ void node_links::review(ms passed) {
     }
     if (!runs || !passes || std::find(dialed_.begin(), dialed_.end(), other->self_.address) == dialed_.end())
       continue;
+    if (all_.time.now < all_.connects_at[std::minmax(place_, with)]) continue;
     if (other_end(with) == nullptr) connect(*other);
     if (!std::exchange(known.is_dial_told, true)) peers_.on_dialed(known.peer.address, known.peer.store);
   }

@@ -19,6 +19,7 @@ struct network {
   std::set<std::pair<std::size_t, std::size_t>> cuts{};  // nothing passes from the first to the second
   bool cuts_refuse = false;                              // a cut looks like a process that is gone
   std::set<std::size_t> without_power{};                 // such a machine does not even refuse
+  std::map<std::pair<std::size_t, std::size_t>, ms> connects_at{};  // no new session between these two before
   std::size_t delay_max = 1, window_size = 1 << 20;
   // One frame in so many holds up its lane, as a lost packet does. A frame of the schema's Raft is lost or repeated as often.
   std::size_t mishap_odds = 0;

@@ -2,17 +2,6 @@
 
 namespace posthorn::cluster::simulated {
 
-namespace {
-
-// The other one leads a group that this one knows.
-bool leads_for(const process& one, const process& other) {
-  const auto groups = one.part->groups().figures();
-  return std::any_of(groups.begin(), groups.end(),
-                     [&](const auto& group) { return other.has_lease(group.id); });
-}
-
-}  // namespace
-
 world::world(std::uint64_t seed, std::size_t count)
     : time{{seed}}, net{time, std::vector<node_links*>(count)}, machines(count) {}
 
@@ -174,23 +163,15 @@ bool world::is_isolated(std::size_t place) const {
   return true;
 }
 
-// A group of three bears the loss of one node, or of the link between two. A node that cannot reach a possible leader counts as
-// cut off.
+// A group of three bears the loss of one node. A node that cannot reach a possible leader counts as cut off.
 bool world::is_connected(const process& one) const {
   if (!one.runs() || !one.is_ready) return false;
-  const auto takes_part = [this](std::size_t place) {
-    const auto* other = machines[place].running;
-    return other != nullptr && other->runs() && !is_isolated(place);
-  };
-  const auto parts_two = [&](const auto& cut) { return takes_part(cut.first) && takes_part(cut.second); };
-  std::size_t missing = std::any_of(net.cuts.begin(), net.cuts.end(), parts_two) ? 1 : 0;
+  std::size_t missing = 0;
   for (std::size_t place = 0; place < machines.size(); ++place) {
-    const bool runs = takes_part(place);
+    const auto* other = machines[place].running;
+    const bool runs = other != nullptr && other->runs() && !is_isolated(place);
     if (runs && !net.passes(one.place, place)) return false;
-    if (runs && place != one.place && !one.wires->is_up_with(place) &&
-        leads_for(one, *machines[place].running))
-      return false;
-    if (!runs || machines[place].is_blank || (place != one.place && !one.wires->is_up_with(place))) ++missing;
+    if (!runs || machines[place].is_blank || (other != &one && !one.wires->is_up_with(place))) ++missing;
   }
   return missing < 2;
 }
