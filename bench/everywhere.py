@@ -6,7 +6,8 @@
 
 With `--old`, another build of posthornd, it says which rows fell and by how much, and ends with 1 if one fell by more than
 `--worse-max` percent. `--relay` is a program that takes `PORT DIRECTORY elide` and only passes messages on, as the ceiling of compare.py.
-The peer runs already, and has no part in the rows that would take it many minutes. The stores lie in the temporary directory, and need 10 GB.
+The peer runs already. It has a part in the rows that take it many minutes with `--patient`, and in the start with `--peer-restart`.
+The stores lie in the temporary directory, and need 10 GB.
 """
 import argparse
 import contextlib
@@ -38,22 +39,23 @@ class Row:
     load: Callable[[Broker], Iterator[Any]]
     unit: str
     aim: float  # of a node alone; of MiB/s, the part of the relay's
-    peer_queue_types: tuple[str, ...] = ("classic", "quorum")
+    quick_peer_types: tuple[str, ...] = ("classic", "quorum")  # with other queues, the peer takes many minutes
     is_replicated_too: bool = True
+    is_for_peer: bool = True
     rounds_max: int = 99
 
 
 ROWS = [
-    Row("1,000 queues", functools.partial(loads.spread, count=1000), "µs", 3),
+    Row("1,000 queues", functools.partial(loads.spread, count=1000), "µs", 3, ("classic",)),
     Row("10,000 queues", functools.partial(loads.spread, count=10_000), "µs", 8, ("classic",)),
     Row("100,000 queues", functools.partial(loads.spread, count=100_000), "µs", 8, (), False),
     Row("1,000 connections, 5,000/s", loads.slow_connections, "µs", 8, is_replicated_too=False),
     Row("1,000 consumers of a queue", loads.many_consumers, "µs", 3),
     *(Row(f"bodies of {name}", functools.partial(loads.bodies, size=size), "MiB/s", 0.8)
       for name, size in (("64 KiB", 64 << 10), ("1 MiB", MIB), ("16 MiB", 16 * MIB))),
-    Row("beside a backup: p99 above the disk's", loads.beside_a_backup, "ms", 10, ()),
+    Row("beside a backup: p99 above the disk's", loads.beside_a_backup, "ms", 10, is_for_peer=False),
     Row("ten consumers replay a stream", loads.replays, "/s", 1_500_000, rounds_max=1),
-    Row("topic into 1,000 queues", loads.topic_fan_out, "µs", 0.5),
+    Row("topic into 1,000 queues", loads.topic_fan_out, "µs", 0.5, ("classic",)),
 ]
 
 
@@ -61,7 +63,7 @@ ROWS = [
 def a_broker(chosen: argparse.Namespace, side: str) -> Iterator[Broker]:
     queue_type = "quorum" if chosen.replicated else "classic"
     if side == PEER:
-        yield Broker(harness.peer(chosen.peer), chosen.peer_pids, chosen.bench, queue_type, 0.1)
+        yield Broker(harness.peer(chosen.peer), chosen.peer_pids, chosen.bench, queue_type, 0.1, chosen.peer_restart)
     elif side == RELAY:
         port = free_port()
         with tempfile.TemporaryDirectory(prefix="posthorn-relay-") as directory, \
@@ -113,20 +115,22 @@ class Table:
         return {side: statistics.median(each[side] for each in found) for side in measures}
 
     def measure(self, row: Row) -> None:
-        has_peer = PEER in self.sides and ("quorum" if self.chosen.replicated else "classic") in row.peer_queue_types
+        is_quick = ("quorum" if self.chosen.replicated else "classic") in row.quick_peer_types
+        has_peer = PEER in self.sides and row.is_for_peer and (is_quick or self.chosen.patient)
         has_relay = RELAY in self.sides and row.unit == "MiB/s"
         with prepared(self.chosen, row.load, self.own + [PEER] * has_peer + [RELAY] * has_relay) as measures:
             found = self.medians(min(row.rounds_max, self.chosen.rounds), measures)
-        self.add(row.name, row.unit, found, row.aim if row.unit != "MiB/s" else row.aim * found[RELAY] if has_relay else None)
+            self.add(row.name, row.unit, found, row.aim if row.unit != "MiB/s" else row.aim * found[RELAY] if has_relay else None)
 
     def measure_starts(self) -> None:
-        with prepared(self.chosen, loads.starts, self.own) as measures:
-            for name, is_cold in (("start with 30 million messages", False), ("the same from a cold disk", True)):
-                self.add(name, "s", self.medians(self.chosen.rounds, measures, is_cold), 2)
+        with prepared(self.chosen, loads.starts, self.own + [PEER] * bool(self.chosen.peer_restart)) as measures:
+            self.add("start with 30 million messages", "s", self.medians(self.chosen.rounds, measures, False), 2)
+            measures.pop(PEER, None)
+            self.add("the same from a cold disk", "s", self.medians(self.chosen.rounds, measures, True), 2)
 
     def measure_mix(self) -> None:
         """Each figure is from one round. The peer holds a rate if it delivers 97 % of it."""
-        has_peer = PEER in self.sides and not self.chosen.replicated
+        has_peer = PEER in self.sides and (not self.chosen.replicated or self.chosen.patient)
         with prepared(self.chosen, loads.mix, self.own + [PEER] * has_peer) as measures:
             if peer := measures.pop(PEER, None):
                 rate = int(peer(0)["rate"])
@@ -148,6 +152,8 @@ def main() -> int:
     parser.add_argument("--relay", metavar="PATH")
     parser.add_argument("--peer", type=int, metavar="PORT")
     parser.add_argument("--peer-pids", type=lambda text: [int(each) for each in text.split(",")], metavar="PIDS")
+    parser.add_argument("--peer-restart", metavar="COMMAND", help="stops the peer, begins to start it again, and ends")
+    parser.add_argument("--patient", action="store_true", help="wait for the peer in all rows")
     parser.add_argument("--replicated", action="store_true", help="three nodes, and quorum queues")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", action="append", metavar="TEXT", help="rows with this in their names, or with ^ at their start; may be repeated")
@@ -155,6 +161,8 @@ def main() -> int:
     chosen = parser.parse_args()
     if bool(chosen.peer) != bool(chosen.peer_pids):
         parser.error("--peer and --peer-pids go together")
+    if chosen.peer_restart and not chosen.peer:
+        parser.error("--peer-restart needs --peer")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
     def is_chosen(name: str) -> bool:
@@ -164,10 +172,11 @@ def main() -> int:
     for row in ROWS:
         if is_chosen(row.name) and (row.is_replicated_too or not chosen.replicated):
             table.measure(row)
-    if is_chosen("start with 30 million messages") and not chosen.replicated:
-        table.measure_starts()
     if is_chosen("a mix"):
         table.measure_mix()
+    # This row comes last, since the peer has another process afterwards.
+    if is_chosen("start with 30 million messages") and not chosen.replicated:
+        table.measure_starts()
     for name, worse in table.fallen:
         print(f"fell by {worse:.0f} %: {name}")
     return 1 if any(worse > chosen.worse_max for _, worse in table.fallen) else 0

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import raw_load
-from compare import Bench
+from compare import Bench, wait_for
 from few import bare_syncs
 from raw_load import amqp_raw, batches, consumer, delivery_size, message, pipelined, publisher
 
@@ -30,6 +30,7 @@ class Broker:
     program: str  # `posthorn`
     queue_type: str = "classic"
     share: float = 1
+    restart: str | None = None  # the shell command that restarts a peer
 
     def cpu(self) -> float:
         """Microseconds of processor time so far."""
@@ -59,18 +60,21 @@ class Broker:
         return [self.program, "--json", "bench", "--uri", f"amqp://127.0.0.1:{self.node.port}", "--keep", *map(str, options)]
 
 
-@contextlib.contextmanager
-def queues_of(broker: Broker, names: Sequence[str], arguments: dict[str, Any] | None = None) -> Iterator[Any]:
-    """Gives a channel. Only a broker that outlives the row has its queues deleted."""
+def ask(broker: Broker, method: str, requests: list[dict[str, Any]]) -> None:
     with broker.node.connect() as connection:
-        channel = connection.channel()
-        wanted = {"x-queue-type": broker.queue_type} | (arguments or {})
-        pipelined(channel, "queue.declare", [{"queue": name, "durable": True, "arguments": wanted} for name in names])
-        try:
-            yield channel
-        finally:
-            if broker.node.process is None:
-                pipelined(channel, "queue.delete", [{"queue": name} for name in names])
+        pipelined(connection.channel(), method, requests)
+
+
+@contextlib.contextmanager
+def queues_of(broker: Broker, names: Sequence[str], arguments: dict[str, Any] | None = None) -> Iterator[None]:
+    """Only a broker that outlives the row has its queues deleted."""
+    wanted = {"x-queue-type": broker.queue_type} | (arguments or {})
+    ask(broker, "queue.declare", [{"queue": name, "durable": True, "arguments": wanted} for name in names])
+    try:
+        yield
+    finally:
+        if broker.node.process is None:
+            ask(broker, "queue.delete", [{"queue": name} for name in names])
 
 
 def numbered(count: int) -> list[str]:
@@ -129,8 +133,8 @@ def bodies(broker: Broker, size: int) -> Rounds:
 
 def topic_fan_out(broker: Broker) -> Rounds:
     names = numbered(1000)
-    with queues_of(broker, names) as channel:
-        pipelined(channel, "queue.bind", [{"queue": name, "exchange": "amq.topic", "routing_key": "news.*"} for name in names])
+    with queues_of(broker, names):
+        ask(broker, "queue.bind", [{"queue": name, "exchange": "amq.topic", "routing_key": "news.*"} for name in names])
         reader = consumer(broker.node.port, names, delivery_size(8, 8, 100, len("amq.topic")), ack_every=200)
         yield from flows(broker, [message("news.all", 100, "amq.topic")], [reader], 1000, copies=1000, per_batch=1, window=1000)
 
@@ -197,21 +201,31 @@ def replays(broker: Broker) -> Rounds:
 
 def starts(broker: Broker) -> Iterator[Callable[[bool], float]]:
     """Gives the seconds from the start of the process until a client has a message of the last queue."""
-    names, node = numbered(20_000), broker.node
-    with queues_of(broker, names):
-        raw_load.run([publisher(node.port, ((message(name, 100) * 1500, 1500) for name in names), 15_000)])
+    names, node, depth = numbered(20_000), broker.node, round(1500 * broker.share ** 2)
 
-    def measure(is_cold: bool) -> float:
+    def restart(is_cold: bool) -> float:
+        if broker.restart:
+            subprocess.run(broker.restart, shell=True, check=True)
+            began = time.monotonic()
+            wait_for(node.port, 1800)
+            return began
         node.terminate(60)
         if is_cold:
             with open(os.path.join(node.data_dir, "data.mdb"), "rb") as store:
                 os.posix_fadvise(store.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         node.start(600)
+        return node.started_at
+
+    def measure(is_cold: bool) -> float:
+        began = restart(is_cold)
         with node.connect() as connection:
             if connection.channel().get(names[-1]).name != "basic.get-ok":
                 raise raw_load.wrong("the last queue is empty after the start")
-            return time.monotonic() - node.started_at
-    yield measure
+            return time.monotonic() - began
+
+    with queues_of(broker, names):
+        raw_load.run([publisher(node.port, ((message(name, 100) * depth, depth) for name in names), 15_000)])
+        yield measure
 
 
 # The sizes of the mix's bodies: of 100, 90 are up to a kilobyte, and one is 100 KiB.
