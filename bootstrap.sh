@@ -18,7 +18,7 @@ usage() {
 usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run one node in the foreground;
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
        ./bootstrap.sh test [STAGE...]   the same, then all tests, or only these stages of them:
-                                        checks unit dashboard fuzz e2e suites cluster install package asan tsan
+                                        checks unit dashboard e2e suites cluster install package source fuzz asan tsan
        ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
                                         a small system of their own; or on this very one: here
        ./bootstrap.sh --help            this text

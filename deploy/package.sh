@@ -36,14 +36,19 @@ TEXT
   ls -sh "$directory"
 }
 
-# package_for SUITE: builds them in a root of its own, which is kept below the build directory, so that the next time is quick.
+# package_for SUITE [with_own_headers]: builds them in a root of its own, which is kept below the build directory, so that the next
+# time is quick. A test gives it the headers of this system: with any others, ccache has none of what was compiled here.
 package_for() {
-  local suite=$1 roots root
+  local suite=$1 headers=${2:-} roots root
   prepare roots
   roots=$(realpath -m "$build_dir-roots")
-  root=$roots/$suite-build
+  root=$roots/$suite-build${headers:+-$headers}
   new_root "$suite" "$roots/$suite"
   if [[ ! -d $root ]]; then as_root cp -a --reflink=auto "$roots/$suite" "$root"; fi
+  if [[ -n $headers ]]; then
+    as_root tee "$root/etc/dpkg/dpkg.cfg.d/own-headers" <<<'path-exclude=/usr/include/*' >/dev/null
+    as_root cp -a --reflink=auto /usr/include "$root/usr/"
+  fi
   # The tree has the same path there as here, and so ccache knows its files again.
   as_root mkdir -p "$root$PWD"
   { git ls-files --cached --others --exclude-standard 2>/dev/null || find . -path './build*' -prune -o -type f -print; } |

@@ -6,7 +6,7 @@ mailbox_schema = static_library('mailbox_schema', envelope_capnp, include_direct
 mailbox_schema_dep = declare_dependency(link_with: mailbox_schema, sources: envelope_capnp[1],
   include_directories: root_inc, dependencies: capnp_dep)
 
-# Its models run a hundred thousand histories, also in a build with sanitizers, which is not optimized otherwise.
+# Its models run a hundred thousand histories, also in a build with AddressSanitizer, which is not optimized otherwise.
 mailbox = static_library('mailbox',
   'addressed_message.cpp', 'balance.cpp', 'binding_arguments.cpp', 'binding_choice.cpp', 'carbon_copies.cpp', 'closest_word.cpp',
   'consumer_arguments.cpp', 'consumer_order.cpp', 'cron_schedule.cpp', 'dead_letter.cpp', 'deduplication.cpp', 'delayed.cpp',
@@ -18,7 +18,7 @@ mailbox = static_library('mailbox',
   'stream_segments.cpp', 'topic_patterns.cpp', 'topology.cpp', 'topology_checks.cpp', 'topology_routing.cpp',
   'trace_book.cpp', 'counted_publishes.cpp', 'mailbox_replicated.cpp',
   include_directories: root_inc, dependencies: [boost_dep, mailbox_schema_dep, xxhash_dep],
-  override_options: get_option('sanitize') == 'none' ? [] : ['optimization=1'], cpp_pch: core_pch)
+  override_options: get_option('sanitize') == 'address' ? ['optimization=1'] : [], cpp_pch: core_pch)
 mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_inc,
   dependencies: [boost_dep, mailbox_schema_dep])
 

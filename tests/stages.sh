@@ -5,7 +5,7 @@
 # ends with an error without having counted a failure is one failure: nothing that went wrong adds up to a pass.
 
 : "${build_dir:?}" "${pika_archive:?}"  # from bootstrap.sh
-readonly all_stages=(checks unit dashboard fuzz e2e suites cluster install package asan tsan)
+readonly all_stages=(checks unit dashboard e2e suites cluster install package source fuzz asan tsan)
 # Compiled in half the time without optimization; the model tests of mailbox/ have it all the same (mailbox/meson.build).
 readonly sanitizer_options=(-Doptimization=0 -Dwerror=false -Db_lundef=false)
 
@@ -123,10 +123,14 @@ fuzz_one() {
     -print_final_stats=1 -artifact_prefix="$found/" "$found" "tests/fuzz/corpus/$name" >"$found.log" 2>&1
 }
 
-stage_fuzz() {
+build_fuzz() {
   [[ ${CXX:-} == *clang* ]] || local CXX=''
   configure "$build_dir-fuzz" -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false
   build "$build_dir-fuzz"
+}
+
+stage_fuzz() {
+  build_fuzz
   local -a programs running=()
   local program
   mapfile -t programs < <(find "$build_dir-fuzz/tests/fuzz" -maxdepth 1 -type f -name '*_fuzz' | sort)
@@ -178,7 +182,10 @@ stage_install() {
   install_tree
   check 'all is installed, and the library can be used' tests/install/check.sh "$installed"
   check 'projects with schemas of their own are built with CMake and Meson, and run' tests/install/outside.sh "$installed"
-  check 'so are projects that have this tree as a part of them' tests/install/from_source.sh
+}
+
+stage_source() {
+  check 'a project that has this tree as a part of it is built, and runs' tests/install/from_source.sh
 }
 
 # Packages of this tree, twice, the first time with a lower version; and what becomes of them on a system without compilers.
@@ -188,10 +195,10 @@ stage_package() {
   local suite older root
   suite=$(os_release VERSION_CODENAME)
   older=$build_dir-roots/older
-  DEB_BUILD_OPTIONS=noautodbgsym PACKAGE_VERSION=0.0.1 package_for "$suite"
+  DEB_BUILD_OPTIONS=noautodbgsym PACKAGE_VERSION=0.0.1 package_for "$suite" with_own_headers
   rm -rf "$older"
   cp -r "packages/$suite" "$older"
-  package_for "$suite"
+  package_for "$suite" with_own_headers
   check 'lintian finds nothing in the packages' lintian --allow-root --fail-on error,warning "packages/$suite"/*.deb
   root=$build_dir-roots/tried
   as_root rm -rf "$root"
@@ -319,16 +326,21 @@ choose_stages() {
   done
 }
 
-# build_ahead STAGE: the stages from `suites` on wait much and measure no speed. In a run of all stages, the builds for the sanitizers
-# take the processor time that these leave. A build that fails here fails again in its own stage, and is shown there.
+# build_ahead STAGE: the stages from `dashboard` to `package` wait much. Meanwhile the builds that later stages need get the processor
+# time that nobody wants. A build that fails here fails again in its own stage, and is shown there.
 build_ahead() {
-  [[ ${stages[*]} == "${all_stages[*]}" ]] || return 0
-  if [[ $1 == suites ]]; then
-    (renice -n 19 -p "$BASHPID" && build_asan && build_tsan) </dev/null >/dev/null 2>&1 &
-    building_ahead=$!
-  elif [[ $1 == asan ]]; then
-    wait "$building_ahead" || true
-  fi
+  local later
+  case $1 in
+    dashboard)
+      (
+        chrt --idle --pid 0 "$BASHPID"
+        for later in fuzz asan tsan; do
+          if [[ " ${stages[*]} " == *" $1 "*"$later "* ]]; then "build_$later"; fi
+        done
+      ) </dev/null >/dev/null 2>&1 &
+      ;;
+    fuzz | asan | tsan) wait ;;
+  esac
 }
 
 run_stages() {

@@ -1,4 +1,4 @@
-# One libFuzzer program per <name>_fuzz.cpp; its corpus is corpus/<name>/. bootstrap.sh runs each for a minute.
+# One libFuzzer program per <name>_fuzz.cpp; its corpus is corpus/<name>/. The stage `fuzz` runs each.
 fuzz_deps = []
 foreach name : ['mailbox_dep', 'amqp091_codec_dep']
   if is_variable(name)

@@ -2,7 +2,7 @@
 # Checks that a project outside of this tree can have it as a part: as a subproject of Meson, by deploy/posthorn.wrap, and by
 # CMake's FetchContent. Both take the last commit, from the repository that this tree is.
 #
-# usage: from_source.sh [meson|cmake]...     each compiles the whole library; if none is named, they take turns from commit to commit
+# usage: from_source.sh [meson|cmake]...     each compiles the whole library; if none is named, they take turns every two commits
 set -euo pipefail
 tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 outside=$tree/tests/install/outside
@@ -36,7 +36,7 @@ with_cmake() {
 }
 
 ways=(meson cmake)
-(($# > 0)) || set -- "${ways[$(git -C "$tree" rev-list --count HEAD) % 2]}"
+(($# > 0)) || set -- "${ways[$(git -C "$tree" rev-list --count HEAD) / 2 % 2]}"
 echo "this tree as a part of a project, with: $*"
 for way in "$@"; do
   case $way in
