@@ -37,8 +37,8 @@ void lead_guests::invite(node_number node) {
 void lead_guests::on_down(node_number node) {
   if (seating_.since(node) == 0) return dismiss(node);
   const auto& guest = guests_.at(node);
-  const auto left = guest.permit_end() - way_.network.now();
-  if (left.count() < 0) return dismiss(node);
+  // Never at once: the groups hear of it next, and may end this lead.
+  const auto left = std::max(guest.permit_end() - way_.network.now(), std::chrono::milliseconds{0});
   way_.network.after(left, [weak = weak_from_this(), node, number = guest.number()] {
     const auto self = weak.lock();
     if (self && self->find(node, number) != nullptr) self->dismiss(node);

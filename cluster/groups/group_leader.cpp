@@ -66,15 +66,20 @@ void group_leader::on_carried_out(std::uint64_t index, const group_entry& entry)
   }
 }
 
+// A session that ended while this node stood still must not cost the other one what its clients hold: a new lead asks for it.
+void group_leader::on_session_ended() {
+  const auto back_at = node_.nodes.back_at();
+  const bool has_stood_still = begun_at_ < back_at && node_.nodes.awake_time() - back_at < group_silence_max;
+  if (!has_stood_still || phase_ != phase::leading || !raft_.can_submit()) return;
+  end();
+  begin_anew();
+  node_.wake(group_.id);
+}
+
 void group_leader::work() {
   if (std::exchange(is_plan_due_, false)) follow_roster();
   if (is_handing_over()) pass_lead_on();
   if (phase_ != phase::leading) return;
-  // The sessions of a node that stood still may have ended, which must not cost the others what they hold: a new lead asks them.
-  if (begun_at_ < node_.nodes.back_at() && raft_.can_submit()) {
-    end();
-    return begin_anew();
-  }
   renew_lease();
   append_waiting();
   const bool is_full_now = is_full();

@@ -1,9 +1,9 @@
 // All that a replica does while it is the leader of one term: leads and their leases, the flow of entries, and the replicas.
 //
 //   starting --its entry is carried out--> leading --release--> released --nobody takes over--> starting
-//                                          leading --the node stood still--> starting
+//                                          leading --sessions ended while it stood still--> starting
 //
-// Threads   the cluster's. Only `work`, `on_carried_out` and `end` call listeners.
+// Threads   the cluster's. Only `work`, `on_carried_out`, `on_session_ended` and `end` call listeners.
 #pragma once
 
 #include "cluster/groups/change_joiner.hpp"
@@ -21,6 +21,7 @@ public:
   void on_appended(const raft_note& note);
   void on_request(store_id from, std::uint64_t serial, copy_request asked);
   void on_carried_out(std::uint64_t index, const group_entry& entry);
+  void on_session_ended();
   // Submitting waits for a replica that gets on, before it lags by so much.
   void on_tick(std::size_t trailing_max) noexcept {
     trailing_max_ = trailing_max;

@@ -258,6 +258,9 @@ private:
   void on_down(node_number other) {
     lose(other);
     node_.nodes.on_down(other);
+    for (auto& [id, one] : groups_) {
+      if (auto* leader = one.leading()) leader->on_session_ended();
+    }
   }
 
   void lose(node_number other) {
