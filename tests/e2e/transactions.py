@@ -124,7 +124,9 @@ def test_kill_9_in_the_midst_of_commits_27(t):
 
 
 def test_the_checker_sees_a_commit_that_is_answered_too_early_27(t):
-    node = t.node(faulty=True, environment={"POSTHORN_FAULT": "confirm_before_commit"})
+    # An answer takes longer through a link than a commit does.
+    fault = "confirm_long_before" if t.suite.options.across else "confirm_before_commit"
+    node = t.node(faulty=True, environment={"POSTHORN_FAULT": fault})
     problems = rounds_of(t, node, t.rounds(20), {"committed": 0, "begun": 0})
     require(problems, "the checker found nothing in a node that answers before it commits")
     t.note("found: " + problems[0])

@@ -1,6 +1,7 @@
 // posthornd with defects on demand, by which the crash tests prove that they notice. Never installed.
 //
 //   POSTHORN_FAULT=confirm_before_commit   confirms are sent before anything is on disk
+//   POSTHORN_FAULT=confirm_long_before     the same with slow commits, so that the confirm wins over a link, too
 //   POSTHORN_FAULT=skip_fsync              what is written is never forced to disk
 //   POSTHORN_FAULT=slow_commits            what is to be written waits for two seconds before each commit
 //   POSTHORN_FAULT=slow_start              a tenth of a second passes at each step of reading the store
@@ -18,6 +19,9 @@ int main(int argc, char** argv) {
   const std::string fault = value == nullptr ? "" : value;
   if (fault == "confirm_before_commit") {
     faults.confirm_before_commit = true;
+  } else if (fault == "confirm_long_before") {
+    faults.confirm_before_commit = true;
+    faults.slow_commits = true;
   } else if (fault == "skip_fsync") {
     faults.skip_fsync = true;
   } else if (fault == "slow_commits") {
