@@ -37,7 +37,7 @@ void lead_guests::invite(node_number node) {
 void lead_guests::on_down(node_number node) {
   if (seating_.since(node) == 0) return dismiss(node);
   const auto& guest = guests_.at(node);
-  // Never at once: the groups hear of it next, and may end this lead.
+  // The node is never dismissed at once: the groups hear of its end next, and may end this lead.
   const auto left = std::max(guest.permit_end() - way_.network.now(), std::chrono::milliseconds{0});
   way_.network.after(left, [weak = weak_from_this(), node, number = guest.number()] {
     const auto self = weak.lock();

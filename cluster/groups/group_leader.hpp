@@ -74,7 +74,7 @@ private:
 
   phase phase_ = phase::starting;
   std::uint64_t epoch_;
-  time begun_at_, lease_end_{0};  // the first is of `awake_time`
+  time begun_at_, lease_end_{0};  // `begun_at_` goes by `awake_time`
   std::deque<std::shared_ptr<std::string>> waiting_;
   std::size_t appended_size_ = 0;  // so much of the first that waits is in the log
   std::map<std::uint64_t, change_ptr> spread_;
