@@ -140,7 +140,7 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
     const auto head_since = port.head_since.load(std::memory_order_relaxed);
     const auto taken_at = port.known_figures()->taken_at();
     const auto is_long_ago = [&](std::int64_t at) {
-      return at != 0 && now - at >= queue_problems::patience.count();
+      return at != 0 && now - at >= queue_problems::wait_max.count();
     };
     if (now - head_since >= busy_moment && limit_ahead(port, *rules, ready, now))
       add(problem_kind::filling, 0);

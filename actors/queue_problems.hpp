@@ -22,7 +22,7 @@ class queue_problems {
 public:
   static constexpr std::size_t named_max = 10;
   // Messages that nobody takes or answers are a problem after this time.
-  static constexpr std::chrono::milliseconds patience{60'000};
+  static constexpr std::chrono::milliseconds wait_max{60'000};
 
   // An answer is given again for a tenth of a second for each thousand queues, so that asking costs the same on any node.
   [[nodiscard]] std::vector<problem> find(const node_context& node,

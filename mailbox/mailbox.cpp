@@ -262,7 +262,7 @@ bool mailbox::refuses(const envelope& message, effects& out, std::int64_t now) {
   };
   book_->refuses = is_too_much(0) && (hands_out_unwritten_ || is_too_much(promised_count()));
   if (!book_->refuses) return false;
-  // Of several messages that come at once, the first may be on their way before the last has to fit.
+  // When several messages come at once, the first may be on their way before the last has to fit.
   dispatch(out, now);
   out.load.reset();
   book_->refuses = is_too_much(hands_out_unwritten_ ? 0 : promised_count());

@@ -61,7 +61,7 @@ std::vector<std::uint64_t> proposal_queue::on_taken(std::uint64_t number, time n
 std::vector<std::uint64_t> proposal_queue::expire(time now) {
   std::vector<std::uint64_t> tickets;
   // A batch is given up as a whole: a change of it that was sent in another one could be applied twice.
-  while (!waiting_.empty() && now - std::max(waiting_.front().since, progress_at_) >= patience)
+  while (!waiting_.empty() && now - std::max(waiting_.front().since, progress_at_) >= wait_max)
     pop(flight_ ? flight_->batch.parts.size() : 1, tickets);
   return tickets;
 }

@@ -13,7 +13,7 @@ namespace posthorn::cluster {
 class proposal_queue {
 public:
   using time = std::chrono::milliseconds;
-  static constexpr time patience{5000};
+  static constexpr time wait_max{5000};
   static constexpr std::size_t waiting_size_max = std::size_t{500} * 1024 * 1024;
 
   proposal_queue(store_id self, std::uint64_t run, std::size_t batch_size)

@@ -27,7 +27,7 @@ void schema_replica::remove(node_number who, std::function<void(const result<voi
       told(refused("this node knows no member with the number " + std::to_string(who.value)));
     });
   }
-  removals_.push_back({who, std::move(done), now() + proposal_queue::patience});
+  removals_.push_back({who, std::move(done), now() + proposal_queue::wait_max});
   settle_soon();
 }
 

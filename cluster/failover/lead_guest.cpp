@@ -17,7 +17,7 @@ constexpr std::chrono::milliseconds permit_time_max{900};
 // The clocks of two nodes drift apart by less than one part in so many.
 constexpr int clock_drift_parts = 1000;
 // The leader may be the one that is cut off. This outlasts the lease that it has then, so it takes nobody's seat.
-constexpr std::chrono::milliseconds refusal_patience{200};
+constexpr std::chrono::milliseconds refusal_wait_max{200};
 constexpr std::chrono::seconds kind_wait_max{8};
 
 }  // namespace
@@ -152,7 +152,7 @@ void lead_guest::tell(client_news news) {
 
 void lead_guest::on_refused() {
   if (!std::exchange(is_refused_, true))
-    permit_end_ = std::max(permit_end_, way_.network.now() + refusal_patience);
+    permit_end_ = std::max(permit_end_, way_.network.now() + refusal_wait_max);
 }
 
 bool lead_guest::is_given_up() const {

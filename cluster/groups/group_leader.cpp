@@ -14,7 +14,7 @@ constexpr std::chrono::milliseconds catch_up_time_max{2000}, take_over_time_max{
 // A leader waits so long before it hands over by itself once more.
 constexpr std::chrono::milliseconds hand_over_rest{2000};
 // A replica that has not got on for so long holds up nobody.
-constexpr std::chrono::milliseconds laggard_patience{250};
+constexpr std::chrono::milliseconds laggard_wait_max{250};
 
 }  // namespace
 
@@ -144,7 +144,7 @@ bool group_leader::can_submit() const {
     const follower& one = entry.second;
     return one.position >= raft_.first_index() &&
            raft_.size_between(one.position, raft_.commit_index()) > trailing_max_ / 4 * 3 &&
-           node_.nodes.awake_time() - one.advanced_at < laggard_patience;
+           node_.nodes.awake_time() - one.advanced_at < laggard_wait_max;
   };
   const bool can = is_current() && phase_ == phase::leading && waiting_.empty() && has_log_room() &&
                    (node_.store.has_room() || is_full()) &&

@@ -88,7 +88,7 @@ void connection::receive() {
   // The lane has counted these frames, so they are delivered even if the connection has failed behind them.
   if (phase_ == phase::carrying) context_.owner.on_frames(*this, arrived_);
   arrived_.clear();
-  if (!decoded) return is_shaking_hands() ? part(decoded.error()) : fail(decoded.error());
+  if (!decoded) return is_shaking_hands() ? linger(decoded.error()) : fail(decoded.error());
   if (!tls_.output().empty() || (lane_ != nullptr && lane_->wants_to_write())) flush_soon();
 }
 
@@ -96,7 +96,7 @@ bool connection::turns_stranger_away(std::span<const std::byte> first) {
   const auto who = stranger_of(as_text(first));
   if (!who) return false;
   if (!lane_wanted_) tls_.output() = who->answer;
-  part(refused(
+  linger(refused(
       "it speaks " + who->speaks +
       (lane_wanted_
            ? ": name the port that the node has for --cluster"
@@ -106,7 +106,7 @@ bool connection::turns_stranger_away(std::span<const std::byte> first) {
 
 result<void> connection::decode(std::span<const std::byte> wire) {
   const auto now = time_since_boot();
-  while (phase_ != phase::parting && phase_ != phase::closed) {
+  while (phase_ != phase::lingering && phase_ != phase::closed) {
     const auto size = tls_.read(wire, context_.plain);
     if (!size) return size.error();
     if (phase_ == phase::securing && tls_.is_secure()) {
@@ -177,7 +177,7 @@ void connection::flush() {
   }
   output.clear();
   output_sent_ = 0;
-  if (phase_ == phase::parting) socket_.shutdown(tcp::socket::shutdown_send, failure);
+  if (phase_ == phase::lingering) socket_.shutdown(tcp::socket::shutdown_send, failure);
   if (lane_ != nullptr && lane_->wants_to_write()) flush_soon();
 }
 
@@ -195,8 +195,8 @@ void connection::tell(const result<store_id>& outcome) {
   if (const auto told = std::exchange(on_outcome_, nullptr)) told(outcome);
 }
 
-void connection::part(const result<store_id>& outcome) {
-  phase_ = phase::parting;
+void connection::linger(const result<store_id>& outcome) {
+  phase_ = phase::lingering;
   flush_soon();
   tell(outcome);
 }

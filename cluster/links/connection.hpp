@@ -1,11 +1,11 @@
 // One TCP connection to another node.
 //
 //   securing --TLS is complete--> agreeing --carry--> carrying --close--> closed
-//   securing or agreeing --part--> parting --the other side closes, or time is up--> closed
+//   securing or agreeing --linger--> lingering --the other side closes, or time is up--> closed
 //
-// A connection that parts has said its last words and reads on, because a close with unread octets could destroy them.
+// A connection that lingers has said its last words and reads on, because a close with unread octets could destroy them.
 //
-// Ownership   shared with its waits for the socket. It tells its owner nothing after `part` or `close`.
+// Ownership   shared with its waits for the socket. It tells its owner nothing after `linger` or `close`.
 // Threads     the cluster's.
 #pragma once
 
@@ -59,7 +59,7 @@ public:
   void dial(const tcp::endpoint& to);
   void begin();
 
-  [[nodiscard]] bool is_shaking_hands() const noexcept { return phase_ <= phase::parting; }
+  [[nodiscard]] bool is_shaking_hands() const noexcept { return phase_ <= phase::lingering; }
   [[nodiscard]] std::size_t lane_index() const noexcept {
     return lane_wanted_.value_or(other_ ? other_->lane_index : small_lane);
   }
@@ -67,7 +67,7 @@ public:
   [[nodiscard]] const hello& other() const { return other_.value(); }
 
   void say(const greeting& message);
-  void part(const result<store_id>& outcome);
+  void linger(const result<store_id>& outcome);
   // Both outlive the connection's `close`.
   void carry(lane& frames, traffic& counted);
   void close();
@@ -78,7 +78,7 @@ public:
   void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);
 
 private:
-  enum class phase : std::uint8_t { securing, agreeing, parting, carrying, closed };
+  enum class phase : std::uint8_t { securing, agreeing, lingering, carrying, closed };
 
   void wait_for_octets();
   void receive();

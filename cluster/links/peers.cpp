@@ -36,9 +36,9 @@ void peers::on_hello(connection& from) {
   if (const auto matched = check_match(self_, theirs); !matched) {
     if (auto* known = find(store); known != nullptr && known->who.process == theirs.process)
       end(*known, severity::info, matched.error().text);
-    return from.part(matched.error());
+    return from.linger(matched.error());
   }
-  if (store == self_.node.store || store == store_id{}) return from.part(store);
+  if (store == self_.node.store || store == store_id{}) return from.linger(store);
   auto& known = peers_[store];
   if (known.who.process != theirs.process) {
     if (turns_rival_away(known, from)) return;
@@ -46,7 +46,7 @@ void peers::on_hello(connection& from) {
     known = peer{};
     known.who = theirs;
   }
-  if (is_closing_ && !known.shared.is_open()) return from.part(error{errc::unreachable, "this node stops"});
+  if (is_closing_ && !known.shared.is_open()) return from.linger(error{errc::unreachable, "this node stops"});
   if (self_.node.store > store) from.say(known.shared.offer_for(from.lane_index()));
 }
 
@@ -62,26 +62,26 @@ bool peers::turns_rival_away(peer& known, connection& from) {
   if (state.is_rival_a_copy) {
     const auto words = words_for_copy(known.who.node, from.other().node);
     from.say(rejection{words});
-    from.part(refused(words));
+    from.linger(refused(words));
     return true;
   }
   if (!known.has_connection()) return false;
-  from.part(error{errc::unreachable, "another process with its store is still connected"});
+  from.linger(error{errc::unreachable, "another process with its store is still connected"});
   return true;
 }
 
 void peers::on_greeting(connection& from, const greeting& message) {
   if (std::holds_alternative<hello>(message)) return on_hello(from);
-  if (const auto* no = std::get_if<rejection>(&message)) return from.part(refused(no->words));
+  if (const auto* no = std::get_if<rejection>(&message)) return from.linger(refused(no->words));
   const auto store = from.other().node.store;
   auto& known = peers_.at(store);
   if (known.who.process != from.other().process)
-    return from.part(error{errc::unreachable, "it has started anew"});
+    return from.linger(error{errc::unreachable, "it has started anew"});
   // This node may have joined a cluster since the hello.
-  if (const auto matched = check_match(self_, from.other()); !matched) return from.part(matched.error());
+  if (const auto matched = check_match(self_, from.other()); !matched) return from.linger(matched.error());
   const auto* offered = std::get_if<offer>(&message);
   if ((offered != nullptr) != (self_.node.store < store))
-    return from.part(refused("its handshake is out of order"));
+    return from.linger(refused("its handshake is out of order"));
   std::optional<choice> chosen;
   if (offered != nullptr) chosen = known.shared.choose(from.lane_index(), *offered);
   if (const auto* theirs = std::get_if<choice>(&message)) chosen = *theirs;
@@ -90,7 +90,7 @@ void peers::on_greeting(connection& from, const greeting& message) {
     chosen.reset();
   }
   if (offered != nullptr) from.say(chosen ? greeting{*chosen} : greeting{spare{}});
-  if (!chosen || known.shared.is_outdated(from.lane_index(), *chosen)) return from.part(store);
+  if (!chosen || known.shared.is_outdated(from.lane_index(), *chosen)) return from.linger(store);
   follow(known, from, *chosen);
 }
 

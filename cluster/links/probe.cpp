@@ -27,8 +27,9 @@ public:
 private:
   void on_secure(connection& from) override { from.say(hello{}); }
   void on_greeting(connection& from, const greeting&) override {
-    if (const auto matched = check_match(hello{}, from.other()); !matched) return from.part(matched.error());
-    from.part(from.other().node.store);
+    if (const auto matched = check_match(hello{}, from.other()); !matched)
+      return from.linger(matched.error());
+    from.linger(from.other().node.store);
   }
   // A probe never carries a lane.
   void on_frames(connection&, std::vector<addressed_frame>&) override {}

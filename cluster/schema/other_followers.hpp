@@ -14,7 +14,7 @@ namespace posthorn::cluster {
 
 class other_followers {
 public:
-  static constexpr std::chrono::milliseconds patience{1000};
+  static constexpr std::chrono::milliseconds wait_max{1000};
 
   void on_up(node_number node) { nodes_[node] = {}; }
   void on_down(node_number node) { nodes_.erase(node); }
@@ -27,12 +27,12 @@ public:
     if (const auto found = nodes_.find(node); found != nodes_.end()) found->second.followed = index;
   }
 
-  // Says whether the wait for this index is over. A node that has not come so far within `patience` lags, and nobody waits for
+  // Says whether the wait for this index is over. A node that has not come so far within `wait_max` lags, and nobody waits for
   // it again until it has.
   [[nodiscard]] bool end_wait(std::uint64_t index, std::chrono::milliseconds waited) {
     for (auto& [number, node] : nodes_) {
       if (node.followed >= index || node.followed < node.missed) continue;
-      if (waited < patience) return false;
+      if (waited < wait_max) return false;
       node.missed = index;
     }
     return true;

@@ -23,9 +23,9 @@ using std::chrono::milliseconds;
 // Deadlines are looked at so often while anything waits.
 constexpr milliseconds deadline_interval{100};
 // A proposal waits so long for a node that has just started to find a majority.
-constexpr milliseconds start_patience{5000};
+constexpr milliseconds start_wait_max{5000};
 // An answer waits so long for the own broker to make a step.
-constexpr milliseconds broker_patience{10'000};
+constexpr milliseconds broker_wait_max{10'000};
 // No error is answered sooner, because some askers try again at once.
 constexpr milliseconds error_delay{200};
 // Members know journal groups from this version of their protocol on.
@@ -382,7 +382,7 @@ private:
         }
         tickets_[group_->propose(encode_change(change))] = &one;
         one.phase = open_change::proposed{};
-      } else if (network_.now() - one.since >= start_patience) {
+      } else if (network_.now() - one.since >= start_wait_max) {
         one.phase =
             open_change::decided{overloaded("nothing was changed: this node has reached no majority of the "
                                             "cluster since it started; try again when more nodes run")};
@@ -408,7 +408,7 @@ private:
       if (!decided->outcomes) {
         if (now - oldest.since < error_delay) return;
       } else if (decided->index > followed_) {
-        if (now - std::max(oldest.since, stepped_at_) < broker_patience) return;
+        if (now - std::max(oldest.since, stepped_at_) < broker_wait_max) return;
         decided->outcomes = overloaded(
             "the cluster has the change, but this node could not make it durable yet; free some space on it");
       } else if (!others_.end_wait(decided->index, now - oldest.since)) {

@@ -1,6 +1,6 @@
 // A connection's socket: input that was not decoded yet, output that has not left, and what the passing of time does to both.
 //
-// Of frames it knows only the size, and the heartbeat. Handlers are called on the connection's thread, and keep the connection alive.
+// The socket knows only heartbeats and the size of frames. Handlers are called on the connection's thread, and keep the connection alive.
 //
 // Owns      the transport, with TLS or without, both buffers, and one timer.
 // Threads   its connection's.

@@ -9,7 +9,7 @@ namespace posthorn::peers {
 namespace {
 
 // A node that is behind the sender's schema waits so long for it, and looks so often. Then it goes on with what it has.
-constexpr std::chrono::milliseconds schema_patience{700}, schema_interval{2};
+constexpr std::chrono::milliseconds schema_wait_max{700}, schema_interval{2};
 // A larger frame would hold up the messages of clients on the same connection for too long.
 constexpr std::size_t management_size_max = std::size_t{200} << 20;
 
@@ -54,7 +54,7 @@ void questions::send(node_number to, std::uint64_t id, bool is_answer, const fil
 }
 
 void questions::on_frame(node_number from, const std::shared_ptr<cluster::frame>& what) {
-  take(from, what, clock::now() + schema_patience);
+  take(from, what, clock::now() + schema_wait_max);
 }
 
 void questions::take(node_number from, const std::shared_ptr<cluster::frame>& what,

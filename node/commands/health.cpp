@@ -11,8 +11,8 @@
 namespace posthorn {
 namespace {
 
-exit_code health(const command_context& context, std::chrono::seconds patience) {
-  const auto end = std::chrono::steady_clock::now() + patience;
+exit_code health(const command_context& context, std::chrono::seconds wait_max) {
+  const auto end = std::chrono::steady_clock::now() + wait_max;
   auto answer = http_get(context.access, "/healthz");
   while ((!answer || answer->status != 200) && std::chrono::steady_clock::now() < end) {
     std::this_thread::sleep_for(std::chrono::milliseconds{100});  // how often a node that starts is asked
@@ -20,7 +20,7 @@ exit_code health(const command_context& context, std::chrono::seconds patience) 
   }
   if (!answer) return context.fail(answer.error());
   const bool is_healthy = answer->status == 200;
-  if (is_healthy && patience.count() > 0 && context.is_quiet) return exit_code::ok;
+  if (is_healthy && wait_max.count() > 0 && context.is_quiet) return exit_code::ok;
   auto text = answer->body;
   while (text.ends_with('\n')) text.pop_back();
   context.out << printable(text) << '\n';
@@ -31,12 +31,12 @@ exit_code health(const command_context& context, std::chrono::seconds patience) 
 
 void add_health(CLI::App& app, command_context& context) {
   auto* command = app.add_subcommand("health", "Whether the node serves clients; needs no user");
-  const auto patience = std::make_shared<unsigned>(0);
-  command->add_option("--wait", *patience, "Until it does, at most so long")
+  const auto wait_max = std::make_shared<unsigned>(0);
+  command->add_option("--wait", *wait_max, "Until it does, at most so long")
       ->option_text("SECONDS")
       ->check(CLI::Range(0U, 86400U));
-  command->callback([&context, patience] {
-    context.action = [&context, patience] { return health(context, std::chrono::seconds{*patience}); };
+  command->callback([&context, wait_max] {
+    context.action = [&context, wait_max] { return health(context, std::chrono::seconds{*wait_max}); };
   });
 }
 

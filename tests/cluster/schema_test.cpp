@@ -413,7 +413,7 @@ TEST_CASE("a node that lags is waited for once, and again when it has caught up"
   other_followers others;
   others.on_up(second);
   CHECK_FALSE(others.end_wait(5, {}));
-  CHECK(others.end_wait(5, other_followers::patience));
+  CHECK(others.end_wait(5, other_followers::wait_max));
   CHECK(others.end_wait(6, {}));
   others.on_followed(second, 6);
   CHECK(others.end_wait(6, {}));
