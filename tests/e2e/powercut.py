@@ -4,6 +4,7 @@ import random
 import subprocess
 import time
 
+import amqp_raw
 import load
 from harness import equal, poll, require
 
@@ -93,7 +94,7 @@ def cut_round(t, node, book, number, **options):
     if not node.exited():
         try:
             running = load.run_of_load(book, node, chance, number, **options)
-        except OSError:
+        except (OSError, amqp_raw.gone):
             poll("only a cut ends the node", node.exited)
     until = time.monotonic() + chance.uniform(0.1, 0.8 if not by_count else 3)
     poll("the moment has come", lambda: node.exited() or time.monotonic() > until, interval=0.005)
