@@ -6,8 +6,8 @@
 
 With `--old`, another build of posthornd, it says which rows fell and by how much, and ends with 1 if one fell by more than
 `--worse-max` percent. `--relay` is a program that takes `PORT DIRECTORY elide` and only passes messages on, as the ceiling of compare.py.
-The peer runs already. It has a part in the rows that take it many minutes with `--patient`, and in the start with `--peer-restart`.
-The stores lie in the temporary directory, and need 10 GB.
+The peer runs already. It has a part in the rows that take it many minutes with `--patient`, and in the start with `--peer-restart`,
+for which RabbitMQ needs more than 20,000 open files. The stores lie in the temporary directory, and need 10 GB.
 """
 import argparse
 import contextlib
