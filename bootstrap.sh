@@ -361,7 +361,7 @@ build() {
 
 run_node() {
   if [[ ! -f $build_dir/build.ninja ]]; then
-    say "Building; this takes about five minutes on two processors, the first time only"
+    say "Building; this takes five to fifteen minutes on two processors, the first time only"
   fi
   configure "$build_dir" -Dtests=false
   build "$build_dir" >&2
