@@ -262,8 +262,8 @@ result<void> broker::prepare(const recovered_store& recovered) {
                            evict({std::nullopt, user, "user '" + user + "' is deleted"});
                          },
                          [this](std::string_view name) { return find_vhost(name); }};
-  logins_ =
-      std::make_unique<password_checker>(node.access, s.passwords, s.password_scheme, s.simulated == nullptr);
+  logins_ = std::make_unique<password_checker>([users = node.access] { return users->snapshot(); },
+                                               s.passwords, s.password_scheme, s.simulated == nullptr);
   return {};
 }
 

@@ -214,6 +214,7 @@ void node_status::forget_login_attempts() const {
 
 std::optional<std::string> node_status::unhealthy_reason() const {
   if (stage_ == stage::changing_cluster) return "the node starts anew, to join or leave a cluster";
+  if (stage_ == stage::stopping_app) return "the node stops, as stop_app has told it";
   if (broker_ != nullptr) return std::nullopt;
   if (stage_ == stage::waiting_for_cluster)
     return "the node is starting: it waits for its cluster, and its log says for whom";

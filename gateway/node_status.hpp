@@ -39,8 +39,8 @@ public:
   // Where the node's doors are. Before `attach`.
   void tell_listeners(std::vector<http::listener_summary> all) { listeners_ = std::move(all); }
 
-  // The node serves nobody while it waits for its cluster, and from when it has agreed to join or leave one.
-  enum class stage : std::uint8_t { reading_store, waiting_for_cluster, changing_cluster };
+  // The node serves nobody while it waits for its cluster, and from when it has agreed to join or leave one, or to stop.
+  enum class stage : std::uint8_t { reading_store, waiting_for_cluster, changing_cluster, stopping_app };
   void tell_stage(stage now) noexcept { stage_ = now; }
 
   // Tells how far the store is read, until there is a broker to attach.

@@ -149,6 +149,8 @@ void add_commands(CLI::App& app, command_context& context) {
   add_import_config(app, context);
   add_new(app, context);
   add_familiar_checks(app, context);
+  add_familiar_cluster(app, context);
+  add_familiar_life(app, context);
   add_familiar_lists(app, context);
   add_familiar_orders(app, context);
   add_familiar_settings(app, context);

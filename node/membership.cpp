@@ -37,10 +37,38 @@ std::string residents_of(const broker& running, bool has_heir, bool durable_only
 }
 
 error change_under_way() {
-  return overloaded("the node is joining or leaving already: ask again in a moment");
+  return overloaded("the node is joining, leaving or stopping already: ask again in a moment");
+}
+
+std::string cannot_join(const std::string& address) {
+  return "cannot join " + one_line(address.substr(0, 300)) + ": ";
 }
 
 }  // namespace
+
+error no_cluster_settings() {
+  return refused(
+      "this node has no cluster settings: start it with --cluster HOST:PORT and the cluster's "
+      "--cluster-secret-file");
+}
+
+result<void> check_probed(const std::string& address, const result<cluster::node_identity>& found,
+                          const std::string& own_name) {
+  const auto cannot = cannot_join(address);
+  if (!found) {
+    const bool is_deaf = found.error().text.starts_with("no node listens");
+    return error{
+        found.error().code,
+        cannot + found.error().text +
+            (is_deaf ? "; that node has to run, with this port in --cluster and the same secret" : "")};
+  }
+  if (found->name == own_name)
+    return refused(cannot + "it is called " + in_quotes(found->name) +
+                   ", too: give this node another --node-name");
+  if (found->cluster == cluster::cluster_id{})
+    return overloaded(cannot + "it still waits for its own cluster: ask again when it is ready");
+  return {};
+}
 
 node_membership::node_membership(const settings& chosen, node_log& log, http::run_later later,
                                  std::function<void()> on_change)
@@ -78,10 +106,16 @@ bool node_membership::is_joining() const {
 
 bool node_membership::gives_up_joining(const std::string& why) {
   if (!is_joining()) return false;
+  const auto cannot = "the node cannot join " + choice_->joins + ": " + why + "; ";
+  if (choice_->was_empty) {
+    const auto emptied = put_store_aside(directory_, std::nullopt);
+    log_.write(log_level::error, cannot + (emptied ? "it starts as a new one" : emptied.error().text));
+    if (emptied) choice_.reset();
+    return emptied.has_value();
+  }
   const auto decided = decide_store_return(directory_);
   log_.write(log_level::error,
-             "the node cannot join " + choice_->joins + ": " + why + "; " +
-                 (decided ? "it goes back to the store that it had" : decided.error().text));
+             cannot + (decided ? "it goes back to the store that it had" : decided.error().text));
   return decided.has_value();
 }
 
@@ -120,11 +154,31 @@ result<bool> node_membership::record_change() {
   return true;
 }
 
+// Another member that keeps queues takes this node's replicas.
+bool node_membership::has_heir() const {
+  if (part_ == nullptr) return false;
+  const auto all = part_->group().members();
+  return std::any_of(all->members.begin(), all->members.end(),
+                     [&](const auto& one) { return one.keeps_queues && one.number != all->self; });
+}
+
+std::optional<node_standing> node_membership::standing_if_stopped() const {
+  if (!stops_app_) return std::nullopt;
+  node_standing out{broker_->access(), {}, residents_of(*broker_, has_heir(), /*durable_only=*/true)};
+  if (const auto all = part_ != nullptr ? part_->group().members() : nullptr; all && all->members.size() > 1)
+    out.shared_cluster = all->cluster;
+  return out;
+}
+
+void node_membership::stop_app(std::function<void(const result<void>&)> answer) {
+  if (asked_ || next_) return answer(change_under_way());
+  stops_app_ = true;
+  answer({});
+  on_change_();
+}
+
 result<void> node_membership::may_join() const {
-  if (!cluster_)
-    return refused(
-        "this node has no cluster settings: start it with --cluster HOST:PORT and the cluster's "
-        "--cluster-secret-file");
+  if (!cluster_) return no_cluster_settings();
   if (part_ != nullptr && part_->group().members()->members.size() > 1)
     return refused(
         "this node is in a cluster with others: `posthorn cluster leave` takes it out of that one");
@@ -137,7 +191,7 @@ result<void> node_membership::may_join() const {
 }
 
 void node_membership::join(const std::string& address, outcome answer) {
-  if (asked_ || next_) return answer(change_under_way());
+  if (asked_ || next_ || stops_app_) return answer(change_under_way());
   if (const auto allowed = may_join(); !allowed) return answer(allowed.error());
   asked_ = std::move(answer);
   if (prober_.joinable()) prober_.join();  // It has given its answer.
@@ -147,15 +201,11 @@ void node_membership::join(const std::string& address, outcome answer) {
 }
 
 void node_membership::on_probed(const std::string& address, const result<cluster::node_identity>& found) {
-  const auto cannot = "cannot join " + one_line(address.substr(0, 300)) + ": ";
-  if (!found) return refuse({found.error().code, cannot + found.error().text});
-  if (part_ != nullptr && found->cluster == part_->group().members()->cluster)
-    return refuse(refused(cannot + "that is this node itself; name a node of the other cluster"));
-  if (found->name == broker_->node_name())
-    return refuse(refused(cannot + "it is called " + in_quotes(found->name) +
-                          ", too: give this node another --node-name"));
-  if (found->cluster == cluster::cluster_id{})
-    return refuse(overloaded(cannot + "it still waits for its own cluster: ask again when it is ready"));
+  if (found && part_ != nullptr && found->cluster == part_->group().members()->cluster)
+    return refuse(
+        refused(cannot_join(address) + "that is this node itself; name a node of the other cluster"));
+  if (const auto fits = check_probed(address, found, broker_->node_name()); !fits)
+    return refuse(fits.error());
   // Clients and other nodes went on meanwhile.
   if (const auto allowed = may_join(); !allowed) return refuse(allowed.error());
   log_.write(log_level::info, "the node stops, to join the cluster of " + address);
@@ -163,13 +213,9 @@ void node_membership::on_probed(const std::string& address, const result<cluster
 }
 
 void node_membership::leave(bool is_forced, outcome answer) {
-  if (asked_ || next_) return answer(change_under_way());
+  if (asked_ || next_ || stops_app_) return answer(change_under_way());
   if (part_ == nullptr) return answer(refused("this node is alone: there is no cluster to leave"));
-  // Another member that keeps queues takes this node's replicas.
-  const auto all = part_->group().members();
-  const bool has_heir = std::any_of(all->members.begin(), all->members.end(), [&](const auto& one) {
-    return one.keeps_queues && one.number != all->self;
-  });
+  const bool has_heir = this->has_heir();
   if (const auto own = residents_of(*broker_, has_heir, /*durable_only=*/true); !is_forced && !own.empty()) {
     return answer(refused(
         "this node has " + own +
@@ -204,7 +250,7 @@ void node_membership::remove_self() {
 void node_membership::on_removed() {
   if (is_removed_.exchange(true)) return;
   log_.write(log_level::warning,
-             "the node is no member of its cluster any more: it closes its clients, and starts anew alone");
+             "the node is no member of its cluster any more, and goes on with another store");
   later_([this] { change_to({}); });
 }
 

@@ -1,7 +1,7 @@
 // Whether this daemon belongs to a cluster, and how that changes. A node's number is fixed before its broker starts, so a node
 // that joins, leaves or was forgotten stops in order and starts anew with another store (node/store_change.hpp).
 //
-// Threads   the one that starts and stops the node, except for `join` and `leave`, which run on that of HTTP.
+// Threads   the one that starts and stops the node, except for `join`, `leave` and `stop_app`, which run on that of HTTP.
 #pragma once
 
 #include "actors/broker.hpp"
@@ -15,6 +15,19 @@
 #include <thread>
 
 namespace posthorn {
+
+// A node knows this of itself while it is stopped and its store is closed.
+struct node_standing {
+  access_registry_ptr access;
+  std::optional<cluster::cluster_id> shared_cluster{};  // nothing: the node has no fellow members
+  std::string residents{};  // names the durable queues and actors that no other node can take over
+};
+
+// Says why a node of this name cannot join the cluster at `address`, where a probe has found this.
+[[nodiscard]] result<void> check_probed(const std::string& address,
+                                        const result<cluster::node_identity>& found,
+                                        const std::string& own_name);
+[[nodiscard]] error no_cluster_settings();
 
 class node_membership final : public http::membership_view {
 public:
@@ -40,11 +53,16 @@ public:
   [[nodiscard]] bool is_removed() const noexcept { return is_removed_; }
   // Is called when HTTP has stopped, and before the broker does. True: the next start has another store.
   result<bool> record_change();
+  // Is called at the same time. Nothing: nobody has given `stop_app`.
+  [[nodiscard]] std::optional<node_standing> standing_if_stopped() const;
+  [[nodiscard]] bool stops_app() const noexcept { return stops_app_; }
 
   void join(const std::string& address, outcome answer) override;
   void leave(bool is_forced, outcome answer) override;
+  void stop_app(std::function<void(const result<void>&)> answer) override;
 
 private:
+  [[nodiscard]] bool has_heir() const;
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] result<void> may_join() const;
   void on_probed(const std::string& address, const result<cluster::node_identity>& found);
@@ -66,6 +84,7 @@ private:
   // These belong to HTTP's thread for as long as it serves.
   outcome asked_;
   std::optional<cluster_choice> next_;
+  bool stops_app_ = false;
   std::thread prober_;
 };
 

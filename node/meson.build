@@ -11,6 +11,7 @@ node_base = static_library('node_base',
   'rabbitmq_config.cpp', 'service_notifier.cpp', 'setting_faults.cpp', 'setting_table.cpp',
   'setting_value.cpp', 'settings.cpp', 'settings_file.cpp', 'settings_given.cpp', 'standard_output.cpp', 'typed_text.cpp', 'utf8.cpp',
   'commands/events.cpp', 'commands/plans.cpp',
+  'commands/familiar_cluster.cpp', 'commands/familiar_life.cpp', 'commands/familiar_nodes.cpp',
   'commands/cluster.cpp', 'commands/local_cluster.cpp', 'commands/local_nodes.cpp',
   'commands/actor_tree.cpp', 'commands/administration.cpp', 'commands/actors.cpp', 'commands/alarms.cpp', 'commands/answer_field.cpp', 'commands/delayed.cpp', 'commands/messages.cpp', 'commands/new_service.cpp', 'commands/bench.cpp',
   'commands/bench_report.cpp', 'commands/declarations.cpp', 'commands/ending_signals.cpp', 'commands/familiar_checks.cpp', 'commands/familiar_lists.cpp', 'commands/familiar_settings.cpp', 'commands/familiar_status.cpp', 'commands/list_formats.cpp', 'commands/familiar_orders.cpp', 'commands/familiar_words.cpp', 'commands/import_config.cpp', 'commands/password_prompt.cpp', 'commands/health.cpp', 'commands/http_client.cpp', 'commands/human_time.cpp', 'commands/init.cpp', 'commands/list_queues.cpp', 'commands/order.cpp',
@@ -28,6 +29,7 @@ node_base_dep = declare_dependency(link_with: node_base, include_directories: ro
 
 node = static_library('node', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'part_settings.cpp', 'run.cpp',
   'announcement.cpp', 'membership.cpp', 'start_failure.cpp', 'start_watch.cpp', 'store_change.cpp',
+  'stopped_door.cpp', 'stopped_node.cpp',
   include_directories: root_inc, cpp_args: node_args, cpp_pch: broker_pch,
   dependencies: [node_base_dep, gateway_dep, cluster_dep, actors_dep, spdlog_dep])
 node_dep = declare_dependency(link_with: node, include_directories: root_inc, compile_args: node_args,

@@ -49,6 +49,24 @@ net::tls_settings tls_settings_of(const settings& chosen) {
   return out;
 }
 
+http::server_limits http_limits_of(const settings& chosen) {
+  http::server_limits limits;
+  limits.large_body_size_max = chosen.http_definitions_size_max.bytes;
+  for (const auto& part : std::filesystem::path{chosen.http_path_prefix.text}.relative_path()) {
+    if (!part.empty()) limits.path_prefix += '/' + part.string();
+  }
+  return limits;
+}
+
+void write_audit(node_log& log, const http::audit_entry& entry) {
+  log.audit(entry.sentence(), {{"log", "audit"},
+                               {"user", entry.user},
+                               {"from", entry.from},
+                               {"order", entry.order},
+                               {"details", entry.details},
+                               {"status", std::to_string(entry.status)}});
+}
+
 broker_settings broker_settings_of(const settings& chosen, node_log& log) {
   broker_settings wanted;
   wanted.log = [&log](node_context::severity severity, const std::string& text) {

@@ -4,6 +4,8 @@
 #include "actors/broker.hpp"
 #include "cluster/settings.hpp"
 #include "gateway/amqp091/server.hpp"
+#include "gateway/http/audit.hpp"
+#include "gateway/http/server.hpp"
 #include "gateway/net/tls.hpp"
 #include "node/log.hpp"
 #include "node/settings.hpp"
@@ -13,6 +15,9 @@ namespace posthorn {
 // The log outlives the broker. The other functions by which a part tells something are not set.
 [[nodiscard]] broker_settings broker_settings_of(const settings& chosen, node_log& log);
 [[nodiscard]] amqp091::server_settings amqp_settings_of(const settings& chosen);
+[[nodiscard]] http::server_limits http_limits_of(const settings& chosen);
+// The management port tells the log of its orders by this.
+void write_audit(node_log& log, const http::audit_entry& entry);
 
 // Nothing: the node is alone.
 [[nodiscard]] std::optional<cluster_settings> cluster_settings_of(const settings& chosen);

@@ -27,6 +27,7 @@
 #include "node/part_settings.hpp"
 #include "node/start_failure.hpp"
 #include "node/start_watch.hpp"
+#include "node/stopped_node.hpp"
 #include "persist/damage_guard.hpp"
 
 #include <malloc.h>
@@ -76,14 +77,7 @@ public:
         faults_{faults},
         log_{std::cerr, chosen.level, chosen.format},
         status_{chosen.node_name} {
-    administration_.audit_by([this](const http::audit_entry& entry) {
-      log_.audit(entry.sentence(), {{"log", "audit"},
-                                    {"user", entry.user},
-                                    {"from", entry.from},
-                                    {"order", entry.order},
-                                    {"details", entry.details},
-                                    {"status", std::to_string(entry.status)}});
-    });
+    administration_.audit_by([this](const http::audit_entry& entry) { write_audit(log_, entry); });
   }
 
   ~running_node() {
@@ -122,11 +116,7 @@ public:
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));
     const http::allowed_origins origins{settings_.http_allow_origins.sites};
     const auto management = http::make_management(shown, later_, origins, &passed_);
-    http::server_limits limits;
-    limits.large_body_size_max = settings_.http_definitions_size_max.bytes;
-    for (const auto& part : std::filesystem::path{settings_.http_path_prefix.text}.relative_path()) {
-      if (!part.empty()) limits.path_prefix += '/' + part.string();
-    }
+    const auto limits = http_limits_of(settings_);
     auto http =
         http::server::listen(outside_, settings_.http_listen.host, settings_.http_listen.port, management,
                              limits, http::make_body_gate(shown, later_, origins),
@@ -153,6 +143,10 @@ public:
   }
 
   [[nodiscard]] bool starts_anew() const noexcept { return starts_anew_ && !is_signalled_; }
+  // Nothing: the program does not stay when the node has stopped.
+  [[nodiscard]] std::optional<node_standing> stays_as() const {
+    return is_signalled_ ? std::nullopt : standing_;
+  }
 
 private:
   exit_code fail(exit_code code, const std::string& text) {
@@ -350,6 +344,10 @@ private:
   }
 
   void on_change_of_cluster() {
+    if (membership_.stops_app()) {
+      status_.tell_stage(node_status::stage::stopping_app);
+      return ask_to_stop("stop_app");
+    }
     status_.tell_stage(node_status::stage::changing_cluster);
     ask_to_stop("a change of its cluster");
   }
@@ -424,6 +422,7 @@ private:
     tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=starting anew");
     close_http();
     const auto has_changed = membership_.record_change();
+    if (has_changed) standing_ = membership_.standing_if_stopped();
     if (amqp_ != nullptr) amqp_->stop(client_timeout);
     broker_->stop("by " + stop_cause_);
     log_.write(log_level::info, "the node has stopped");
@@ -479,6 +478,7 @@ private:
   std::atomic<bool> is_starting_ = true;
   std::atomic<bool> is_signalled_ = false;
   bool starts_anew_ = false;
+  std::optional<node_standing> standing_;
   start_watch start_{outside_, log_};
   const http::run_later later_ = [this](std::function<void()> work) {
     asio::post(outside_, [this, kept = std::move(work)] {
@@ -500,10 +500,15 @@ private:
 
 std::optional<int> run_node(const settings& chosen, const settings_reader& read_again,
                             const fault_plan& faults, const node_addition& add) {
-  running_node node{chosen, read_again, faults};
-  const int code = node.run(add);
-  if (node.starts_anew()) return std::nullopt;
-  return code;
+  std::optional<node_standing> standing;
+  {
+    running_node node{chosen, read_again, faults};
+    const int code = node.run(add);
+    if (node.starts_anew()) return std::nullopt;
+    standing = node.stays_as();
+    if (!standing) return code;
+  }
+  return stay_stopped(chosen, read_again, std::move(*standing));
 }
 
 }  // namespace posthorn

@@ -19,7 +19,7 @@ using settings_reader = std::function<result<effective_settings>()>;
 
 // Returns what the process is to end with, once a signal ended the node or it could not start; then it has said why,
 // in one sentence, on standard error. Installs signal handlers, so it is called once in a process.
-// Nothing: the node joins or leaves a cluster, and its program is to be executed anew.
+// Nothing: the node joins or leaves a cluster, or starts after `stop_app`, and its program is to be executed anew.
 //
 //   SIGTERM, SIGINT   stop: no new connections, clients are told, what is under way is finished; at most 5 s
 //   the same again    end at once; what was confirmed is safe

@@ -84,6 +84,26 @@ result<void> make_next(const fs::path& folder) {
   return rename_durably(folder, folder.parent_path() / next_store);
 }
 
+result<fs::path> make_draft(const fs::path& directory) {
+  auto draft = directory / "next-store.draft";
+  std::error_code failure;
+  fs::remove_all(draft, failure);
+  if (!failure) fs::create_directory(draft, failure);
+  if (failure) return cannot_change(draft, failure);
+  return draft;
+}
+
+result<void> write_choice(const fs::path& folder, const std::optional<cluster_choice>& choice) {
+  const auto file = folder / cluster_choice::file_name;
+  if (!choice) {
+    std::error_code failure;
+    fs::remove(file, failure);
+    return failure ? cannot_change(file, failure) : result<void>{};
+  }
+  if (choice->joins.empty()) return write_private_file(file, "alone\n");
+  return write_private_file(file, "join " + choice->joins + (choice->was_empty ? " empty\n" : "\n"));
+}
+
 }  // namespace
 
 result<std::optional<cluster_choice>> read_cluster_choice(const fs::path& directory) {
@@ -92,9 +112,10 @@ result<std::optional<cluster_choice>> read_cluster_choice(const fs::path& direct
   const auto octets = whole_input(file.string());
   if (!octets) return octets.error();
   const auto text = saved_text(*octets);
-  std::string verb;
+  std::string verb, before;
   cluster_choice out;
-  std::istringstream{text ? *text : ""} >> verb >> out.joins;
+  std::istringstream{text ? *text : ""} >> verb >> out.joins >> before;
+  out.was_empty = before == "empty";
   if (verb != (out.joins.empty() ? "alone" : "join"))
     return refused(file.string() +
                    R"( has to say "alone" or "join HOST:PORT"; without it, cluster.nodes counts)");
@@ -105,17 +126,29 @@ fs::path place_for_former_store(const fs::path& directory) { return former_store
 
 result<void> decide_store_change(const fs::path& directory, const cluster_choice& choice,
                                  const access_registry& access) {
-  const auto draft = directory / "next-store.draft";
-  std::error_code failure;
-  fs::remove_all(draft, failure);
-  if (!failure) fs::create_directory(draft, failure);
-  if (failure) return cannot_change(draft, failure);
+  const auto draft = make_draft(directory);
+  if (!draft) return draft.error();
   if (choice.joins.empty()) {
-    if (auto made = make_store_with(access, draft); !made) return made;
+    if (auto made = make_store_with(access, *draft); !made) return made;
   }
-  const auto line = choice.joins.empty() ? "alone\n" : "join " + choice.joins + '\n';
-  if (auto written = write_private_file(draft / cluster_choice::file_name, line); !written) return written;
-  return make_next(draft);
+  if (auto written = write_choice(*draft, choice); !written) return written;
+  return make_next(*draft);
+}
+
+result<std::optional<fs::path>> put_store_aside(const fs::path& directory,
+                                                const std::optional<cluster_choice>& choice) {
+  if (const auto earlier = complete_store_change(directory); !earlier) return earlier.error();
+  {
+    const auto lock = directory_lock::take(directory);
+    if (!lock) return lock.error();
+    const bool has_store = is_on_disk(directory / "data.mdb");
+    const auto folder = has_store ? make_draft(directory) : result<fs::path>{directory};
+    if (!folder) return folder.error();
+    if (const auto written = write_choice(*folder, choice); !written) return written.error();
+    if (const auto decided = has_store ? make_next(*folder) : sync_directory(directory); !decided)
+      return decided.error();
+  }
+  return complete_store_change(directory);
 }
 
 result<void> decide_store_return(const fs::path& directory) {

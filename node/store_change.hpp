@@ -3,7 +3,8 @@
 //   next-store/            holds what is to take the store's place. The change is decided when the folder gets this name.
 //   next-store/former/     takes the old store, file by file, and is then renamed:
 //   former-store-N/        is a data directory as the node left it.
-//   cluster-choice         says "alone" or "join HOST:PORT", and counts more than cluster.nodes.
+//   cluster-choice         says "alone" or "join HOST:PORT", and counts more than cluster.nodes. "empty" behind the address
+//                          says that the node was reset before, and has no store to go back to.
 //
 // Each step is a rename, so the next start completes a change wherever a crash has cut it off.
 //
@@ -23,6 +24,7 @@ struct cluster_choice {
   static constexpr const char* file_name = "cluster-choice";
 
   std::string joins{};  // is empty if the node has left
+  bool was_empty = false;
 };
 
 // Nothing: the node has never joined or left by a command.
@@ -37,6 +39,11 @@ struct cluster_choice {
                                                const cluster_choice& choice, const access_registry& access);
 // Decides that the store which was last moved aside comes back.
 [[nodiscard]] result<void> decide_store_return(const std::filesystem::path& directory);
+
+// Leaves the directory without a store, while none is open: its next start is a first one, or joins as `choice` says.
+// Returns where it has moved a store, if there was one.
+[[nodiscard]] result<std::optional<std::filesystem::path>> put_store_aside(
+    const std::filesystem::path& directory, const std::optional<cluster_choice>& choice);
 
 // Carries out what was decided, while no store is open. Returns where it has moved a store, if it has.
 [[nodiscard]] result<std::optional<std::filesystem::path>> complete_store_change(

@@ -15,8 +15,8 @@ std::chrono::milliseconds steady_now() {
 
 }  // namespace
 
-password_checker::password_checker(std::shared_ptr<const access_port> users, password_cost cost,
-                                   password_hash::scheme how, bool with_thread)
+password_checker::password_checker(user_source users, password_cost cost, password_hash::scheme how,
+                                   bool with_thread)
     : users_{std::move(users)},
       cost_{cost},
       how_{how},
@@ -37,7 +37,7 @@ void password_checker::stop() {
 }
 
 bool password_checker::is_known(const std::string& user, const secret& password) {
-  const auto who = users_->snapshot()->users().find(user);
+  const auto who = users_()->users().find(user);
   if (!who) return false;
   const std::lock_guard guard{cache_mutex_};
   return cache_.knows(user, who->password, password, steady_now());
@@ -86,7 +86,7 @@ void password_checker::run(task& t) {
   if (t.hashed) return t.hashed(password_hash::of(t.password, cost_, t.how));
   // The same password may have been checked meanwhile, for another connection that came at the same time.
   if (is_known(t.user, t.password)) return t.checked(verdict::accepted);
-  const auto check = users_->snapshot()->users().check(t.user, std::move(t.password), cost_);
+  const auto check = users_()->users().check(t.user, std::move(t.password), cost_);
   const auto right = check.run();
   if (!right) return t.checked(verdict::overloaded);
   if (*right) {

@@ -30,10 +30,12 @@ public:
   using check_answer = std::function<void(verdict)>;
   using hash_answer = std::function<void(result<password_hash>)>;
 
+  // Gives the users as they are now, on any thread.
+  using user_source = std::function<access_registry_ptr()>;
+
   // Without a thread, it does everything at once: of a test's node, where nothing runs beside.
   // New passwords are hashed by `how`.
-  password_checker(std::shared_ptr<const access_port> users, password_cost cost, password_hash::scheme how,
-                   bool with_thread);
+  password_checker(user_source users, password_cost cost, password_hash::scheme how, bool with_thread);
   ~password_checker() { stop(); }
   password_checker(const password_checker&) = delete;
   password_checker& operator=(const password_checker&) = delete;
@@ -60,7 +62,7 @@ private:
   [[nodiscard]] bool is_known(const std::string& user, const secret& password);
 
   // fixed after construction
-  std::shared_ptr<const access_port> users_;
+  user_source users_;
   password_cost cost_;
   password_hash::scheme how_;
   bool with_thread_;

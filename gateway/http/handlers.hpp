@@ -85,6 +85,10 @@ void set_global_parameter(const call& asked, const responder& answer);
 void delete_global_parameter(const call& asked, const responder& answer);
 void join_cluster(const call& asked, const responder& answer);
 void leave_cluster(const call& asked, const responder& answer);
+response show_app(const call& asked);
+void stop_app(const call& asked, const responder& answer);
+response start_app(const call& asked);
+response reset_app(const call& asked);
 void set_cluster_name(const call& asked, const responder& answer);
 
 // clients.cpp

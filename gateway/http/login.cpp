@@ -5,7 +5,6 @@
 #include <utility>
 
 namespace posthorn::http {
-namespace {
 
 std::optional<response> refusal_of(login verdict, const std::string& name) {
   switch (verdict) {
@@ -18,8 +17,6 @@ std::optional<response> refusal_of(login verdict, const std::string& name) {
   }
   return error_response(401, "wrong user or password", "not_authorized");
 }
-
-}  // namespace
 
 std::optional<claim> claim_of(const request& asked) {
   if (asked.authorization.empty() && !asked.certified_user.empty()) return claim{asked.certified_user};

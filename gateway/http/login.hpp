@@ -26,6 +26,9 @@ struct claim {
 // 401, with which a browser asks for a user and a password.
 [[nodiscard]] response unauthorized(std::string_view reason);
 
+// Tells a client why it is not let in; nothing: it is.
+[[nodiscard]] std::optional<response> refusal_of(login verdict, const std::string& name);
+
 // Checks the claim of a request. Answers with nothing when it is true, else with what the client is told. `broker` outlives the
 // answer.
 void log_in(const broker_view& broker, const claim& who, const request& asked,

@@ -1,5 +1,7 @@
 //   POST /api/cluster/join               {"node": "host:port"}
 //   POST /api/cluster/leave?force=true
+//   GET  /api/app                        the node's name, and that it runs
+//   POST /api/app/stop, start, reset     a node that is stopped answers these elsewhere: node/stopped_door.hpp
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -38,6 +40,25 @@ void join_cluster(const call& asked, const responder& answer) {
 void leave_cluster(const call& asked, const responder& answer) {
   if (asked.node.membership == nullptr) return answer(no_change_of_cluster());
   asked.node.membership->leave(has_flag(asked, "force"), change_of_cluster_to(answer));
+}
+
+response show_app(const call& asked) {
+  return json_response(
+      boost::json::object{{"name", text_of(asked.node.broker.node_name())}, {"running", true}});
+}
+
+void stop_app(const call& asked, const responder& answer) {
+  if (asked.node.membership == nullptr)
+    return answer(error_response(409, "this node runs within a program, and stops with it"));
+  asked.node.membership->stop_app([answer](const result<void>& taken) {
+    answer(taken ? json_response(boost::json::object{}, 202) : error_response(503, taken.error().text));
+  });
+}
+
+response start_app(const call&) { return done(); }
+
+response reset_app(const call&) {
+  return error_response(409, "the node runs, and only one that is stopped can be reset: give stop_app first");
 }
 
 }  // namespace posthorn::http

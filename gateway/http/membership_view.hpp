@@ -1,4 +1,4 @@
-// How the management API makes this node join a cluster, or leave it.
+// How the management API makes this node join a cluster, leave it, or stop all but its management port.
 //
 // Threads   is called on the HTTP server's thread, and answers there.
 #pragma once
@@ -20,6 +20,8 @@ public:
   virtual void join(const std::string& address, outcome answer) = 0;
   // `is_forced`: the node leaves although the cluster loses queues or actors with it.
   virtual void leave(bool is_forced, outcome answer) = 0;
+  // The node stops behind the answer, and its program stays (node/stopped_node.hpp).
+  virtual void stop_app(std::function<void(const result<void>&)> answer) = 0;
 };
 
 }  // namespace posthorn::http

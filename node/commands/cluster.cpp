@@ -1,5 +1,6 @@
 // posthorn cluster: several nodes as one broker.
 #include "node/commands/answer_field.hpp"
+#include "node/commands/cluster_join.hpp"
 #include "node/commands/cluster_status.hpp"
 #include "node/commands/local_cluster.hpp"
 #include "node/commands/order.hpp"
@@ -24,10 +25,9 @@ boost::json::value body_as_json(const http_answer& answer) {
   return boost::json::parse(answer.body, ignored);
 }
 
-// Gives the order, and waits until the node has started anew. Returns where its former store lies.
-result<std::string> change_and_wait(const command_context& context, const http_order& wanted,
+// Waits until the node that has taken an order has started anew. Returns where its former store lies.
+result<std::string> wait_for_change(const command_context& context, const result<http_answer>& taken,
                                     unsigned seconds) {
-  const auto taken = http_order_ok(context.access, wanted);
   if (!taken) return taken.error();
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds{seconds};
   for (;;) {
@@ -52,11 +52,28 @@ exit_code tell_change(const command_context& context, bool is_clustered, const s
   return exit_code::ok;
 }
 
+// A node that is stopped has answered.
+exit_code tell_later_join(const command_context& context, const std::string& address,
+                          const boost::json::value& answer) {
+  if (context.is_json) return show_json(context, answer);
+  if (context.is_quiet) return exit_code::ok;
+  if (part(answer, "member") == true) {
+    context.out << "the node is a member of that cluster already\n";
+  } else {
+    context.out << "the node joins the cluster of " << printable(address) << " at start_app\n";
+  }
+  if (const auto former = text_at(answer, "former_store"); !former.empty())
+    context.out << "its former store lies in " << printable(former) << '\n';
+  return exit_code::ok;
+}
+
 exit_code join_a_cluster(const command_context& context, const cluster_change& given) {
   boost::json::object body;
   body["node"] = given.address;
-  const auto former =
-      change_and_wait(context, {"POST", "/api/cluster/join", boost::json::serialize(body)}, given.seconds);
+  const auto taken =
+      http_order_ok(context.access, {"POST", "/api/cluster/join", boost::json::serialize(body)});
+  if (taken && taken->status == 200) return tell_later_join(context, given.address, body_as_json(*taken));
+  const auto former = wait_for_change(context, taken, given.seconds);
   if (!former) return context.fail(former.error());
   const auto now = http_get(context.access, "/api/cluster");
   if (!now) return context.fail(now.error());
@@ -69,9 +86,8 @@ exit_code join_a_cluster(const command_context& context, const cluster_change& g
 }
 
 exit_code leave_the_cluster(const command_context& context, const cluster_change& given) {
-  const auto former = change_and_wait(
-      context, {"POST", given.is_forced ? "/api/cluster/leave?force=true" : "/api/cluster/leave"},
-      given.seconds);
+  const auto* const path = given.is_forced ? "/api/cluster/leave?force=true" : "/api/cluster/leave";
+  const auto former = wait_for_change(context, http_order_ok(context.access, {"POST", path}), given.seconds);
   if (!former) return context.fail(former.error());
   return tell_change(context, false, "the node has left its cluster and runs alone, with the same users",
                      *former);
@@ -100,6 +116,10 @@ exit_code transfer_a_lead(const command_context& context, const lead_transfer& g
 }
 
 }  // namespace
+
+exit_code join_cluster_at(const command_context& context, const std::string& address, unsigned seconds) {
+  return join_a_cluster(context, {.address = address, .seconds = seconds});
+}
 
 void add_cluster(CLI::App& app, command_context& context) {
   auto* group = app.add_subcommand("cluster", "Several nodes as one broker: see, join, leave, try");

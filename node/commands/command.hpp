@@ -50,6 +50,8 @@ void add_bench(CLI::App& app, command_context& context);
 void add_new(CLI::App& app, command_context& context);
 void add_health(CLI::App& app, command_context& context);
 void add_familiar_checks(CLI::App& app, command_context& context);
+void add_familiar_cluster(CLI::App& app, command_context& context);
+void add_familiar_life(CLI::App& app, command_context& context);
 void add_familiar_lists(CLI::App& app, command_context& context);
 void add_familiar_orders(CLI::App& app, command_context& context);
 void add_familiar_settings(CLI::App& app, command_context& context);

@@ -42,7 +42,6 @@ constexpr auto translations =
                                 {"export_definitions", "definitions export"},
                                 {"import_definitions", "definitions import"},
                                 {"cluster_status", "status --of-cluster"},
-                                {"forget_cluster_node", "cluster forget"},
                                 {"authenticate_user", "users check"},
                                 {"set_vhost_limits", "set_vhost_limits"},
                                 {"clear_vhost_limits", "clear_vhost_limits"},
@@ -89,13 +88,10 @@ constexpr std::string_view no_stream_protocol =
     "streams are read and written over AMQP: list_connections, list_consumers";
 constexpr std::string_view no_plugins = "there are no plugins: a version has all that it can do";
 constexpr auto advices = std::to_array<translation>(
-    {{"stop_app", "a node is stopped with its program: systemctl stop posthorn"},
-     {"start_app", "a node is started with its program: systemctl start posthorn"},
-     {"stop", "a node is stopped with its program: systemctl stop posthorn"},
-     {"shutdown", "a node is stopped with its program: systemctl stop posthorn"},
-     {"reset", "an empty node is one with another directory: posthornd --data-dir DIR"},
-     {"force_reset", "an empty node is one with another directory: posthornd --data-dir DIR"},
-     {"join_cluster", "a node joins by the --cluster address of a member: posthorn cluster join HOST:PORT"},
+    {{"stop", "a node is stopped with its program: systemctl stop posthorn; stop_app leaves the program"},
+     {"shutdown", "a node is stopped with its program: systemctl stop posthorn; stop_app leaves the program"},
+     {"change_cluster_node_type", "every node keeps what it has on its disk"},
+     {"force_boot", "a member starts without the others, and joins them when they are back"},
      {"rotate_logs", "the log goes to standard error: systemd's journal, or who else takes it, rotates it"},
      {"set_log_level", "posthornd --log-level says it; SIGHUP makes a node read its settings file again"},
      {"set_vm_memory_high_watermark",
@@ -105,12 +101,10 @@ constexpr auto advices = std::to_array<translation>(
      {"shrink", no_replicas},
      {"add_member", no_replicas},
      {"delete_member", no_replicas},
-     {"transfer_leadership", no_replicas},
      {"add_replica", no_replicas},
      {"delete_replica", no_replicas},
      {"drain", no_replicas},
      {"revive", no_replicas},
-     {"await_online_quorum_plus_one", no_replicas},
      {"list_stream_connections", no_stream_protocol},
      {"list_stream_consumers", no_stream_protocol},
      {"list_stream_publishers", no_stream_protocol},
@@ -134,10 +128,15 @@ constexpr auto advices = std::to_array<translation>(
      {"eval", "there is no Erlang here"},
      {"enable_feature_flag", "there are no feature flags here: a version has all that it can do"}});
 
+// These read themselves which node is meant, and how long they may wait: familiar_nodes.hpp.
+constexpr auto node_verbs = std::to_array<std::string_view>(
+    {"stop_app", "start_app", "reset", "force_reset", "join_cluster", "forget_cluster_node",
+     "await_online_nodes", "await_online_quorum_plus_one", "transfer_leadership"});
+
 // Global options with a value, which may stand before the command.
-constexpr std::array<std::string_view, 11> with_value = {
-    "--url", "--user", "--password", "--password-file", "--ca", "--key", "--certificate",
-    "-n",    "--node", "-t",         "--timeout"};
+constexpr std::array<std::string_view, 12> with_value = {
+    "--url", "--user", "--password", "--password-file", "--ca",           "--key", "--certificate",
+    "-n",    "--node", "-t",         "--timeout",       "--erlang-cookie"};
 
 template <class All>
 bool has(const All& all, std::string_view word) {
@@ -174,16 +173,17 @@ bool translate(std::vector<std::string>& arguments, std::size_t at, const All& a
   return true;
 }
 
-// Options that mean nothing here are left out: which node is asked, and how long at most.
+// Options that mean nothing here are left out. For most commands, these include which node is asked, and how long at most.
 std::vector<std::string> own_options(std::vector<std::string> given, bool is_list = false) {
-  constexpr std::array<std::string_view, 5> of_erlang = {"-n", "--node", "-t", "--timeout",
-                                                         "--erlang-cookie"};
+  constexpr std::array<std::string_view, 4> of_node_verbs = {"-n", "--node", "-t", "--timeout"};
+  const auto at = command_in(given);
+  const bool is_node_verb = at != given.size() && has(node_verbs, given[at]);
   std::vector<std::string> out;
   for (std::size_t i = 0; i < given.size(); ++i) {
     const auto name = std::string_view{given[i]}.substr(0, given[i].find('='));
     if (name == "-l" || name == "--longnames" || name == "--skip-if-unchanged") continue;
     if (!is_list && (name == "-s" || name == "--silent")) given[i] = "--quiet";
-    if (has(of_erlang, name)) {
+    if (name == "--erlang-cookie" || (!is_node_verb && has(of_node_verbs, name))) {
       if (name.size() == given[i].size()) ++i;
       continue;
     }
@@ -211,11 +211,11 @@ std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
     return arguments;
   }
   if (translate(arguments, at, translations)) return own_options(std::move(arguments));
-  if (arguments[at].starts_with("list_")) {
+  if (const bool is_list = arguments[at].starts_with("list_"); is_list || has(node_verbs, arguments[at])) {
     // Its options may stand before it.
     const auto command = arguments.begin() + static_cast<std::ptrdiff_t>(at);
     std::rotate(arguments.begin(), command, command + 1);
-    return own_options(std::move(arguments), true);
+    return own_options(std::move(arguments), is_list);
   }
   if (arguments[at] == "list" && at + 1 < arguments.size() && lists_otherwise(arguments, at + 1)) {
     arguments[at] += '_' + arguments[at + 1];
@@ -260,6 +260,8 @@ int exit_code_of(std::string_view program, const std::vector<std::string>& argum
                             {"check_", "", not_so},
                             {"ping", "", not_so},
                             {"quorum_status", "", not_so},
+                            {"", "the node is stopped", wrong_usage},
+                            {"", "give stop_app first", wrong_usage},
                             {"", "no virtual host", bad_value},
                             {"delete_queue", "no queue", wrong_usage},
                             {"", "no queue", bad_value}};

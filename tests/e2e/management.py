@@ -361,8 +361,8 @@ def test_words_that_people_know_do_what_they_do(t):
         require(expected.removeprefix("!") in done.stdout + done.stderr, f"{command}: {done.stdout}{done.stderr}")
     done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "top", "--count", "2", "--interval", "1", "--sort", "ready")
     equal((done.returncode, done.stdout.count("per second"), "\x1b" in done.stdout), (0, 2, False), done.stdout + done.stderr)
-    done = t.posthorn("join_cluster", "rabbit@other")
-    require(done.returncode == 2 and "posthorn cluster join HOST:PORT" in done.stderr, done.stderr)
+    done = t.posthorn("shutdown")
+    require(done.returncode == 2 and "systemctl stop posthorn" in done.stderr, done.stderr)
     done = t.posthorn("declare", "qeue", "name=x")
     require(done.returncode == 2 and "did you mean 'queue'" in done.stderr, done.stderr)
 

@@ -134,10 +134,10 @@ rabbitmqadmin declare queue name=x durabel=true | 1 | did you mean 'durable'
 rabbitmqadmin declare binding source=amq.topic destination_exchange=amq.fanout routing_key=a | 0 | binding declared
 rabbitmqctl set_policy ha-all ^test$ '{"ha-mode":"all"}' | 0 | warning
 rabbitmqctl -s list_queues --online name policy | 0 | test\tha-all
-rabbitmqctl stop_app | 64 | systemctl stop
-rabbitmqctl reset | 64 | --data-dir
-rabbitmqctl join_cluster rabbit@node1 | 64 | posthorn cluster join HOST:PORT
-rabbitmqctl start_app | 64 | systemctl start
+rabbitmqctl reset | 64 | give stop_app first
+rabbitmqctl stop_app | 0 | is stopped
+rabbitmqctl join_cluster rabbit@node1 | 70 | start it with --cluster HOST:PORT
+rabbitmqctl start_app | 0 | runs
 rabbitmqadmin amqp publish routing_key=test content_type=text/plain | 0 | Message published
 rabbitmqadmin get queue=test | 0 | text/plain
 rabbitmqadmin amqp consume queue=test | 0 | from standard input

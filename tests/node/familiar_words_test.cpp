@@ -56,8 +56,14 @@ TEST_CASE("a program with their name does as theirs does", "[command_line]") {
   CHECK(arguments_of("posthorn", {"delete_user", "anna"}) == words{"delete_user", "anna"});
 }
 
+TEST_CASE("a verb that acts on one node hears which is meant", "[command_line]") {
+  CHECK(in_own_words(arguments_of("rabbitmqctl", {"-n", "rabbit@a", "-s", "--erlang-cookie", "x",
+                                                  "reset"})) == words{"reset", "-n", "rabbit@a", "--quiet"});
+  CHECK(in_own_words({"-t", "5", "await_online_nodes", "3"}) == words{"await_online_nodes", "-t", "5", "3"});
+}
+
 TEST_CASE("who asks for what is not here hears what does the same", "[command_line]") {
-  CHECK(advice_about("stop_app").find("systemctl") != std::string::npos);
+  CHECK(advice_about("shutdown").find("systemctl") != std::string::npos);
   CHECK(advice_about("orders").empty());
 }
 

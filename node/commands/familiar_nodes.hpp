@@ -1,0 +1,49 @@
+// RabbitMQ's tools call a node `rabbit@HOST`. This finds out which node that is here, and gives their commands for clusters
+// the options that all of them have.
+//
+// Threads   any; only `check_asked_node` waits, for the node.
+#pragma once
+
+#include "node/commands/command.hpp"
+
+#include <boost/json/array.hpp>
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace posthorn {
+
+// `rabbit@mq1` and `mq1` become `mq1:25672`. A port that is given stays.
+[[nodiscard]] std::string cluster_address_of(std::string_view node);
+
+// Gives the name of the one among the `nodes` of /api/cluster that is called so, or that `rabbit@HOST` finds by its name or
+// its address.
+[[nodiscard]] result<std::string> member_called(const boost::json::array& nodes, std::string_view given);
+
+// The arguments of these commands.
+struct node_words {
+  std::string asked;  // the node of -n; empty: the one at --url
+  unsigned seconds = 60;
+  std::string node, queue, vhost = "/", choice;
+  std::string vhost_pattern = ".*", queue_pattern = ".*";
+  unsigned count = 0;
+  bool is_forced = false, is_ram = false, is_offline = false;
+};
+
+using node_command = exit_code (*)(const command_context&, const node_words&);
+
+// Adds a command that `--help` does not list, with `-n` and `--timeout`.
+std::pair<CLI::App*, node_words*> add_node_verb(CLI::App& app, command_context& context, const char* name,
+                                                const char* help, node_command run);
+
+// Gives the name of the node at --url, and refuses if `-n` means another: a reset must not hit the wrong one.
+[[nodiscard]] result<std::string> check_asked_node(const command_context& context, const node_words& given);
+
+// Asks again and again until `why_not` has no objection. The error is the last one, when the time is over.
+[[nodiscard]] result<void> wait_for_node(unsigned seconds, const std::function<result<void>()>& why_not);
+
+// Prints what has come of an order, unless nobody wants to hear of it.
+exit_code tell_outcome(const command_context& context, const std::string& words);
+
+}  // namespace posthorn
