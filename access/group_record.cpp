@@ -1,9 +1,60 @@
 #include "access/group_record.hpp"
 
 #include "access/access_record.hpp"
+#include "access/access_registry.hpp"
 #include "access/json_text.hpp"
 
+#include <algorithm>
+
 namespace posthorn {
+
+namespace {
+
+// A record without recoveries has the text that older versions give it.
+void put_recoveries(const group_record& group, boost::json::object& to) {
+  boost::json::array open, filled;
+  for (const auto& [id, one] : group.recoveries)
+    open.emplace_back(boost::json::array{id.value, one.as_json()});
+  for (const auto& [id, one] : group.fills)
+    filled.emplace_back(boost::json::array{id.value, one.id.value, one.is_successor});
+  if (!open.empty()) to["recoveries"] = std::move(open);
+  if (filled.empty()) return;
+  to["fills"] = std::move(filled);
+  to["filled-from"] = group.filled_from.value;
+}
+
+void read_recoveries(const boost::json::object& from, group_record& group) {
+  const auto id_of = [](const boost::json::value& number) {
+    return mailbox_id{number.to_number<std::uint64_t>()};
+  };
+  if (const auto* open = from.if_contains("recoveries")) {
+    for (const auto& one : open->as_array())
+      group.recoveries[id_of(one.at(0))] = open_recovery::of_json(one.at(1));
+  }
+  if (const auto* filled = from.if_contains("fills")) {
+    for (const auto& one : filled->as_array())
+      group.fills[id_of(one.at(0))] = {id_of(one.at(1)), one.at(2).as_bool()};
+    group.filled_from = {from.at("filled-from").to_number<std::uint64_t>()};
+  }
+}
+
+}  // namespace
+
+// A successor lies in a younger group, and the groups come by id.
+mailbox_id latest_mailbox(const access_registry& access, mailbox_id id) {
+  for (const auto& group : access.groups()) {
+    const auto found = group->fills.find(id);
+    if (found != group->fills.end() && found->second.is_successor) id = found->second.id;
+  }
+  return id;
+}
+
+bool is_replaced(const access_registry& access, mailbox_id id) {
+  const auto groups = access.groups();
+  return std::any_of(groups.begin(), groups.end(), [id](const auto& group) {
+    return group->recoveries.contains(id) || group->fills.contains(id);
+  });
+}
 
 std::string group_record::name() const { return record_name(record_kind::group, std::to_string(id.value)); }
 
@@ -19,6 +70,7 @@ std::string group_record::text() const {
   out["adopts"] = adopts;
   out["only-at-home"] = is_only_at_home;
   out["kinds"] = std::move(names);
+  put_recoveries(*this, out);
   return json_text(out);
 }
 
@@ -35,6 +87,7 @@ result<group_record> group_record::of_text(std::string_view text) {
     out.is_only_at_home = parsed->at("only-at-home").as_bool();
     for (const auto& kind : parsed->at("kinds").as_array())
       out.kinds.emplace_back(std::string_view{kind.as_string()});
+    read_recoveries(parsed->as_object(), out);
     if (out.id == group_id{} || out.founders.empty()) return corrupted("a group has no id or no founder");
     return out;
   } catch (const std::exception&) {

@@ -47,6 +47,7 @@ bool is_plain(const json::value& v) {
   const auto single = [](const json::value& element) { return element.is_string() || element.is_int64(); };
   return single(v) || (v.is_array() && std::all_of(v.get_array().begin(), v.get_array().end(), single));
 }
+bool is_promotion(const json::value& v) { return is_one_of(v, {"always", "when-synced"}); }
 bool never(const json::value&) { return false; }
 
 constexpr std::string_view mirrored =
@@ -55,10 +56,11 @@ constexpr std::string_view mirrored =
 constexpr std::string_view always_in_step =
     " does nothing: replicas catch up by themselves, and only one that has every confirmed message takes "
     "over";
+constexpr std::string_view no_other_replica = " does nothing on a node alone, where no queue has replicas";
 constexpr std::string_view ignored = " does nothing; RabbitMQ ignores it since version 4, too";
 
 // Sorted by key.
-constexpr std::array<policy_key, 34> keys = {{
+constexpr std::array<policy_key, 36> keys = {{
     {"alternate-exchange",
      group::general,
      is_text,
@@ -195,8 +197,14 @@ constexpr std::array<policy_key, 34> keys = {{
      keep::none, keep::none, quorum_and_stream, mirrored},
     {"ha-params", group::ours, is_plain, "is not a valid ha-params value", true, keep::second, keep::none,
      keep::none, keep::none, quorum_and_stream, mirrored},
+    {"ha-promote-after", group::ours, is_number<0, 315'360'000'000>,
+     "is not a valid ha-promote-after: give milliseconds", true, keep::second, keep::none, keep::none,
+     keep::none, nobody, no_other_replica},
+    {"ha-promote-on", group::ours, is_promotion,
+     R"(is not a valid ha-promote-on: give "always" or "when-synced")", true, keep::second, keep::none,
+     keep::none, keep::none, nobody, no_other_replica},
     {"ha-promote-on-failure", group::ours, is_plain, "is not a valid ha-promote-on-failure value", true,
-     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, always_in_step},
+     keep::second, keep::none, keep::none, keep::none, quorum_and_stream, no_other_replica},
     {"ha-promote-on-shutdown", group::ours, is_plain, "is not a valid ha-promote-on-shutdown value", true,
      keep::second, keep::none, keep::none, keep::none, quorum_and_stream, always_in_step},
     {"ha-sync-batch-size", group::ours, is_plain, "is not a valid ha-sync-batch-size value", true,

@@ -1,5 +1,7 @@
 #include "access/replica_count.hpp"
 
+#include "access/promotion.hpp"
+
 #include <algorithm>
 #include <span>
 
@@ -70,8 +72,14 @@ result<checked_policy> checked_for_cluster(checked_policy checked) {
   if (!count) return refused("Validation failed\n\n" + count.error().text);
   auto& warnings = checked.warnings;
   std::erase_if(warnings, [](const std::string& one) {
-    return one.starts_with("ha-mode ") || one.starts_with("ha-params ");
+    return one.starts_with("ha-mode ") || one.starts_with("ha-params ") ||
+           (one.starts_with("ha-promote-") && !one.starts_with("ha-promote-on-shutdown "));
   });
+  if (promotes_always(definition))
+    warnings.emplace_back(
+        "a queue that is promoted may lack confirmed messages until its other replicas are back, and it is "
+        "promoted "
+        "only while a majority of the cluster's nodes runs: with three replicas, that takes five nodes");
   if (*count < replica_count_max && *count % 2 == 0)
     warnings.push_back("ha-params is rounded up to " + std::to_string(*count + 1) +
                        ": a majority needs an odd number of replicas");

@@ -10,6 +10,7 @@
 #include "cluster/leads/node_leads.hpp"
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
+#include "cluster/recovery/recoveries.hpp"
 #include "cluster/schema/shared_schema.hpp"
 #include "cluster/store/stored_replicas.hpp"
 #include "cluster/surroundings.hpp"
@@ -87,6 +88,7 @@ public:
       links_->serve();
       leads_->serve();
       groups_->serve();
+      recoveries_->serve(running);
       if (is_removed_) end_waiting();
       if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
     });
@@ -112,6 +114,7 @@ public:
     });
   }
 
+  [[nodiscard]] recovery_orders& recovery() noexcept override { return *recoveries_; }
   [[nodiscard]] links& network() noexcept override { return *links_; }
   [[nodiscard]] schema_group& group() noexcept override { return *group_; }
   [[nodiscard]] journal_groups& groups() noexcept override { return *groups_; }
@@ -167,21 +170,26 @@ private:
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
-    groups_ = make_journal_groups(
-        {.network = *links_,
-         .store = *replicas_,
-         .members = [this] { return group_->members(); },
-         .directory = *directory,
-         .writer = writer,
-         .seed = around_->draw_seed(),
-         .log = log_,
-         .on_fatal = node.on_fatal,
-         .settings = std::move(limits),
-         .may_take_copy = [this](group_id group) { return adoptions_->may_take_copy(group); }});
+    groups_ = make_journal_groups({.network = *links_,
+                                   .store = *replicas_,
+                                   .members = [this] { return group_->members(); },
+                                   .directory = *directory,
+                                   .writer = writer,
+                                   .seed = around_->draw_seed(),
+                                   .log = log_,
+                                   .on_fatal = node.on_fatal,
+                                   .settings = std::move(limits),
+                                   .may_take_copy =
+                                       [this](group_id group) {
+                                         return adoptions_->may_take_copy(group) &&
+                                                recoveries_->may_take_copy(group);
+                                       }});
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
     leads_ = std::make_unique<node_leads>(lead_journal::parts{node, *links_, *groups_, *replicas_}, *schema_,
                                           queues_->addresses(), recovered);
     adoptions_ = std::make_unique<adoptions>(adoptions::parts{node, *links_, *schema_, *groups_, *replicas_});
+    recoveries_ = std::make_unique<recoveries>(recoveries::parts{node, *links_, *schema_, *group_, *groups_,
+                                                                 *replicas_, *leads_, queues_->addresses()});
     failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
     return {};
   }
@@ -247,6 +255,7 @@ private:
   std::unique_ptr<journal_groups> groups_;
   std::unique_ptr<node_leads> leads_;
   std::unique_ptr<adoptions> adoptions_;
+  std::unique_ptr<recoveries> recoveries_;
   std::unique_ptr<failover> failover_;
   std::shared_ptr<remote_actors> actors_;
 };

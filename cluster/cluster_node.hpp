@@ -27,6 +27,7 @@ struct broker_settings;
 namespace cluster {
 
 class journal_groups;
+class recovery_orders;
 class remote_actors;
 class surroundings;
 
@@ -57,6 +58,7 @@ public:
   [[nodiscard]] virtual journal_groups& groups() noexcept = 0;
   // Does `journal_groups::vacate` once the schema knows of it. On the cluster's thread.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
+  [[nodiscard]] virtual recovery_orders& recovery() noexcept = 0;
   // The broker has followed the schema's log up to here.
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.

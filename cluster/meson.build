@@ -1,6 +1,6 @@
 # Each part of the cluster is a library of its own, and stands on those before it.
 cluster_parts = []
-foreach part : ['links', 'consensus', 'groups', 'store', 'schema', 'actors', 'queues', 'leads', 'failover', 'adoption']
+foreach part : ['links', 'consensus', 'groups', 'store', 'schema', 'actors', 'queues', 'leads', 'failover', 'adoption', 'recovery']
   subdir(part)
 endforeach
 

@@ -4,6 +4,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "gateway/amqp091/server.hpp"
+#include "gateway/http/json_answer.hpp"
 #include "gateway/peers/cluster_metrics.hpp"
 #include "gateway/peers/surveys.hpp"
 #include "gateway/peers/wire_values.hpp"
@@ -47,6 +48,8 @@ struct node_cluster::state {
   std::vector<door> doors;
   std::multimap<node_number, std::function<void(const result<void>&)>> forgetting;
   std::map<group_id, std::function<void(const result<void>&)>> handing_over;
+  std::map<std::uint64_t, http::responder> recovering;  // by the numbers of the orders
+  std::uint64_t last_recovery_order = 0;
   std::atomic<std::int64_t> survey_began_at{0}, survey_ended_at{0};
 };
 
@@ -122,6 +125,8 @@ void node_cluster::state::on_doors_changed() {
 void node_cluster::state::end_questions() {
   questions.end_all(std::nullopt, "is not waited for, because this door closes");
   for (const auto& [who, done] : std::exchange(forgetting, {})) done(overloaded("this door closes"));
+  for (const auto& [number, answer] : std::exchange(recovering, {}))
+    answer(http::error_response(503, "this door closes"));
   for (const auto& [group, done] : std::exchange(handing_over, {})) done(overloaded("this door closes"));
 }
 
@@ -248,6 +253,20 @@ void node_cluster::forget(node_number who, std::function<void(const result<void>
     if (its->forgetting.count(who) > 1) return;
     its->part.network().post(
         [&group = its->part.group(), who, on_outcome] { group.remove(who, on_outcome); });
+  });
+}
+
+void node_cluster::order_recovery(
+    std::function<void(cluster::recovery_orders&, const http::responder&)> order, http::responder answer) {
+  state_->desk->post([its = state_.get(), order = std::move(order), answer = std::move(answer)] {
+    const auto number = ++its->last_recovery_order;
+    its->recovering.emplace(number, answer);
+    const http::responder on_answer = [its, at = its->desk, number](http::response told) {
+      at->post([its, number, told = std::move(told)] {
+        if (const auto waiting = its->recovering.extract(number)) waiting.mapped()(told);
+      });
+    };
+    its->part.network().post([&part = its->part, order, on_answer] { order(part.recovery(), on_answer); });
   });
 }
 

@@ -58,6 +58,8 @@ public:
   void add_clients(std::vector<client_report> own,
                    std::function<void(std::vector<client_report>)> answer) override;
   void forget(node_number who, std::function<void(const result<void>&)> done) override;
+  void order_recovery(std::function<void(cluster::recovery_orders&, const http::responder&)> order,
+                      http::responder answer) override;
   void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) override;
 
 private:

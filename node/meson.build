@@ -1,5 +1,5 @@
 # The programs: posthornd, the node, and posthorn, the command line. Everything else is a library, so that tests reach
-# it; the library that wires the node knows all floors, the other one none above the codec and the store.
+# it; the library that wires the node knows all floors, the other one none above the codec, the store and the cluster's log.
 node_args = version_args
 
 # `posthorn init` writes the file that an installation begins with.
@@ -20,12 +20,13 @@ node_base = static_library('node_base',
   'load/load.cpp', 'load/load_connection.cpp', 'load/load_thread.cpp', 'load/process_memory.cpp',
   'load/producer.cpp', 'load/rate_plan.cpp', 'load/request_pipe.cpp', 'load/size_plan.cpp', 'load/topology_plan.cpp',
   'commands/durable.cpp', 'commands/cluster_status.cpp', 'commands/streams.cpp', 'commands/trace.cpp',
+  'commands/cluster_bring_in.cpp', 'commands/cluster_recover.cpp', 'commands/former_node.cpp', 'commands/recovery_note.cpp',
   'commands/admin_words.cpp', 'commands/definitions_upload.cpp',
   include_directories: root_inc, cpp_args: node_args,
-  dependencies: [persist_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
+  dependencies: [persist_dep, cluster_consensus_dep, cluster_links_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
   cpp_pch: command_pch)
 node_base_dep = declare_dependency(link_with: node_base, include_directories: root_inc,
-  dependencies: [persist_dep, amqp_client_dep, http_dep, threads_dep])
+  dependencies: [persist_dep, cluster_consensus_dep, cluster_links_dep, amqp_client_dep, http_dep, threads_dep])
 
 node = static_library('node', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'part_settings.cpp', 'run.cpp',
   'announcement.cpp', 'membership.cpp', 'start_failure.cpp', 'start_watch.cpp', 'store_change.cpp',

@@ -16,7 +16,7 @@ persist = static_library('persist',
   'store_full_disk.cpp', 'store_log.cpp', 'store_reading.cpp', 'store_room.cpp', 'store_tables.cpp', 'transaction.cpp',
   'tree_events.cpp', 'trial_read.cpp', 'verify.cpp', 'compaction.cpp',
   'backup_gate.cpp', 'decoded_change.cpp', 'group_change.cpp', 'replica_adoption.cpp', 'replica_copy.cpp', 'replica_tables.cpp',
-  'replica_transaction.cpp', 'replica_view.cpp', 'replica_writer.cpp', 'replicas.cpp', 'unwritten_group.cpp', 'message_outlines.cpp',
+  'replica_transaction.cpp', 'replica_view.cpp', 'replica_writer.cpp', 'replicas.cpp', 'mailbox_remains.cpp', 'unwritten_group.cpp', 'message_outlines.cpp',
   'shared_bodies.cpp', 'unread_mailbox.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)

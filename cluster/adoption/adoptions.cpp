@@ -29,7 +29,7 @@ adoptions::adoptions(parts with) : with_{with} {
 void adoptions::on_groups(const std::vector<group_definition>& all) {
   std::map<group_id, adoption> begun;
   for (const auto& group : all) {
-    if (!group.adopts || !known_.insert(group.id).second) continue;
+    if (!group.adopts || group.is_filled || !known_.insert(group.id).second) continue;
     begun[group.id] = {.is_home = group.home == with_.node.number,
                        .since = with_.network.now(),
                        .schema_index = with_.schema.known_index(),

@@ -185,6 +185,12 @@ result<std::shared_ptr<cluster_directory>> open_cluster_directory(const std::fil
   return opened;
 }
 
+result<store_standing> read_standing(const std::filesystem::path& data_directory) {
+  const auto file = folder_on_disk(data_directory / "cluster")->read(standing_file);
+  if (!file) return file.error();
+  return standing_in(*file);
+}
+
 node_identity identity_of(const cluster_directory& directory) {
   const auto& standing = directory.as_opened();
   return {standing.name, {}, standing.store, standing.incarnation, standing.cluster};

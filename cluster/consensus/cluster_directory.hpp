@@ -77,6 +77,9 @@ private:
   std::map<group_id, group_snapshot_ptr> announced_;
 };
 
+// Reads who the store in a data directory is, and changes nothing.
+[[nodiscard]] result<store_standing> read_standing(const std::filesystem::path& data_directory);
+
 // The system draws it, and it is never 0.
 [[nodiscard]] std::uint64_t draw_id();
 

@@ -1,5 +1,7 @@
 #include "cluster/failover/group_proxy.hpp"
 
+#include "access/group_record.hpp"
+#include "actors/access_registry.hpp"
 #include "actors/queues/removed_queue.hpp"
 #include "cluster/queues/call_passage.hpp"
 
@@ -19,6 +21,11 @@ constexpr std::chrono::seconds refusal_warning_pause{30};
 // The claims tell a later leader what came of these requests, so they need none now.
 bool needs_no_leader(const call_message& request) noexcept {
   return std::holds_alternative<cancel_consumer>(request) || std::holds_alternative<share_limit>(request);
+}
+
+// A queue that was recovered has not gone: it has another mailbox, which lacks what was sent to this one.
+bool is_deleted(queue_port& queue) {
+  return queue.is_closed() && !is_replaced(*queue.origin->node.access->snapshot(), queue.id);
 }
 
 }  // namespace
@@ -189,7 +196,7 @@ void group_proxy::on_settled(const std::vector<settlement>& all) {
                         if (!of.client) return;
                         // A queue that goes while a publish is pending counts as one that has it [amqp 26].
                         const bool rejected =
-                            one.rejected && (source_of(of.to->id) == id_source::name || !of.to->is_closed());
+                            one.rejected && (source_of(of.to->id) == id_source::name || !is_deleted(*of.to));
                         auto& [client, out] = by_client[of.client.id()];
                         client = of.client;
                         for (const auto& part : told)
@@ -207,7 +214,7 @@ void group_proxy::on_reply(reply told, std::uint64_t rank) {
   holders_.on_reply(request.what, told, rank);
   if (auto* no = std::get_if<refusal>(&told.what)) {
     // A transaction takes `not_found` for a queue that is gone with all that it had.
-    if (std::holds_alternative<await_erased>(request.what) && !request.to->is_closed())
+    if (std::holds_alternative<await_erased>(request.what) && !is_deleted(*request.to))
       no->why = refusal::kind::resource_error;
   } else if (request.is_in_doubt) {
     told.what = refusal{refusal::kind::resource_error, "this node was cut off from the leader of " +

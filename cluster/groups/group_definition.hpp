@@ -15,6 +15,7 @@ struct group_definition {
   std::vector<store_id> founders{};  // the first voters, and the home's store first
   // The group begins with mailboxes that its only founder had alone, so every other replica begins with a copy.
   bool adopts = false;
+  bool is_filled = false;  // it adopts what a recovery gives it: cluster/recovery/group_filler.hpp
 
   friend bool operator==(const group_definition&, const group_definition&) = default;
 };

@@ -70,7 +70,11 @@ void group_leader::on_carried_out(std::uint64_t index, const group_entry& entry)
 void group_leader::on_session_ended() {
   const auto back_at = node_.nodes.back_at();
   const bool has_stood_still = begun_at_ < back_at && node_.nodes.awake_time() - back_at < group_silence_max;
-  if (!has_stood_still || phase_ != phase::leading || !raft_.can_submit()) return;
+  if (has_stood_still) lead_anew();
+}
+
+void group_leader::lead_anew() {
+  if (phase_ != phase::leading || !raft_.can_submit()) return;
   end();
   begin_anew();
   node_.wake(group_.id);

@@ -22,6 +22,7 @@ public:
   void on_request(store_id from, std::uint64_t serial, copy_request asked);
   void on_carried_out(std::uint64_t index, const group_entry& entry);
   void on_session_ended();
+  void lead_anew();
   // Submitting waits for a replica that gets on, before it lags by so much.
   void on_tick(std::size_t trailing_max) noexcept {
     trailing_max_ = trailing_max;

@@ -69,11 +69,15 @@ public:
   }
 
   void define(std::vector<group_definition> all) override {
-    defined_.clear();
+    auto ended = std::exchange(defined_, {});
     for (auto& one : all) {
       expects(!one.founders.empty(), "a group has a founder");
       if (auto* known = find(one.id)) known->redefine(one);
       defined_[one.id] = one;
+      ended.erase(one.id);
+    }
+    for (const auto& [id, one] : ended) {
+      if (auto* known = find(id)) known->on_ended();
     }
     start_defined();
   }
@@ -114,6 +118,21 @@ public:
     const auto store = to ? node_.nodes.store_of(*to) : store_id{};
     if (to && store == store_id{}) return node_.answer(std::move(done), refused("there is no such member"));
     known->hand_over(store, std::move(done));
+  }
+
+  void lead_anew(group_id group) override {
+    if (auto* leader = leading(group)) leader->lead_anew();
+  }
+
+  replica_end end_of(group_id group) const override {
+    const auto found = groups_.find(group);
+    if (found == groups_.end()) return {};
+    auto out = found->second.end();
+    out.is_hopeless =
+        !has_majority(found->second.claim().replicas, [&all = node_.nodes.members()](store_id store) {
+          return std::find(all.removed.begin(), all.removed.end(), store) == all.removed.end();
+        });
+    return out;
   }
 
   void retire(std::function<void()> done) override {

@@ -107,6 +107,12 @@ void group_replica::retire() {
   hand_over({}, nullptr);
 }
 
+void group_replica::on_ended() {
+  raft_.stand_no_more();
+  if (raft_.last_index() > 0 && !raft_.leads() && !leader_)
+    give_up_store("it has ended, and its replica is erased");
+}
+
 void group_replica::hand_over(store_id to, group_context::outcome done) {
   if (to != store_id{} && to == leader()) return node_.answer(std::move(done), {});
   if (leading() == nullptr)
@@ -233,6 +239,19 @@ group_replica::time group_replica::deadline() const {
 
 store_id group_replica::leader() const noexcept {
   return raft_.leads() || raft_.term() > claim_.term ? raft_.leader() : claimant_;
+}
+
+replica_end group_replica::end() const {
+  if (copy_ || raft_.last_index() == 0) {
+    const bool is_coming = leader() != store_id{} && is_among(claim_.replicas, node_.nodes.self());
+    return {is_coming ? replica_end::content::coming : replica_end::content::none};
+  }
+  replica_end out{replica_end::content::whole, carried_, raft_.last_index()};
+  change_joiner joiner;
+  for (auto index = carried_ + 1; index <= out.last; ++index) {
+    if (auto change = joiner.add(raft_.entry(index))) out.changes.push_back(std::move(change));
+  }
+  return out;
 }
 
 group_figures group_replica::figures() const {

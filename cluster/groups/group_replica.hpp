@@ -30,6 +30,8 @@ public:
   // The group may keep so much for slow replicas.
   void on_tick(std::size_t trailing_max);
   void retire();
+  // The schema has the group no more.
+  void on_ended();
   void hand_over(store_id to, group_context::outcome done);
 
   // Gives the writes and notes that wait to the node.
@@ -51,6 +53,7 @@ public:
   [[nodiscard]] const leader_claim& claim() const noexcept { return claim_; }
   [[nodiscard]] store_id leader() const noexcept;
   [[nodiscard]] group_figures figures() const;
+  [[nodiscard]] replica_end end() const;
 
 private:
   struct asked_hand_over {

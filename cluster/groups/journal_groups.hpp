@@ -34,6 +34,16 @@ struct group_figures {
   std::vector<replica_figures> replicas;
 };
 
+// A node has this of a group beyond its store.
+struct replica_end {
+  enum class content : std::uint8_t { none, coming, whole };
+  content has = content::coming;  // coming: the group has not started here, or a copy is under way
+  std::uint64_t carried = 0,
+                last = 0;  // the store shows the entries up to the first, and the log ends with the second
+  std::vector<std::shared_ptr<const std::string>> changes{};  // these lie between, and may never be committed
+  bool is_hopeless = false;  // so many voters are forgotten that the others are no majority
+};
+
 class journal_groups {
 public:
   struct listener {
@@ -76,6 +86,9 @@ public:
   // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not. Only the leader can.
   virtual void hand_over(group_id group, std::optional<node_number> to,
                          std::function<void(const result<void>&)> done) = 0;
+  // Ends this node's lead and begins another one, which makes its mailboxes anew. It may do nothing: ask again then.
+  virtual void lead_anew(group_id group) = 0;
+  [[nodiscard]] virtual replica_end end_of(group_id group) const = 0;
   // The node is about to stop: it hands over what it leads, and leads no more. `done` is called within half a second.
   virtual void retire(std::function<void()> done) = 0;
   // The node is about to leave: its replicas are made elsewhere. `done` is called when it votes in no group. After five seconds

@@ -65,15 +65,20 @@ std::vector<mailbox_id> journal_outboxes::missing_queues(const address_book& add
       if (!first || first->empty()) continue;
       if (const auto letter = take_address(*first->front().message)) one.queue = address_on(letter->to);
     }
+    if (one.queue) one.queue = addresses.latest(std::move(*one.queue));
     if (one.queue && !addresses.port_at(*one.queue)) out.push_back(one.queue->id);
   }
   return out;
 }
 
 std::shared_ptr<queue_port> journal_outboxes::remove(mailbox_id queue) {
-  auto gone = outboxes_.extract(outbox_for_queue(queue));
-  if (gone.empty()) return nullptr;
-  auto port = std::move(gone.mapped().port);
+  // The outbox for a queue that was recovered has the id of its former mailbox.
+  const auto found =
+      std::find_if(outboxes_.begin(), outboxes_.end(), [&, id = outbox_for_queue(queue)](const auto& one) {
+        return one.second.queue ? one.second.queue->id == queue : one.first == id;
+      });
+  if (found == outboxes_.end()) return nullptr;
+  auto port = std::move(outboxes_.extract(found).mapped().port);
   port->close_to_others();
   port->post(queue_removed_now{port});
   return port;

@@ -1,5 +1,7 @@
 #include "cluster/leads/node_leads.hpp"
 
+#include "access/group_record.hpp"
+#include "actors/access_registry.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/port_factory.hpp"
 #include "cluster/schema/shared_schema.hpp"
@@ -13,6 +15,7 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::seconds orphan_interval{2};
+constexpr std::chrono::milliseconds renewal_interval{50};
 
 // A receipt may name sequences of an outbox that was dropped since. No entry of a log has a million messages, so a lead's
 // sequences lie behind those of all earlier leads.
@@ -160,6 +163,8 @@ void node_leads::on_removed(const port_ptr& proxy) {
   const auto found = leads_.find(proxy->group);
   if (found == leads_.end()) return;
   auto& one = found->second;
+  if (one.now == lead::phase::open && is_replaced(*with_.node.access->snapshot(), proxy->id))
+    return with_.network.post([this, group = proxy->group, id = proxy->id] { throw_away(group, id); });
   const auto gone = one.queues.extract(proxy->id);
   if (gone.empty()) return;
   const auto& led = gone.mapped();
@@ -168,6 +173,22 @@ void node_leads::on_removed(const port_ptr& proxy) {
     return led->post(journal_lead_lost{});
   }
   remove_then(led, [its = one.journal, id = led->id] { its->drop(id); });
+}
+
+// A queue that is removed confirms what it has not written, and is erased. The former mailbox of a recovered one may do neither,
+// so it ends with the whole lead: the next one refuses its publishes, and cancels its consumers.
+void node_leads::throw_away(group_id group, mailbox_id id) {
+  if (!has_port_for(group, id)) return;
+  with_.groups.lead_anew(group);
+  with_.network.after(renewal_interval, [this, group, id] { throw_away(group, id); });
+}
+
+bool node_leads::has_port_for(group_id group, mailbox_id id) const {
+  const std::lock_guard guard{mutex_};
+  const auto proxies = proxies_.find(group);
+  const auto led = leads_.find(group);
+  return (proxies != proxies_.end() && proxies->second.contains(id)) ||
+         (led != leads_.end() && led->second.queues.contains(id));
 }
 
 // A queue may be deleted while its group has no leader, and other journals may have outboxes for it.

@@ -29,6 +29,9 @@ public:
   // No actor runs any more.
   void let_go() { own_outboxes_.reset(); }
 
+  // The node's topology has the mailbox, or its lead still runs it.
+  [[nodiscard]] bool has_port_for(group_id group, mailbox_id id) const;
+
   void listen(listener told) override { listeners_.push_back(std::move(told)); }
   void open(group_id group, std::map<mailbox_id, std::shared_ptr<claims>> gathered) override;
   [[nodiscard]] std::shared_ptr<queue_port> find(group_id group, mailbox_id id,
@@ -59,6 +62,7 @@ private:
   void begin(group_id group, std::uint64_t epoch);
   void end(group_id group);
   void erase_orphans();
+  void throw_away(group_id group, mailbox_id id);
   [[nodiscard]] std::shared_ptr<lead_journal> any_journal_of(group_id group) const;
 
   // These are called under the mutex.

@@ -1,5 +1,6 @@
 #include "cluster/queues/address_book.hpp"
 
+#include "access/group_record.hpp"
 #include "actors/broker.hpp"
 #include "actors/queues/vhost.hpp"
 #include "mailbox/field_table.hpp"
@@ -21,6 +22,12 @@ std::shared_ptr<queue_port> address_book::port_at(const mailbox_address& address
   return exchange != nullptr && is_meant(exchange->own_mailbox)
              ? port_of(*exchange->own_mailbox).shared_from_this()
              : nullptr;
+}
+
+mailbox_address address_book::latest(mailbox_address address) const {
+  const auto* running = broker_.load();
+  if (running != nullptr && !port_at(address)) address.id = latest_mailbox(*running->access(), address.id);
+  return address;
 }
 
 std::string as_label(const mailbox_address& address) {

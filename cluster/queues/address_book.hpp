@@ -23,6 +23,8 @@ public:
   void attach(const broker& running) noexcept { broker_ = &running; }
   // The port in this node's snapshots, which may be a proxy. Null: they have no such mailbox.
   [[nodiscard]] std::shared_ptr<queue_port> port_at(const mailbox_address& address) const;
+  // Gives the address that the queue has by now, since a recovery gives it another mailbox.
+  [[nodiscard]] mailbox_address latest(mailbox_address address) const;
 
 private:
   std::atomic<const broker*> broker_{nullptr};

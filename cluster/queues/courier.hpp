@@ -34,7 +34,8 @@ public:
 
   courier(traffic_way& way, const address_book& addresses) : way_{way}, addresses_{addresses} {}
 
-  // Any thread.
+  // Any thread may call these two.
+  [[nodiscard]] const address_book& addresses() const noexcept { return addresses_; }
   [[nodiscard]] destination destination_of(const parcel& what) const;
   // Any thread. The outbox gets an empty `arrived` when the errand is answered.
   [[nodiscard]] std::shared_ptr<const errand> carry(const destination& where, parcel what,

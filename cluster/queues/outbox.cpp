@@ -126,6 +126,8 @@ private:
       next.letters.push_back({one.at, std::move(letter->to), std::move(letter->message)});
     }
     if (is_outbox_for_actors(port_.id) && !next.letters.empty()) next.to.name = next.letters.front().actor;
+    if (has_addresses && !is_outbox_for_actors(port_.id))
+      next.to = courier_.addresses().latest(std::move(next.to));
     return next;
   }
 
@@ -140,6 +142,7 @@ private:
       return;
     }
     if (std::exchange(home_, to.node) != to.node) last_receipt_ = unknown;
+    if (std::exchange(receiver_, next.to.id) != next.to.id) last_receipt_ = unknown;
     next.after = last_receipt_;
     if (last_receipt_ == unknown) next.letters.clear();
     sent_ = courier_.carry(to, std::move(next), port_);
@@ -180,6 +183,7 @@ private:
   std::uint64_t count_ = 0;
   std::vector<sequence_range> taken_;  // the receiver has these, and they are still to be erased
   std::optional<node_number> home_;    // where the last parcel went
+  mailbox_id receiver_{};              // a queue that is recovered has new receipts
   std::uint64_t last_receipt_ = unknown;
   std::shared_ptr<const courier::errand> sent_;
   std::size_t letters_max_ = load_request::count_most;

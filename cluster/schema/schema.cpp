@@ -191,6 +191,8 @@ std::vector<mailbox_id> schema::deleted_among(std::vector<mailbox_id> ids) const
     if (source_of(id) == id_source::schema) return (id.value & mailbox_count_max) > image_.last_mailbox;
     return id.value > mailbox_count_max;  // only the founder has counted queues by itself
   });
+  for (const auto& group : access_.groups())
+    std::erase_if(ids, [&group](mailbox_id id) { return group->recoveries.contains(id); });
   if (ids.empty()) return ids;
   std::set<mailbox_id> gone{ids.begin(), ids.end()};
   for (const auto& [name, in] : image_.vhosts) {

@@ -72,8 +72,30 @@ struct replication_change {
 // The proposing node is about to leave, and moves its replicas to other nodes.
 struct departure_change {};
 
-using schema_change =
-    std::variant<schema_image, access_change, vhost_change, replication_change, departure_change>;
+// The proposing node takes a step for queues whose group has lost its majority: cluster/recovery/recoveries.hpp. Each mailbox
+// has an outcome, which has changed nothing if the step comes too late.
+struct recovery_change {
+  // The values are stored, and are never used again.
+  enum class step : std::uint8_t {
+    replace = 0,  // each queue gets a new mailbox, in one new group that the node fills
+    keep = 1,     // the node has more of these former mailboxes, and fills a new queue with the rest of each
+    report = 2,   // it has nothing of them that another queue has not
+    end_group = 3,  // the group has no queue left, and can never have a majority again
+  };
+  struct mailbox {
+    mailbox_id id{};
+    std::string vhost{}, name{};      // for `replace`
+    std::uint64_t awaited_count = 0;  // for `keep`: so many nodes had not reported when this one looked
+    sequence_set taken{};             // for `report`, as is the next: see `open_recovery`
+    std::uint64_t taken_index = 0;
+  };
+  step what = step::replace;
+  group_id group{};
+  std::vector<mailbox> mailboxes{};
+};
+
+using schema_change = std::variant<schema_image, access_change, vhost_change, replication_change,
+                                   departure_change, recovery_change>;
 
 // A node follows the topologies first, and then the records: a virtual host is empty before it goes, and a node that knows
 // an adopting group knows all of its queues.
@@ -101,7 +123,7 @@ public:
   [[nodiscard]] const schema_image& image() const noexcept { return image_; }
   [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
   [[nodiscard]] std::size_t queue_count(node_number home) const;
-  // Gives those ids of queues and exchanges that were given out, and are in no topology.
+  // Gives those ids of queues and exchanges that were given out, and are in no topology and in no open recovery.
   [[nodiscard]] std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const;
   // Says whether a `replication_change` of this node would change anything. It looks at every queue.
   [[nodiscard]] bool has_to_replicate(node_number home) const;
@@ -134,7 +156,19 @@ private:
   // schema_members.cpp has these.
   void end_incarnation(shared_vhost& in, node_number who, schema_effects& out);
   // Takes a queue or an exchange away, and puts it back with a new mailbox and its bindings.
-  void renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out);
+  void renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out,
+             group_id group = {});
+
+  // schema_recovery.cpp has these. `made` is the new group, whose home is the proposing node.
+  void change(const recovery_change& asked, node_number from, schema_effects& out);
+  bool replace_queue(const recovery_change::mailbox& asked, group_record& old, group_record& made,
+                     schema_effects& out);
+  bool keep_rest(const recovery_change::mailbox& asked, group_record& old, group_record& made,
+                 schema_effects& out);
+  bool take_report(const recovery_change::mailbox& told, node_number from, group_record& old) const;
+  void await_no_more(node_number who, schema_effects& out);
+  void end_group(const group_record& group, schema_effects& out);
+  [[nodiscard]] std::optional<group_record> find_group(group_id id) const;
 
   // schema_groups.cpp has these.
   void change(const replication_change& asked, node_number from, schema_effects& out);

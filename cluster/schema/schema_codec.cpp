@@ -163,6 +163,24 @@ void put_change(wire::SharedChange::Builder root, const replication_change& chan
 
 void put_change(wire::SharedChange::Builder root, const departure_change&) { root.setDeparture(); }
 
+void put_change(wire::SharedChange::Builder root, const recovery_change& change) {
+  auto to = root.initRecovery();
+  to.setStep(static_cast<std::uint8_t>(change.what));
+  to.setGroup(change.group.value);
+  put_each(to.initMailboxes(length_of(change.mailboxes)), change.mailboxes,
+           [](auto one, const auto& mailbox) {
+             one.setId(mailbox.id.value);
+             one.setVhost(as_data(mailbox.vhost));
+             one.setName(as_data(mailbox.name));
+             one.setAwaitedCount(mailbox.awaited_count);
+             std::vector<sequence> ends;
+             for (const auto& range : mailbox.taken.ranges())
+               ends.insert(ends.end(), {range.first, range.last});
+             put_ids(one.initTaken(length_of(ends)), ends);
+             one.setTakenIndex(mailbox.taken_index);
+           });
+}
+
 template <class Root>
 std::string written_as(const auto& fill) {
   const auto made = make_frame<Root>(fill);
@@ -279,7 +297,28 @@ schema_image image_in(wire::SharedImage::Reader from) {
   return out;
 }
 
+recovery_change recovery_in(wire::SharedChange::Recovery::Reader from) {
+  recovery_change out{static_cast<recovery_change::step>(from.getStep()), {from.getGroup()}};
+  KJ_REQUIRE(out.what <= recovery_change::step::end_group,
+             "this version does not know the step of a recovery");
+  for (const auto one : from.getMailboxes()) {
+    auto& mailbox = out.mailboxes.emplace_back(recovery_change::mailbox{{one.getId()},
+                                                                        text_of(one.getVhost()),
+                                                                        text_of(one.getName()),
+                                                                        one.getAwaitedCount(),
+                                                                        {},
+                                                                        one.getTakenIndex()});
+    const auto ends = one.getTaken();
+    for (unsigned i = 0; i + 1 < ends.size(); i += 2) {
+      KJ_REQUIRE(ends[i] <= ends[i + 1] && ends[i + 1] <= sequence_end.value, "a range of sequences is none");
+      mailbox.taken.add({{ends[i]}, {ends[i + 1]}});
+    }
+  }
+  return out;
+}
+
 schema_change change_in(wire::SharedChange::Reader root) {
+  if (root.isRecovery()) return recovery_in(root.getRecovery());
   if (root.isFounding()) return image_in(root.getFounding());
   if (root.isDeparture()) return departure_change{};
   if (root.isReplication()) {

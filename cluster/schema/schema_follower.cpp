@@ -5,6 +5,7 @@
 #include "cluster/schema/topology_difference.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace posthorn::cluster {
 
@@ -15,6 +16,25 @@ constexpr std::size_t changes_in_step_max = 256;
 // When more steps wait, they are dropped for a comparison.
 constexpr std::size_t waiting_steps_max = 4096;
 constexpr std::chrono::seconds slow_step{5};
+
+// Between its removal and its last binding, messages for such a queue would be confirmed as unroutable.
+bool replaces_a_queue(const topology::changes& changes) {
+  std::set<std::string_view> removed;
+  for (const auto& one : changes) {
+    if (const auto* gone = std::get_if<queue_removed>(&one)) removed.insert(gone->queue->name);
+    const auto* added = std::get_if<queue_added>(&one);
+    if (added != nullptr && added->queue->group != group_id{} && removed.contains(added->queue->name))
+      return true;
+  }
+  return false;
+}
+
+// A node hears of such a group after its queues. Of one that is filled it has to hear before.
+bool adopts_own_mailboxes(const std::string& name, const std::string& text) {
+  if (!name.starts_with(record_kind::group)) return false;
+  const auto group = group_record::of_text(text).value();
+  return group.adopts && group.fills.empty();
+}
 
 }  // namespace
 
@@ -53,12 +73,13 @@ void schema_follower::add(schema_effects effects, role part) {
 void schema_follower::add_changes(const std::string& vhost, topology::changes changes, role part) {
   const auto& image = with_.truth.image();
   const bool goes_last = part == role::tells_last, is_deleted = !image.vhosts.contains(vhost);
+  const bool stays_whole = replaces_a_queue(changes);
   const auto last_has_room = [&] {
     if (steps_.size() <= (handed_at_ ? 1U : 0U) || (steps_.back().after_others != 0) != goes_last)
       return false;
     const auto* last = std::get_if<vhost_step>(&steps_.back().what);
     return last != nullptr && last->vhost == vhost && last->is_deleted == is_deleted &&
-           last->changes.size() < changes_in_step_max;
+           (stays_whole || last->changes.size() < changes_in_step_max);
   };
   for (auto& change : changes) {
     if (!last_has_room())
@@ -88,8 +109,7 @@ void schema_follower::compare() {
   }
   for (const auto& [name, text] : image.records) {
     if (access->record(name) == text) continue;
-    const bool adopts = name.starts_with(record_kind::group) && group_record::of_text(text).value().adopts;
-    (adopts ? adopting : differing).records.push_back({name, text});
+    (adopts_own_mailboxes(name, text) ? adopting : differing).records.push_back({name, text});
   }
   steps_.push_back({std::move(differing)});
   for (const auto& [name, vhost] : image.vhosts) {

@@ -54,6 +54,7 @@ schema_effects schema::on_removed(std::uint64_t index, node_number who,
       std::find_if(members.begin(), members.end(), [](const auto& one) { return one.second.keeps_queues; });
   if (keeper == members.end()) keeper = members.begin();
   const auto heir = successor.value_or(keeper != members.end() ? keeper->first : who);
+  await_no_more(who, out);
   const auto lost_groups = forget_groups_of(who, out);
   for (auto& [name, in] : image_.vhosts) {
     end_incarnation(in, who, out);
@@ -93,7 +94,8 @@ void schema::end_incarnation(shared_vhost& in, node_number who, schema_effects& 
   note(in, made, out);
 }
 
-void schema::renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out) {
+void schema::renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out,
+                   group_id group) {
   topology::changes taken;
   in.where.follow(removal, taken);
   auto made = taken;
@@ -102,7 +104,7 @@ void schema::renew(shared_vhost& in, const topology_change& removal, node_number
     if (const auto* removed = std::get_if<queue_removed>(&one)) {
       auto queue = std::make_shared<queue_definition>(*removed->queue);
       queue->id = id;
-      queue->group = {};  // its new home has it adopted
+      queue->group = group;  // without one, its new home has it adopted
       in.where.follow(queue_added{std::move(queue)}, made);
     } else if (auto* gone = std::get_if<exchange_removed>(&one)) {
       gone->exchange.id = id;

@@ -94,8 +94,23 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     topology @2 :Topology;
     replication @3 :List(SharedImage.Member);  # only numbers and stores; needs protocol 2
     departure @4 :Void;                        # needs protocol 2
+    recovery @5 :Recovery;                     # needs protocol 3
   }
 
+  struct Recovery {
+    step @0 :UInt8;
+    group @1 :UInt64;
+    mailboxes @2 :List(Mailbox);
+
+    struct Mailbox {
+      id @0 :UInt64;
+      vhost @1 :Data;
+      name @2 :Data;
+      awaitedCount @3 :UInt64;
+      taken @4 :List(UInt64);  # the first and the last sequence of each range
+      takenIndex @5 :UInt64;
+    }
+  }
   struct Access {
     records @0 :List(SharedRecord);
     builtOn @1 :UInt64;

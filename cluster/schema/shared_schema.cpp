@@ -30,11 +30,14 @@ constexpr milliseconds broker_wait_max{10'000};
 constexpr milliseconds error_delay{200};
 // Members know journal groups from this version of their protocol on.
 constexpr std::uint16_t replicating_protocol = 2;
+// They know recoveries from this one on.
+constexpr std::uint16_t recovering_protocol = 3;
 
 std::vector<group_definition> groups_in(const access_registry& access) {
   std::vector<group_definition> out;
   for (const auto& one : access.groups()) {
     out.push_back({one->id, one->home, one->size, {}, one->adopts});
+    out.back().is_filled = !one->fills.empty();
     for (const auto store : one->founders) out.back().founders.push_back({store});
   }
   return out;
@@ -119,6 +122,20 @@ public:
     if (!told_groups_ || told_groups_->empty()) return done({});  // an older member could not read the entry
     enter({open_change::held{departure_change{}}, {}, [done = std::move(done)](const auto& outcomes) {
              done(outcomes ? result<void>{} : result<void>{outcomes.error()});
+           }});
+  }
+  void recover(recovery_change step, std::function<void(const result<bool>&)> done) override {
+    const auto all = group_->members();
+    for (const auto& one : all->members) {
+      if (one.protocol < recovering_protocol)
+        return done(refused(
+            "node " + quoted_name(one.name) +
+            " has an older version, which knows no recovery: upgrade it, or forget it if it is gone"));
+    }
+    enter({open_change::held{std::move(step)}, {}, [done = std::move(done)](const auto& outcomes) {
+             if (!outcomes) return done(outcomes.error());
+             done(std::any_of(outcomes->begin(), outcomes->end(),
+                              [](const auto& one) { return one.has_changed; }));
            }});
   }
   bool have_others_followed(std::uint64_t index, milliseconds waited) override {

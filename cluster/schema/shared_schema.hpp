@@ -19,6 +19,8 @@ class schema_log;
 
 namespace cluster {
 
+struct recovery_change;
+
 class shared_schema : public state_machine {
 public:
   // Both are called before the cluster's thread starts.
@@ -44,6 +46,8 @@ public:
   virtual void on_groups(std::function<void(std::vector<group_definition>)> told) = 0;
   // The groups that live only on this node are about to move, so their queues must not go when it is removed.
   virtual void let_groups_move(std::function<void(const result<void>&)> done) = 0;
+  // `done` hears whether the step has changed anything. `refused`: a member is too old for it.
+  virtual void recover(recovery_change step, std::function<void(const result<bool>&)> done) = 0;
   // The ids belong to queues or exchanges, never to actors. Gives those that are certainly deleted; it looks at every queue.
   [[nodiscard]] virtual std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const = 0;
   // Says whether the other running nodes have followed up to this index, or are not worth more than has been `waited`.

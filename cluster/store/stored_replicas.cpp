@@ -1,35 +1,16 @@
 #include "cluster/store/stored_replicas.hpp"
 
 #include "actors/node_context.hpp"
+#include "cluster/store/way_back.hpp"
 #include "persist/replica_writer.hpp"
 
 #include <algorithm>
 #include <deque>
-#include <mutex>
 #include <set>
 
 namespace posthorn::cluster {
 
 namespace {
-
-// The committer answers by this, also when the cluster is gone.
-class way_back {
-public:
-  explicit way_back(links& network) : network_{&network} {}
-
-  void post(std::function<void()> work) {
-    const std::lock_guard guard{mutex_};
-    if (network_ != nullptr) network_->post(std::move(work));
-  }
-  void close() {
-    const std::lock_guard guard{mutex_};
-    network_ = nullptr;
-  }
-
-private:
-  std::mutex mutex_;
-  links* network_;
-};
 
 // The committer runs this.
 result<flush_report> flush_and_take_room(node_context& node, const flush_request& request,

@@ -23,6 +23,10 @@
 #include <utility>
 #include <vector>
 
+namespace posthorn::cluster {
+class recovery_orders;
+}
+
 namespace posthorn::http {
 
 struct link_summary {
@@ -130,6 +134,9 @@ public:
   virtual void add_clients(std::vector<client_report> own,
                            std::function<void(std::vector<client_report>)> answer) = 0;
   virtual void forget(node_number who, std::function<void(const result<void>&)> done) = 0;
+  // Runs `order` on the cluster's thread. The first answer that it gives goes on to `answer`.
+  virtual void order_recovery(std::function<void(cluster::recovery_orders&, const responder&)> order,
+                              responder answer) = 0;
   // This node leads the group. `done` is called when the other one does.
   virtual void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) = 0;
 };

@@ -46,6 +46,10 @@ response check_leaders(const call& asked);
 
 // members.cpp
 response show_cluster(const call& asked);
+response list_recoveries(const call& asked);
+void recover_queue(const call& asked, const responder& answer);
+void show_held_messages(const call& asked, const responder& answer);
+void bring_messages_in(const call& asked, const responder& answer);
 void forget_node(const call& asked, const responder& answer);
 
 // overview.cpp

@@ -5,6 +5,7 @@
 #include "gateway/http/groups.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
+#include "gateway/http/recovery.hpp"
 #include "gateway/http/topology_order.hpp"
 #include "mailbox/readable_text.hpp"
 
@@ -75,26 +76,43 @@ cluster_summary summary_of_node_alone(const call& asked) {
   return out;
 }
 
-// Says which queues would go with the node; nothing: none would.
+std::string queues_in_words(std::vector<scoped_name> all) {
+  constexpr std::size_t named_max = 10;
+  std::sort(all.begin(), all.end());
+  std::string names;
+  for (std::size_t i = 0; i < std::min(named_max, all.size()); ++i) {
+    names += (i == 0 ? "" : ", ") + in_quotes(all[i].second);
+    if (all[i].first != "/") names += " in " + in_quotes(all[i].first);
+  }
+  if (all.size() > named_max) names += " and " + std::to_string(all.size() - named_max) + " more";
+  return names;
+}
+
+// Says which queues and messages would go with the node; nothing: none would.
 std::optional<response> refusal_to_lose_queues(const call& asked, const cluster_summary& cluster,
                                                const member_summary& who) {
-  constexpr std::size_t named_max = 10;
   std::vector<scoped_name> lost;
+  bool has_survivor = false;
   each_declared_queue(asked, [&](const std::string& vhost, const queue_definition& queue) {
-    if (cluster.is_lost_without(who.number, queue.id, queue.group)) lost.emplace_back(vhost, queue.name);
+    if (!cluster.is_lost_without(who.number, queue.id, queue.group)) return;
+    lost.emplace_back(vhost, queue.name);
+    if (const auto* const group = cluster.find(queue.group)) {
+      for (const auto& one : group->replicas) has_survivor = has_survivor || one.is_running;
+    }
   });
-  if (lost.empty()) return std::nullopt;
-  std::sort(lost.begin(), lost.end());
-  std::string names;
-  for (std::size_t i = 0; i < std::min(named_max, lost.size()); ++i) {
-    names += (i == 0 ? "" : ", ") + in_quotes(lost[i].second);
-    if (lost[i].first != "/") names += " in " + in_quotes(lost[i].first);
+  std::string why;
+  if (!lost.empty()) {
+    why = std::to_string(lost.size()) + (lost.size() == 1 ? " queue lives" : " queues live") + " on " +
+          in_quotes(who.name) + " and would be lost with all messages: " + queues_in_words(lost) + ". ";
   }
-  if (lost.size() > named_max) names += " and " + std::to_string(lost.size() - named_max) + " more";
-  return error_response(409, std::to_string(lost.size()) +
-                                 (lost.size() == 1 ? " queue lives" : " queues live") + " on " +
-                                 in_quotes(who.name) + " and would be lost with all messages: " + names +
-                                 ". Start the node again, or forget it with --force (?force=true)");
+  if (has_survivor) why += "`posthorn cluster recover` lets those go on that have another replica. ";
+  if (const auto awaited = recoveries_awaiting(asked, who.number); !awaited.empty()) {
+    why += in_quotes(who.name) +
+           " may have confirmed messages that these recovered queues lack, and they would be dropped: " +
+           queues_in_words(awaited) + ". ";
+  }
+  if (why.empty()) return std::nullopt;
+  return error_response(409, why + "Start the node again, or forget it with --force (?force=true)");
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // posthorn cluster: several nodes as one broker.
 #include "node/commands/answer_field.hpp"
 #include "node/commands/cluster_join.hpp"
+#include "node/commands/cluster_recover.hpp"
 #include "node/commands/cluster_status.hpp"
 #include "node/commands/local_cluster.hpp"
 #include "node/commands/order.hpp"
@@ -126,6 +127,7 @@ void add_cluster(CLI::App& app, command_context& context) {
   group->require_subcommand(1);
   group->fallthrough();
   add_cluster_status(*group, context);
+  add_cluster_recover(*group, context);
 
   const auto [transfer, lead] =
       add_verb(*group, context, "transfer", "Let another node lead a replicated queue", transfer_a_lead);

@@ -355,6 +355,93 @@ TEST_CASE("ha-mode replicates durable classic queues, and each home has its olde
   CHECK(nodes.group_of("ha2").id == group.id);
 }
 
+// The third node survives, and has recovered the queue "orders", which shares its group with "waits".
+struct recovered_orders : three_nodes {
+  using step = recovery_change::step;
+
+  recovered_orders() {
+    replicate();
+    for (const auto* name : {"orders", "apart", "waits"}) old_group = declare(a_quorum_queue(name)).id;
+    REQUIRE(group_of("orders").id == old_group);
+    propose({.commands = {an_exchange("shop"), a_binding("shop", "orders")}});
+    old_id = id_of("orders");
+    first_effects = apply(recovery_change{step::replace, old_group, {{old_id, "/", "orders"}}}, third);
+  }
+
+  bool take(step what, node_number from, recovery_change::mailbox told = {}) {
+    told.id = old_id;
+    return apply(recovery_change{what, old_group, {std::move(told)}}, from)
+        .outcomes.value()
+        .at(0)
+        .has_changed;
+  }
+  [[nodiscard]] open_recovery open() const { return group_of("waits").recoveries.at(old_id); }
+  [[nodiscard]] bool keeps_old_mailbox() const { return value.deleted_among({old_id}).empty(); }
+
+  group_id old_group{};
+  mailbox_id old_id{};
+  schema_effects first_effects;
+};
+
+TEST_CASE("a recovered queue has a new group of its survivor, and the others of its group stay", "[schema]") {
+  recovered_orders nodes;
+  const auto made = nodes.group_of("orders");
+  CHECK((made.adopts && made.size == 3 && made.founders == std::vector{store_of(third)}));
+  CHECK((made.filled_from == nodes.old_group && made.fills.at(nodes.old_id).id == nodes.id_of("orders")));
+  CHECK(nodes.first_effects.records_come_first);
+  CHECK(nodes.where().binding_count() == 1);
+  CHECK(nodes.group_of("waits").id == nodes.old_group);
+  CHECK(latest_mailbox(nodes.registry(), nodes.old_id) == nodes.id_of("orders"));
+  CHECK(is_replaced(nodes.registry(), nodes.old_id));
+  CHECK_FALSE(is_replaced(nodes.registry(), nodes.id_of("waits")));
+  // A second survivor comes too late, and a new queue never gets the filled group.
+  CHECK_FALSE(nodes.take(recovery_change::step::replace, second, {{}, "/", "orders"}));
+  CHECK(nodes.declare(a_quorum_queue("new"), third).id != made.id);
+  CHECK(encode_schema(decode_schema(encode_schema(nodes.value)).value()) == encode_schema(nodes.value));
+}
+
+TEST_CASE("one node at a time keeps what a recovered queue lacks, until all have reported", "[schema]") {
+  using step = recovery_change::step;
+  recovered_orders nodes;
+  CHECK_FALSE(nodes.take(step::keep, first, {.awaited_count = 3}));
+  CHECK(nodes.take(step::report, third, {.taken = sequence_set{{{1}, {10}}}, .taken_index = 7}));
+  CHECK((nodes.open().taken.last() == sequence{10} && nodes.open().taken_index == 7));
+  CHECK_FALSE(nodes.take(step::keep, third, {.awaited_count = 2}));
+  CHECK(nodes.take(step::keep, first, {.awaited_count = 2}));
+  CHECK(nodes.group_of("orders.recovered").founders == std::vector{store_of(first)});
+  CHECK(latest_mailbox(nodes.registry(), nodes.old_id) == nodes.id_of("orders"));
+  CHECK_FALSE(nodes.take(step::keep, second, {.awaited_count = 2}));
+  CHECK(nodes.take(step::report, first, {.taken = sequence_set{{{11}, {20}}}}));
+  CHECK_FALSE(nodes.take(step::keep, second, {.awaited_count = 2}));
+  CHECK(nodes.take(step::keep, second, {.awaited_count = 1}));
+  CHECK(nodes.id_of("orders.recovered.2") != mailbox_id{});
+  CHECK(nodes.keeps_old_mailbox());
+  CHECK(nodes.take(step::report, second));
+  CHECK_FALSE(nodes.keeps_old_mailbox());
+  CHECK(is_replaced(nodes.registry(), nodes.old_id));
+}
+
+TEST_CASE("a recovery does not wait for forgotten nodes, and a group ends only without queues", "[schema]") {
+  using step = recovery_change::step;
+  recovered_orders nodes;
+  nodes.value.on_removed(++nodes.index, first, std::nullopt);
+  nodes.value.on_removed(++nodes.index, second, std::nullopt);
+  CHECK(nodes.open().awaited == std::set{third});
+  CHECK_FALSE(nodes.take(step::end_group, third));
+  nodes.propose({.removals = {{nodes.id_of("waits"), "waits"}}}, third);
+  CHECK_FALSE(nodes.take(step::end_group, third));
+  CHECK(nodes.take(step::report, third));
+  CHECK(nodes.take(step::end_group, third));
+  CHECK_FALSE(nodes.value.image().records.contains(group_record{nodes.old_group}.name()));
+}
+
+TEST_CASE("the record of a recovery keeps a name of any octets", "[schema]") {
+  group_record group{{1}, first, 3, {store_of(first)}};
+  group.recoveries[{9}].name = std::string{"\xff\0q", 3};
+  CHECK(group_record::of_text(group.text()).value().recoveries.at({9}).name == group.recoveries.at({9}).name);
+  CHECK(keeping_name(std::string(255, 'q'), 2) == std::string(243, 'q') + ".recovered.2");
+}
+
 TEST_CASE("the kinds of one node share a group that holds no queues", "[schema]") {
   three_nodes nodes;
   bool adopts = false;

@@ -1,0 +1,123 @@
+#include "cluster/recovery/group_filler.hpp"
+
+#include "mailbox/field_table.hpp"
+#include "persist/group_change.hpp"
+
+#include <array>
+
+namespace posthorn::cluster {
+
+namespace {
+
+constexpr const char* fill_note_key = "filled";
+constexpr std::size_t noted_ranges_max = 1024;
+constexpr std::chrono::milliseconds room_look_interval{10};
+
+// The record has pairs of numbers: the count with the index, and then the ranges.
+std::string text_of_note(fill_note note) {
+  std::string out;
+  big_endian::append(out, note.count);
+  big_endian::append(out, note.taken_index);
+  for (const auto& range : note.taken.take_ranges(noted_ranges_max).ranges()) {
+    big_endian::append(out, range.first.value);
+    big_endian::append(out, range.last.value);
+  }
+  return out;
+}
+
+}  // namespace
+
+fill_note read_fill_note(const replicas& store, mailbox_id filled) {
+  constexpr std::size_t pair_size = 16;
+  const auto text = store.record(filled, fill_note_key);
+  if (!text || text->size() < pair_size) return {};
+  const auto number_at = [octets = std::as_bytes(std::span{*text})](std::size_t offset) {
+    return big_endian::load<std::uint64_t>(&octets[offset]);
+  };
+  fill_note out{number_at(0), number_at(8)};
+  for (auto offset = pair_size; offset + pair_size <= text->size(); offset += pair_size)
+    out.taken.add({{number_at(offset)}, {number_at(offset + 8)}});
+  return out;
+}
+
+void group_filler::start(parts with, order what, outcome done) {
+  const auto made = std::make_shared<group_filler>();
+  auto& store = made->with_.emplace(std::move(with)).store;
+  made->what_ = std::move(what);
+  made->done_ = std::move(done);
+  if (made->what_.into == group_id{}) return made->go_on();
+  store.erase(made->what_.into, [made] { made->go_on(); });
+}
+
+void group_filler::go_on() {
+  const auto self = shared_from_this();
+  if (what_.sources.empty()) {
+    if (what_.into == group_id{}) return done_(with_messages_);
+    return with_->store.end_copy(what_.into, 1, [self] { self->done_(self->with_messages_); });
+  }
+  if (what_.into != group_id{} && (!with_->store.has_room() || with_->store.is_full()))
+    return with_->network.after(room_look_interval, [self] { self->go_on(); });
+  with_->node.to_committer(write_replicas{[self] {
+    if (const auto read = self->read_slice(); !read)
+      return self->with_->node.on_fatal("cannot read from the store: " + read.error().text);
+    self->with_->back->post([self] { self->take(); });
+  }});
+}
+
+void group_filler::take() {
+  if (what_.instead)
+    return what_.instead(std::exchange(messages_, {}), [self = shared_from_this()] { self->go_on(); });
+  if (what_.into != group_id{})
+    with_->store.carry_out(what_.into, 0, std::make_shared<const std::string>(std::exchange(change_, {})));
+  go_on();
+}
+
+result<void> group_filler::read_slice() {
+  const auto& store = with_->node.store.replicas();
+  if (!of_log_) {
+    std::set<mailbox_id> wanted;
+    for (const auto& one : what_.sources) wanted.insert(one.id);
+    auto read = read_log_remains(what_.end.changes, wanted, with_->node.clock.date_of(0));
+    if (!read) return read.error();
+    of_log_ = std::move(*read);
+  }
+  const auto id = what_.sources.front().id;
+  if (!reading_) {
+    auto opened = mailbox_remains::open(store, id, std::move(of_log_->at(id)), what_.sources.front().taken);
+    if (!opened) return opened.error();
+    reading_ = std::move(*opened);
+    count_ = 0;
+  }
+  auto messages = reading_->next(store);
+  if (!messages) return messages.error();
+  count_ += messages->size();
+  if (count_ != 0) with_messages_.insert(id);
+  const bool only_looks = what_.into == group_id{} && !what_.instead;
+  if (what_.instead) {
+    messages_ = std::move(*messages);
+  } else if (!only_looks) {
+    change_ = change_of(std::move(*messages));
+  }
+  if (reading_->is_done() || (only_looks && count_ != 0)) {
+    reading_.reset();
+    what_.sources.pop_front();
+  }
+  return {};
+}
+
+std::string group_filler::change_of(std::vector<loaded_message> messages) const {
+  const auto& from = what_.sources.front();
+  journal_batch batch;
+  for (auto& one : messages)
+    batch.appends.push_back({one.at, std::move(one.message), false, from.keeps_times ? one.expires_at : 0});
+  atomic_writes with;
+  if (reading_->is_done()) {
+    with.uses.push_back({{}, from.into, reading_->used()});
+    with.records.push_back(
+        {from.into, fill_note_key, text_of_note({count_, what_.end.carried, reading_->committed()})});
+  }
+  const std::array writes{mailbox_write{from.into, &batch, &with}};
+  return encoded({.mailboxes = writes, .clock_ahead = with_->node.clock.date_of(0)});
+}
+
+}  // namespace posthorn::cluster
