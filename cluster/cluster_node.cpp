@@ -12,9 +12,12 @@
 #include "cluster/queues/remote_queues.hpp"
 #include "cluster/recovery/recoveries.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "cluster/standby/promotion.hpp"
+#include "cluster/standby/standby_watch.hpp"
 #include "cluster/store/stored_replicas.hpp"
 #include "cluster/surroundings.hpp"
 #include "persist/file_system.hpp"
+#include "persist/replicas.hpp"
 
 #include <algorithm>
 #include <fstream>
@@ -89,6 +92,7 @@ public:
       leads_->serve();
       groups_->serve();
       recoveries_->serve(running);
+      standbys_->serve(running);
       if (is_removed_) end_waiting();
       if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
     });
@@ -118,6 +122,7 @@ public:
   [[nodiscard]] links& network() noexcept override { return *links_; }
   [[nodiscard]] schema_group& group() noexcept override { return *group_; }
   [[nodiscard]] journal_groups& groups() noexcept override { return *groups_; }
+  [[nodiscard]] standby_watch& standbys() noexcept override { return *standbys_; }
   [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
   [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
   [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
@@ -147,6 +152,9 @@ public:
 
 private:
   result<void> make_parts(node_context& node, const recovered_store& recovered) {
+    if (auto promoted = complete_promotion(directory_, name_, settings_, node.store.replicas().writer());
+        !promoted)
+      return promoted;
     auto directory = around_->open_directory(directory_, name_);
     if (!directory) return directory.error();
     auto opened = around_->open_links(settings_, identity_of(**directory), log_);
@@ -191,6 +199,8 @@ private:
     recoveries_ = std::make_unique<recoveries>(recoveries::parts{node, *links_, *schema_, *group_, *groups_,
                                                                  *replicas_, *leads_, queues_->addresses()});
     failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
+    standbys_ = std::make_unique<standby_watch>(
+        standby_watch::parts{*links_, *group_, *schema_, *groups_, directory_, node.clock.date(), log_});
     return {};
   }
 
@@ -228,8 +238,9 @@ private:
     const auto all = group_->members();
     const auto sessions = links_->figures();
     const bool some_come = std::any_of(all->members.begin(), all->members.end(), [&](const member& one) {
-      return !is_up(one.number) && std::any_of(sessions.begin(), sessions.end(),
-                                               [&](const auto& s) { return s.peer.store == one.store; });
+      return !one.is_standby && !is_up(one.number) &&
+             std::any_of(sessions.begin(), sessions.end(),
+                         [&](const auto& s) { return s.peer.store == one.store; });
     });
     if (!some_come || links_->now() >= deadline) return on_ready_();
     links_->after(std::chrono::milliseconds{2}, [this, deadline] { await_sessions(deadline); });
@@ -257,6 +268,7 @@ private:
   std::unique_ptr<adoptions> adoptions_;
   std::unique_ptr<recoveries> recoveries_;
   std::unique_ptr<failover> failover_;
+  std::unique_ptr<standby_watch> standbys_;
   std::shared_ptr<remote_actors> actors_;
 };
 

@@ -29,6 +29,7 @@ namespace cluster {
 class journal_groups;
 class recovery_orders;
 class remote_actors;
+class standby_watch;
 class surroundings;
 
 class cluster_node {
@@ -56,6 +57,7 @@ public:
   [[nodiscard]] virtual links& network() noexcept = 0;
   [[nodiscard]] virtual schema_group& group() noexcept = 0;
   [[nodiscard]] virtual journal_groups& groups() noexcept = 0;
+  [[nodiscard]] virtual standby_watch& standbys() noexcept = 0;
   // Does `journal_groups::vacate` once the schema knows of it. On the cluster's thread.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
   [[nodiscard]] virtual recovery_orders& recovery() noexcept = 0;

@@ -23,6 +23,7 @@ struct cluster_settings {
   std::chrono::milliseconds down_after{5000};  // a node that is silent for so long counts as down
   bool keeps_queues = true;                    // false: queues that its clients declare live on other nodes
   unsigned groups_per_node = 2;  // its new replicated queues of one size share so many journal groups
+  bool is_standby = false;       // a new node joins as a standby; for a member, its cluster's log decides
 };
 
 namespace cluster {

@@ -193,7 +193,9 @@ node_number node_cluster::self() const noexcept { return state_->running.context
 http::cluster_summary node_cluster::summary() const { return state_->members.summary(); }
 std::vector<http::link_summary> node_cluster::own_links() const { return state_->members.links(); }
 std::string node_cluster::metrics() const {
-  return peers::cluster_metrics(summary(), state_->report_with({}));
+  const auto now = summary();
+  return peers::cluster_metrics(now, state_->report_with({})) +
+         peers::standby_metrics(now, state_->part.standbys().promotion());
 }
 
 std::optional<node_number> node_cluster::home_of_actor(const std::string& name) const {

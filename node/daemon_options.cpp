@@ -36,6 +36,8 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
     given.emplace_back(
         app.add_option(std::string{row.flag}, value)->multi_option_policy(CLI::MultiOptionPolicy::TakeLast),
         &value);
+    // A switch that is off unless it is named needs no value.
+    if (row.default_text == "false") given.back().first->expected(0, 1)->default_str("true");
   }
   std::vector<std::string> reversed{arguments.rbegin(), arguments.rend()};
   try {
@@ -65,26 +67,18 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
 namespace {
 
 // Few operators ever set these. The short help, which has to fit a screen, leaves them out.
-constexpr std::array<std::string_view, 20> rare_settings{"amqp.channel_max",
-                                                         "amqp.consumer_max",
-                                                         "amqp.frame_max",
-                                                         "amqp.handshake_timeout",
-                                                         "amqp.dead_letter_retry",
-                                                         "amqp.product",
-                                                         "tls.login_from",
-                                                         "http.metrics_listen",
-                                                         "http.allow_origins",
-                                                         "http.definitions_size_max",
-                                                         "store.map_size",
-                                                         "store.read_at_start_max",
-                                                         "access.default_vhost",
-                                                         "access.definitions_at",
-                                                         "access.password_hash",
-                                                         "cluster.down_after",
-                                                         "cluster.keeps_queues",
-                                                         "cluster.groups_per_node",
-                                                         "threads.io",
-                                                         "threads.actors"};
+constexpr std::array<std::string_view, 21> rare_settings{
+    "amqp.channel_max",        "amqp.consumer_max",
+    "amqp.frame_max",          "amqp.handshake_timeout",
+    "amqp.dead_letter_retry",  "amqp.product",
+    "tls.login_from",          "http.metrics_listen",
+    "http.allow_origins",      "http.definitions_size_max",
+    "store.map_size",          "store.read_at_start_max",
+    "access.default_vhost",    "access.definitions_at",
+    "access.password_hash",    "cluster.down_after",
+    "cluster.keeps_queues",    "cluster.standby",
+    "cluster.groups_per_node", "threads.io",
+    "threads.actors"};
 
 }  // namespace
 

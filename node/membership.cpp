@@ -130,13 +130,17 @@ result<void> node_membership::prepare(broker_settings& wanted) {
     return {};
   }
   if (choice_) cluster_->nodes = {choice_->joins};
+  if (choice_ && choice_->ends_standby) cluster_->is_standby = false;
+  read_promotion();
   part_ = cluster::cluster_node::prepare(*cluster_, wanted, [this] { on_removed(); });
   return {};
 }
 
 void node_membership::serve(broker& running) {
   broker_ = &running;
-  if (part_ != nullptr) part_->serve(running);
+  if (part_ == nullptr) return;
+  part_->serve(running);
+  tell_of_standby();
 }
 
 std::string node_membership::address() const {
@@ -148,6 +152,10 @@ std::string node_membership::address() const {
 
 result<bool> node_membership::record_change() {
   if (is_removed_) next_ = cluster_choice{};
+  if (!next_ && promotion_) {
+    if (const auto decided = record_promotion(); !decided) return decided.error();
+    return true;
+  }
   if (!next_) return false;
   if (const auto decided = decide_store_change(directory_, *next_, *broker_->access()); !decided)
     return decided.error();
@@ -171,7 +179,7 @@ std::optional<node_standing> node_membership::standing_if_stopped() const {
 }
 
 void node_membership::stop_app(std::function<void(const result<void>&)> answer) {
-  if (asked_ || next_) return answer(change_under_way());
+  if (is_changing()) return answer(change_under_way());
   stops_app_ = true;
   answer({});
   on_change_();
@@ -179,6 +187,8 @@ void node_membership::stop_app(std::function<void(const result<void>&)> answer) 
 
 result<void> node_membership::may_join() const {
   if (!cluster_) return no_cluster_settings();
+  // A standby has nothing that its cluster needs.
+  if (is_standby()) return {};
   if (part_ != nullptr && part_->group().members()->members.size() > 1)
     return refused(
         "this node is in a cluster with others: `posthorn cluster leave` takes it out of that one");
@@ -191,7 +201,7 @@ result<void> node_membership::may_join() const {
 }
 
 void node_membership::join(const std::string& address, outcome answer) {
-  if (asked_ || next_ || stops_app_) return answer(change_under_way());
+  if (is_changing()) return answer(change_under_way());
   if (const auto allowed = may_join(); !allowed) return answer(allowed.error());
   asked_ = std::move(answer);
   if (prober_.joinable()) prober_.join();  // It has given its answer.
@@ -202,8 +212,9 @@ void node_membership::join(const std::string& address, outcome answer) {
 
 void node_membership::on_probed(const std::string& address, const result<cluster::node_identity>& found) {
   if (found && part_ != nullptr && found->cluster == part_->group().members()->cluster)
-    return refuse(
-        refused(cannot_join(address) + "that is this node itself; name a node of the other cluster"));
+    return refuse(refused(cannot_join(address) +
+                          (is_standby() ? "this node is a standby of that cluster already"
+                                        : "that is this node itself; name a node of the other cluster")));
   if (const auto fits = check_probed(address, found, broker_->node_name()); !fits)
     return refuse(fits.error());
   // Clients and other nodes went on meanwhile.
@@ -213,7 +224,7 @@ void node_membership::on_probed(const std::string& address, const result<cluster
 }
 
 void node_membership::leave(bool is_forced, outcome answer) {
-  if (asked_ || next_ || stops_app_) return answer(change_under_way());
+  if (is_changing()) return answer(change_under_way());
   if (part_ == nullptr) return answer(refused("this node is alone: there is no cluster to leave"));
   const bool has_heir = this->has_heir();
   if (const auto own = residents_of(*broker_, has_heir, /*durable_only=*/true); !is_forced && !own.empty()) {
@@ -228,7 +239,7 @@ void node_membership::leave(bool is_forced, outcome answer) {
   }
   asked_ = std::move(answer);
   part_->network().post([this, has_heir] {
-    if (!has_heir || part_->groups().figures().empty()) return remove_self();
+    if (!has_heir || is_standby() || part_->groups().figures().empty()) return remove_self();
     part_->vacate([this](const result<void>& done) {
       if (done) return remove_self();
       later_([this, why = done.error()] { refuse(why); });

@@ -1,11 +1,12 @@
 // Whether this daemon belongs to a cluster, and how that changes. A node's number is fixed before its broker starts, so a node
 // that joins, leaves or was forgotten stops in order and starts anew with another store (node/store_change.hpp).
 //
-// Threads   the one that starts and stops the node, except for `join`, `leave` and `stop_app`, which run on that of HTTP.
+// Threads   the one that starts and stops the node, except for `join`, `leave`, `promote` and `stop_app`, which run on that of HTTP.
 #pragma once
 
 #include "actors/broker.hpp"
 #include "cluster/cluster_node.hpp"
+#include "cluster/standby/standby_watch.hpp"
 #include "gateway/http/call.hpp"
 #include "gateway/http/membership_view.hpp"
 #include "node/log.hpp"
@@ -51,7 +52,8 @@ public:
   // Waits for the cluster, if there is one.
   void serve(broker& running);
   [[nodiscard]] bool is_removed() const noexcept { return is_removed_; }
-  // Is called when HTTP has stopped, and before the broker does. True: the next start has another store.
+  [[nodiscard]] bool is_standby() const { return part_ != nullptr && part_->standbys().is_standby(); }
+  // Is called when HTTP has stopped, and before the broker does. True: the next start has another store or cluster.
   result<bool> record_change();
   // Is called at the same time. Nothing: nobody has given `stop_app`.
   [[nodiscard]] std::optional<node_standing> standing_if_stopped() const;
@@ -60,8 +62,15 @@ public:
   void join(const std::string& address, outcome answer) override;
   void leave(bool is_forced, outcome answer) override;
   void stop_app(std::function<void(const result<void>&)> answer) override;
+  void promote(bool is_forced, promotion_outcome answer) override;
 
 private:
+  // Dates and times are in milliseconds.
+  struct ordered_promotion {
+    std::int64_t date = 0, lag = -1;  // the lag is negative if it is unknown
+  };
+
+  [[nodiscard]] bool is_changing() const noexcept { return asked_ || next_ || stops_app_ || promotion_; }
   [[nodiscard]] bool has_heir() const;
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] result<void> may_join() const;
@@ -71,12 +80,21 @@ private:
   void refuse(const error& why);
   void change_to(cluster_choice next);
 
+  // These are in membership_promotion.cpp.
+  void on_verdict(const result<cluster::promotion_verdict>& verdict, std::int64_t ordered_at,
+                  const promotion_outcome& answer);
+  [[nodiscard]] result<void> record_promotion() const;
+  void read_promotion();
+  void tell_of_standby();
+  void follow_promoted(const std::string& address);
+
   const std::filesystem::path directory_;
   std::optional<cluster_settings> cluster_;
   node_log& log_;
   const http::run_later later_;
   const std::function<void()> on_change_;
   std::optional<cluster_choice> choice_;
+  std::optional<ordered_promotion> completed_;  // this start completes it
   std::shared_ptr<cluster::cluster_node> part_;
   broker* broker_ = nullptr;  // is set before HTTP lets anybody in
   std::atomic<bool> is_removed_ = false;
@@ -85,6 +103,7 @@ private:
   outcome asked_;
   std::optional<cluster_choice> next_;
   bool stops_app_ = false;
+  std::optional<ordered_promotion> promotion_;
   std::thread prober_;
 };
 

@@ -21,7 +21,7 @@ node_base = static_library('node_base',
   'load/producer.cpp', 'load/rate_plan.cpp', 'load/request_pipe.cpp', 'load/size_plan.cpp', 'load/topology_plan.cpp',
   'commands/durable.cpp', 'commands/cluster_status.cpp', 'commands/streams.cpp', 'commands/trace.cpp',
   'commands/cluster_bring_in.cpp', 'commands/cluster_recover.cpp', 'commands/former_node.cpp', 'commands/recovery_note.cpp',
-  'commands/admin_words.cpp', 'commands/definitions_upload.cpp',
+  'commands/standby.cpp', 'commands/admin_words.cpp', 'commands/definitions_upload.cpp',
   include_directories: root_inc, cpp_args: node_args,
   dependencies: [persist_dep, cluster_consensus_dep, cluster_links_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
   cpp_pch: command_pch)
@@ -29,7 +29,7 @@ node_base_dep = declare_dependency(link_with: node_base, include_directories: ro
   dependencies: [persist_dep, cluster_consensus_dep, cluster_links_dep, amqp_client_dep, http_dep, threads_dep])
 
 node = static_library('node', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'part_settings.cpp', 'run.cpp',
-  'announcement.cpp', 'membership.cpp', 'start_failure.cpp', 'start_watch.cpp', 'store_change.cpp',
+  'announcement.cpp', 'membership.cpp', 'membership_promotion.cpp', 'start_failure.cpp', 'start_watch.cpp', 'store_change.cpp',
   'stopped_door.cpp', 'stopped_node.cpp',
   include_directories: root_inc, cpp_args: node_args, cpp_pch: broker_pch,
   dependencies: [node_base_dep, gateway_dep, cluster_dep, actors_dep, spdlog_dep])

@@ -103,6 +103,7 @@ std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
   wanted.ca = chosen.cluster_ca.value_or("");
   wanted.down_after = chosen.cluster_down_after;
   wanted.keeps_queues = chosen.cluster_keeps_queues;
+  wanted.is_standby = chosen.cluster_standby;
   wanted.groups_per_node = static_cast<unsigned>(chosen.cluster_groups_per_node);
   return wanted;
 }

@@ -133,7 +133,8 @@ public:
 
     if (const auto code = start_broker(); code != exit_code::ok) return to_int(code);
     if (membership_.is_removed()) return to_int(stop());
-    if (const auto added = add ? add(*broker_) : result<void>{}; !added)
+    // A program begins on a standby when that is promoted.
+    if (const auto added = add && !membership_.is_standby() ? add(*broker_) : result<void>{}; !added)
       return to_int(fail(exit_code_of(added.error()), added.error().text));
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
@@ -264,6 +265,9 @@ private:
 
   exit_code start_amqp() {
     auto wanted = amqp_settings_of(settings_);
+    if (membership_.is_standby())
+      wanted.closed_because =
+          "this node is a standby: connect to the main site, or see 'posthorn cluster promote'";
     wanted.on_http = [this](asio::ip::tcp::socket from, const std::string& first,
                             const asio::ip::address& client) {
       http_->serve(std::move(from), first, client);

@@ -117,6 +117,8 @@ std::span<const setting> setting_table() {
        &settings::cluster_down_after, 100, day_ms / 24},
       {"cluster", "keeps_queues", "--cluster-keeps-queues", "BOOL", "true",
        "false: new queues live elsewhere", &settings::cluster_keeps_queues},
+      {"cluster", "standby", "--cluster-standby", "BOOL", "false", "only follow, until it is promoted",
+       &settings::cluster_standby},
       {"cluster", "groups_per_node", "--cluster-groups-per-node", "N", "2",
        "logs that its replicated queues share", &settings::cluster_groups_per_node, 1, 16},
       {"threads", "io", "--threads-io", "N", "0", "threads for sockets (0: by processors)",

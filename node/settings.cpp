@@ -77,6 +77,8 @@ void check_cluster(const settings& values, setting_faults& wrong) {
   if (!values.cluster_listen && (!values.cluster_nodes.empty() || values.cluster_advertise)) {
     wrong.add(std::string{values.cluster_advertise ? "cluster.advertise" : "cluster.nodes"} +
               " needs cluster.listen: say with --cluster HOST:PORT where other nodes connect to this one");
+  } else if (values.cluster_standby && !values.cluster_listen) {
+    wrong.add("cluster.standby needs cluster.listen, and nodes of the main site in cluster.nodes");
   }
 }
 

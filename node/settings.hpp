@@ -169,6 +169,7 @@ struct settings {
   std::optional<std::filesystem::path> cluster_secret_file, cluster_certificate, cluster_key, cluster_ca;
   std::chrono::milliseconds cluster_down_after{};
   bool cluster_keeps_queues = true;
+  bool cluster_standby = false;
   std::uint64_t cluster_groups_per_node = 0;
 
   std::uint64_t threads_io = 0;

@@ -101,7 +101,8 @@ result<void> write_choice(const fs::path& folder, const std::optional<cluster_ch
     return failure ? cannot_change(file, failure) : result<void>{};
   }
   if (choice->joins.empty()) return write_private_file(file, "alone\n");
-  return write_private_file(file, "join " + choice->joins + (choice->was_empty ? " empty\n" : "\n"));
+  return write_private_file(file, (choice->ends_standby ? "serve " : "join ") + choice->joins +
+                                      (choice->was_empty ? " empty\n" : "\n"));
 }
 
 }  // namespace
@@ -116,7 +117,8 @@ result<std::optional<cluster_choice>> read_cluster_choice(const fs::path& direct
   cluster_choice out;
   std::istringstream{text ? *text : ""} >> verb >> out.joins >> before;
   out.was_empty = before == "empty";
-  if (verb != (out.joins.empty() ? "alone" : "join"))
+  out.ends_standby = verb == "serve" && !out.joins.empty();
+  if (!out.ends_standby && verb != (out.joins.empty() ? "alone" : "join"))
     return refused(file.string() +
                    R"( has to say "alone" or "join HOST:PORT"; without it, cluster.nodes counts)");
   return std::optional{out};

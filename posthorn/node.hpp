@@ -48,6 +48,8 @@ public:
   // The same as a member of a cluster, in which each node has a `node_name` of its own: all queues, exchanges and actors of the
   // other nodes can be used by the calls below. A new node waits here until a majority of `among.nodes` runs.
   static result<std::unique_ptr<node>> start(broker_settings settings, cluster_settings among) {
+    if (among.is_standby)
+      return refused("a program cannot run on a standby: follow with posthornd --cluster-standby");
     auto part = cluster::cluster_node::prepare(std::move(among), settings);
     return start_with(std::move(part), std::move(settings));
   }

@@ -223,7 +223,7 @@ private:
     const auto members = group_.members();
     std::vector<std::string> out;
     for (const auto& one : members->members) {
-      if (one.number != members->self) out.push_back(one.name);
+      if (one.number != members->self && !one.is_standby) out.push_back(one.name);
     }
     return out;
   }

@@ -86,6 +86,7 @@ struct MemberStart {  # member_start
   run @4 :UInt64;
   keepsQueues @5 :Bool;
   protocol @6 :UInt16;
+  standby @7 :Bool;
 }
 
 struct ProposalBatch {  # proposal_batch
@@ -101,6 +102,8 @@ struct RosterCommand {  # The replicas of the same entry say who votes, and who 
   union {
     start @0 :MemberStart;
     batch @1 :ProposalBatch;
+    standby @2 :MemberStart;    # is a kind of its own, since an older version would let the node vote
+    promotion @3 :MemberStart;  # the node is the only member from here on, and inherits from all others
   }
 }
 
@@ -145,6 +148,7 @@ struct PeerFrame {  # peer_message. Any of them may be lost: whoever wants somet
     remove @7 :UInt64;
     removalRefused @8 :RemovalRefused;
     removed @9 :Void;
+    standbyStart @10 :MemberStart;
   }
 }
 

@@ -73,8 +73,9 @@ public:
   // These are for a group that has a store, and are in consensus_store.cpp.
   // A leader sends its heartbeats now, so that many groups share a frame.
   void beat(time now);
-  // Sends entries while less than `window` octets are on their way to that replica.
-  void feed(store_id to, std::size_t window);
+  // Sends entries while less than `window` octets are on their way to that replica. One that is far away may have more
+  // entries on their way than `in_flight_max`.
+  void feed(store_id to, std::size_t window, bool is_far = false);
   // Forgets the entries before this one, as far as the snapshot covers them.
   void trim(std::uint64_t index);
   void hand_over_to(store_id voter, time now);

@@ -39,13 +39,13 @@ void consensus::resume_flow(store_id to) {
   if (!core_.is_probing(to) || core_.next_of(to) == match + 1) core_.flow_from(to, match + 1);
 }
 
-void consensus::feed(store_id to, std::size_t window) {
+void consensus::feed(store_id to, std::size_t window, bool is_far) {
   if (!core_.is_flowing(to)) return;
   const auto match = match_of(to);
   auto sent = core_.next_of(to) - 1;
   if (!can_follow(sent)) return;
   const auto may_go_on = [&] {
-    return sent < last_index() && sent - match < settings_.in_flight_max &&
+    return sent < last_index() && (is_far || sent - match < settings_.in_flight_max) &&
            size_between(match, sent) < window;
   };
   while (may_go_on()) {

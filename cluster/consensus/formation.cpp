@@ -5,9 +5,11 @@
 
 namespace posthorn::cluster {
 
-formation::formation(const store_standing& self, const std::vector<std::string>& list, bool has_content)
+formation::formation(const store_standing& self, const std::vector<std::string>& list, bool has_content,
+                     bool is_standby)
     : self_(self.store),
       name_(self.name),
+      is_standby_(is_standby),
       status_{.has_content = has_content,
               .round = self.incarnation << 32U,
               .promised_to = self.promised_to,
@@ -19,7 +21,7 @@ void formation::on_dialed(const std::string& address, store_id store) {
   const auto found = list_.find(address);
   if (found == list_.end()) return;
   found->second = store;
-  if (store == self_) status_.is_listed = true;
+  if (store == self_ && !is_standby_) status_.is_listed = true;
 }
 
 void formation::on_status(const node_identity& from, const formation_status& status) {
@@ -105,12 +107,16 @@ void formation::set_standing(bool stands) {
 }
 
 formation::decision formation::decide(std::chrono::milliseconds now) {
+  if (is_standby_ && (list_.empty() || status_.has_content))
+    return {.failure = refused("a standby begins with an empty data directory, and --cluster-nodes names "
+                               "nodes of the main site")};
   if (list_.empty()) return {.founds = true};
   if (auto failure = look_for_cluster()) return {.failure = std::move(failure)};
   if (joins_ != cluster_id{}) {
     set_standing(false);
     return {.joins = joins_};
   }
+  if (is_standby_) return {};
   if (status_.promised_to != store_id{}) {
     if (!is_promise_void()) return {};
     status_.promised_to = {};
@@ -134,7 +140,8 @@ formation::decision formation::decide(std::chrono::milliseconds now) {
 
 std::string formation::obstacle() const {
   if (joins_ != cluster_id{})
-    return "the cluster has not admitted it yet, which needs a majority of its members";
+    return std::string{"the cluster has not admitted it yet, which needs a majority of its members"} +
+           (is_standby_ ? ", and a version on all that knows standbys" : "");
   std::string absent;
   for (const auto& [address, store] : list_) {
     if (store != self_ && !peers_.contains(store)) absent += (absent.empty() ? "" : ", ") + address;

@@ -25,7 +25,9 @@ public:
     std::optional<error> failure{};
   };
 
-  formation(const store_standing& self, const std::vector<std::string>& list, bool has_content);
+  // A standby only joins: it neither stands nor promises.
+  formation(const store_standing& self, const std::vector<std::string>& list, bool has_content,
+            bool is_standby = false);
 
   void on_dialed(const std::string& address, store_id store);
   void on_status(const node_identity& from, const formation_status& status);
@@ -55,6 +57,7 @@ private:
 
   store_id self_;
   std::string name_;
+  bool is_standby_;
   std::map<std::string, store_id> list_;  // each address has the store to which it has last led, or 0
   std::map<store_id, peer> peers_;
   formation_status status_;

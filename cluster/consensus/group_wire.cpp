@@ -148,6 +148,7 @@ void to_wire(const member_start& start, wire::MemberStart::Builder to) {
   to.setRun(start.run);
   to.setKeepsQueues(start.keeps_queues);
   to.setProtocol(start.protocol);
+  to.setStandby(start.is_standby);
 }
 
 member_start from_wire(wire::MemberStart::Reader from) {
@@ -157,7 +158,8 @@ member_start from_wire(wire::MemberStart::Reader from) {
           from.getIncarnation(),
           from.getRun(),
           from.getKeepsQueues(),
-          from.getProtocol()};
+          from.getProtocol(),
+          from.getStandby()};
 }
 
 void to_wire(const proposal_batch& batch, wire::ProposalBatch::Builder to) {

@@ -13,11 +13,28 @@ replica_set replicas_without(replica_set replicas, store_id store) {
   return replicas;
 }
 
+// Says why the node cannot be a member beside those that there are, for the sake of a standby.
+std::optional<std::string> standby_obstacle(const member_start& start, const member_table& table) {
+  for (const auto& one : table.rows()) {
+    const auto& its = one.start;
+    if (its.is_standby && start.protocol < standby_protocol)
+      return "the cluster has a standby, which this node's version does not know: upgrade this node";
+    if (start.is_standby && its.protocol < standby_protocol)
+      return "a standby can join only when all members know standbys: upgrade the node '" + its.name + "'";
+    if (start.is_standby && !its.is_standby && its.name == start.name)
+      return "the main site has a node with the name '" + its.name +
+             "': give this standby another --node-name";
+  }
+  return std::nullopt;
+}
+
 void promote_one(const leader_desk::view& at) {
   if (!at.group.can_change_replicas() || !at.table.wants_voters()) return;
   const auto& replicas = at.group.replicas();
   for (std::size_t i = 0; i < replicas.size(); ++i) {
-    if (replicas[i].votes || !at.group.has_caught_up(replicas[i].store, at.now)) continue;
+    if (replicas[i].votes || at.table.is_standby(replicas[i].store) ||
+        !at.group.has_caught_up(replicas[i].store, at.now))
+      continue;
     auto next = replicas;
     next[i].votes = true;
     return at.group.change_replicas(std::move(next), {}, at.now);
@@ -54,6 +71,7 @@ std::optional<std::string> leader_desk::admit(const request& asked, const view& 
   if (!at.group.can_change_replicas()) return std::nullopt;
   if (at.table.next_number().value > node_number_max)
     return "the cluster has had " + std::to_string(node_number_max + 1) + " members, and can admit no more";
+  if (auto why = standby_obstacle(asked.start, at.table)) return why;
   auto next = at.group.replicas();
   if (const auto* namesake = at.table.find(asked.start.name)) {
     // A session outlasts its process for a while, so only a fresh answer shows that the old store lives.

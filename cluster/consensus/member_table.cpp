@@ -22,12 +22,24 @@ const replica* replica_with(const replica_set& replicas, store_id store) noexcep
 }  // namespace
 
 member member_table::row::as_member() const {
-  return {number, start.store,        start.name,    start.address, start.incarnation,
-          votes,  start.keeps_queues, start.protocol};
+  return {number,
+          start.store,
+          start.name,
+          start.address,
+          start.incarnation,
+          votes,
+          start.keeps_queues && !start.is_standby,
+          start.protocol,
+          start.is_standby};
 }
 
 std::string member_table::command(const member_start& start) {
-  return make_flat<wire::RosterCommand>([&start](auto root) { to_wire(start, root.initStart()); });
+  return make_flat<wire::RosterCommand>(
+      [&start](auto root) { to_wire(start, start.is_standby ? root.initStandby() : root.initStart()); });
+}
+
+std::string member_table::promotion(const member_start& start) {
+  return make_flat<wire::RosterCommand>([&start](auto root) { to_wire(start, root.initPromotion()); });
 }
 
 std::string member_table::command(const proposal_batch& batch) {
@@ -38,8 +50,11 @@ result<member_table::events> member_table::apply(const group_entry& entry) {
   events made{event_count_ + 1};
   if (!entry.data.empty()) {
     const auto read = read_flat<wire::RosterCommand>(entry.data, [this, &entry, &made](auto root) {
-      require_on_wire(root.isStart() || root.isBatch(), "a newer version of Posthorn has written it");
+      require_on_wire(root.isStart() || root.isBatch() || root.isStandby() || root.isPromotion(),
+                      "a newer version of Posthorn has written it");
       if (root.isStart()) on_start(from_wire(root.getStart()), entry.replicas, made);
+      if (root.isStandby()) on_start(from_wire(root.getStandby()), entry.replicas, made);
+      if (root.isPromotion()) on_promotion(from_wire(root.getPromotion()), made);
       if (root.isBatch()) on_batch(from_wire(root.getBatch()), made);
     });
     if (!read) return read.error();
@@ -57,9 +72,20 @@ void member_table::on_start(member_start start, const replica_set& replicas, eve
     known = &rows_.emplace_back(row{.number = next_number(), .votes = admitted->votes});
   } else if (start.incarnation <= known->start.incarnation) {
     return;
+  } else {
+    // A forgotten option must not give a standby a vote, and one that is left over must not undo a promotion.
+    start.is_standby = known->start.is_standby;
   }
   *known = {std::move(start), known->number, known->votes};
   made.started = known->as_member();
+}
+
+void member_table::on_promotion(member_start start, events& made) {
+  auto* known = first_where(rows_, [&start](const row& one) { return one.start.store == start.store; });
+  require_on_wire(known != nullptr, "a node is promoted that is no member");
+  *known = {std::move(start), known->number, true};
+  made.started = known->as_member();
+  made.started->is_promoted = true;
 }
 
 void member_table::on_batch(proposal_batch batch, events& made) {
@@ -130,6 +156,11 @@ const member_table::row* member_table::find(node_number number) const noexcept {
 
 const member_table::row* member_table::find(std::string_view name) const noexcept {
   return first_where(rows_, [name](const row& one) { return one.start.name == name; });
+}
+
+bool member_table::is_standby(store_id store) const noexcept {
+  const auto* const known = find(store);
+  return known != nullptr && known->start.is_standby;
 }
 
 bool member_table::wants_voters() const noexcept {

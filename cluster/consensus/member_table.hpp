@@ -32,6 +32,7 @@ public:
   // These make the data of entries.
   [[nodiscard]] static std::string command(const member_start& start);
   [[nodiscard]] static std::string command(const proposal_batch& batch);
+  [[nodiscard]] static std::string promotion(const member_start& start);
 
   [[nodiscard]] result<events> apply(const group_entry& entry);
   [[nodiscard]] std::string snapshot() const;
@@ -46,11 +47,13 @@ public:
   [[nodiscard]] const std::set<store_id>& removed() const noexcept { return removed_; }
   [[nodiscard]] bool was_removed(store_id store) const { return removed_.contains(store); }
   [[nodiscard]] node_number next_number() const noexcept { return {rows_.size() + removed_.size()}; }
+  [[nodiscard]] bool is_standby(store_id store) const noexcept;
   [[nodiscard]] bool wants_voters() const noexcept;
   [[nodiscard]] std::uint64_t event_count() const noexcept { return event_count_; }
 
 private:
   void on_start(member_start start, const replica_set& replicas, events& made);
+  void on_promotion(member_start start, events& made);
   void on_batch(proposal_batch batch, events& made);
   void on_replicas(const replica_set& replicas, events& made);
 

@@ -19,7 +19,9 @@ struct peer_frame_writer {
     to.setPromisedRound(status.promised_round);
   }
   void operator()(const leader_hint& hint) { root.setLeaderAddress(as_data(hint.address)); }
-  void operator()(const member_start& start) { to_wire(start, root.initStart()); }
+  void operator()(const member_start& start) {
+    to_wire(start, start.is_standby ? root.initStandbyStart() : root.initStart());
+  }
   void operator()(const start_refused& answer) { root.setStartRefused(as_data(answer.why)); }
   void operator()(const proposal_batch& batch) { to_wire(batch, root.initBatch()); }
   void operator()(const remove_member& request) { root.setRemove(request.who.value); }
@@ -41,8 +43,11 @@ peer_message::content read_peer_content(wire::PeerFrame::Reader root, store_id s
     }
     case wire::PeerFrame::LEADER_ADDRESS: return leader_hint{octets_from(root.getLeaderAddress())};
     case wire::PeerFrame::START:
-      require_on_wire(root.getStart().getStore() == sender.value, "a node speaks for another");
-      return from_wire(root.getStart());
+    case wire::PeerFrame::STANDBY_START: {
+      const auto start = root.isStart() ? root.getStart() : root.getStandbyStart();
+      require_on_wire(start.getStore() == sender.value, "a node speaks for another");
+      return from_wire(start);
+    }
     case wire::PeerFrame::START_REFUSED: return start_refused{octets_from(root.getStartRefused())};
     case wire::PeerFrame::BATCH:
       require_on_wire(root.getBatch().getStore() == sender.value, "a node speaks for another");

@@ -9,6 +9,8 @@ namespace posthorn::cluster {
 
 // This grows with each new kind of entry or frame. One is used only when the roster says that all members know it.
 inline constexpr std::uint16_t member_protocol = 3;
+// Members know standbys from this version on.
+inline constexpr std::uint16_t standby_protocol = 3;
 
 struct group_note {
   group_id group{};
@@ -40,6 +42,7 @@ struct member_start {
   std::uint64_t run = 0;  // is drawn at each start, and tells a store from a copy of it
   bool keeps_queues = true;
   std::uint16_t protocol = member_protocol;
+  bool is_standby = false;
 };
 
 struct start_refused {

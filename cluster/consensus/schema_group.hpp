@@ -26,6 +26,8 @@ struct member {
   bool votes = false;
   bool keeps_queues = true;
   std::uint16_t protocol = 1;  // it knows the entries and frames up to this version
+  bool is_standby = false;     // it follows every log, never votes, keeps no queues, and nobody waits for it
+  bool is_promoted = false;  // only `on_started` tells this: all other members go, and it has their replicas
 };
 
 // The cluster as this node knows it. After a start, that is what it knew last.
@@ -43,6 +45,10 @@ struct roster {
       if (one.number == number) return &one;
     }
     return nullptr;
+  }
+  [[nodiscard]] bool is_standby(node_number number) const noexcept {
+    const auto* const one = find(number);
+    return one != nullptr && one->is_standby;
   }
 };
 

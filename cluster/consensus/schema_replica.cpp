@@ -19,8 +19,9 @@ schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_
       write_(std::move(writer)),
       settings_(settings),
       random_(seed),
-      self_{with_.self.store,       with_.self.name,      with_.self.address,
-            with_.self.incarnation, next_random(random_), with_.settings.keeps_queues},
+      self_{with_.self.store,       with_.self.name,          with_.self.address,
+            with_.self.incarnation, next_random(random_),     with_.settings.keeps_queues,
+            member_protocol,        with_.settings.is_standby},
       standing_(with_.directory->as_opened()),
       desk_(with_.settings.down_after),
       proposals_(self_.store, self_.run, settings.batch_size) {
@@ -37,7 +38,7 @@ void schema_replica::begin() {
   report_at_ = now() + first_report_after;
   auto stored = with_.directory->take(schema_group_id);
   if (standing_.cluster == cluster_id{}) {
-    formation rules{standing_, with_.settings.nodes, with_.has_content};
+    formation rules{standing_, with_.settings.nodes, with_.has_content, self_.is_standby};
     rules.on_dialed(self_.address, self_.store);
     phase_ = forming{std::move(rules)};
   } else if (standing_.is_founder && stored.marks.term == 0) {

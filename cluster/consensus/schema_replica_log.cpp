@@ -208,7 +208,8 @@ void schema_replica::announce(consensus& raft) {
   }
   if (!std::exchange(has_told_member_, true)) with_.on_member({});
   // A new node is ready only when it votes: three that are ready can then lose any one.
-  if (!has_told_current_ && has_started() && (own->votes || !table_.wants_voters())) {
+  if (!has_told_current_ && has_started() &&
+      (own->votes || own->start.is_standby || !table_.wants_voters())) {
     has_told_current_ = true;
     with_.machine.on_current();
   }

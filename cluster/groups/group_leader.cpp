@@ -16,6 +16,17 @@ constexpr std::chrono::milliseconds hand_over_rest{2000};
 // A replica that has not got on for so long holds up nobody.
 constexpr std::chrono::milliseconds laggard_wait_max{250};
 
+// Every standby is a learner, whatever the plan does. Nothing: the replicas stay as they are.
+std::optional<replica_set> with_standbys(std::optional<replica_set> planned, const replica_set& now,
+                                         const roster& all) {
+  for (const auto& one : all.members) {
+    if (!one.is_standby || is_among(planned ? *planned : now, one.store)) continue;
+    if (!planned) planned = now;
+    planned->push_back({one.store, false});
+  }
+  return planned;
+}
+
 }  // namespace
 
 group_leader::group_leader(group_context& node, const group_definition& group, consensus& raft)
@@ -148,7 +159,8 @@ bool group_leader::can_submit() const {
     const follower& one = entry.second;
     return one.position >= raft_.first_index() &&
            raft_.size_between(one.position, raft_.commit_index()) > trailing_max_ / 4 * 3 &&
-           node_.nodes.awake_time() - one.advanced_at < laggard_wait_max;
+           node_.nodes.awake_time() - one.advanced_at < laggard_wait_max &&
+           !node_.nodes.is_standby(entry.first);
   };
   const bool can = is_current() && phase_ == phase::leading && waiting_.empty() && has_log_room() &&
                    (node_.store.has_room() || is_full()) &&
@@ -201,7 +213,8 @@ bool group_leader::takes_entries(store_id other) const {
 
 void group_leader::feed() {
   for (const auto& one : raft_.replicas()) {
-    if (one.store != node_.nodes.self() && takes_entries(one.store)) raft_.feed(one.store, node_.window);
+    if (one.store != node_.nodes.self() && takes_entries(one.store))
+      raft_.feed(one.store, node_.window, node_.nodes.is_standby(one.store));
   }
 }
 
@@ -320,7 +333,8 @@ void group_leader::follow_roster() {
       stores.push_back({store, planned_store::role::none, stays(store), nodes.hears(store)});
   }
   for (auto& one : stores) one.is_preferred = is_preferred(one.store);
-  auto next = next_replicas(std::move(stores), group_.size);
+  std::erase_if(stores, [&nodes](const planned_store& one) { return nodes.is_standby(one.store); });
+  auto next = with_standbys(next_replicas(std::move(stores), group_.size), raft_.replicas(), all);
   if (!next) return;
   if (!votes_in(*next, nodes.self())) {
     if (now >= rests_until_) static_cast<void>(hand_over({}));

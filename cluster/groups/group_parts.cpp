@@ -163,7 +163,22 @@ public:
     wake_all();
   }
 
-  bool hears(node_number other) const override { return node_.nodes.hears(other); }
+  bool hears(node_number other) const override {
+    const auto all = node_.members();
+    return (other == all->self || !all->is_standby(other)) && node_.nodes.hears(other);
+  }
+
+  std::vector<group_position> positions() const override {
+    std::vector<group_position> all;
+    for (const auto& [id, one] : groups_) {
+      const auto& raft = one.raft();
+      auto& its =
+          all.emplace_back(group_position{id, raft.commit_index(), lease_end(id) > node_.network.now()});
+      if (!raft.lacks_store()) its.held = std::min(raft.commit_index(), raft.written_index());
+      its.is_empty = raft.lacks_store() || raft.last_index() == 0;
+    }
+    return all;
+  }
 
   bool hears_majority(group_id group) const override {
     const auto found = groups_.find(group);

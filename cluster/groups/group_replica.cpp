@@ -263,7 +263,7 @@ group_figures group_replica::figures() const {
                      {}};
   for (const auto& [store, votes] : claim_.replicas) {
     const auto number = node_.nodes.number_of(store);
-    if (!number) continue;
+    if (!number || node_.nodes.is_standby(store)) continue;
     // An operator may count on a vote only when its promotion is committed.
     auto& one = made.replicas.emplace_back(
         group_figures::replica_figures{*number, votes && votes_in(settled_, store)});

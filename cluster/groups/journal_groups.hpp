@@ -31,7 +31,17 @@ struct group_figures {
   group_id id{};
   std::optional<node_number> leader;
   std::uint64_t term = 0, committed = 0, stored = 0;
-  std::vector<replica_figures> replicas;
+  std::vector<replica_figures> replicas;  // standbys are left out
+};
+
+// How far this node is in a group's log.
+struct group_position {
+  group_id id{};
+  std::uint64_t committed = 0;
+  bool has_lease = false;  // it leads, and nobody has committed more
+  // So much is committed and on its disk. Nothing: it has given up its content, and has no whole copy yet.
+  std::optional<std::uint64_t> held{};
+  bool is_empty = false;  // it has no content, for that reason or because it never had any
 };
 
 // A node has this of a group beyond its store.
@@ -95,8 +105,10 @@ public:
   // it says instead what takes longer, and the work goes on.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
 
-  // False: its process is gone, or nothing has come from it while this node ran for the time of an election.
+  // False: its process is gone, or nothing has come from it while this node ran for the time of an election. It is
+  // false for a standby, too, since nobody waits for one.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;
+  [[nodiscard]] virtual std::vector<group_position> positions() const = 0;
   // The following also work on a node that has no replica of the group.
   [[nodiscard]] virtual bool hears_majority(group_id group) const = 0;
   // Any thread may call these two.

@@ -29,6 +29,11 @@ store_id neighbours::store_of(node_number number) const noexcept {
   return found != nullptr ? found->store : store_id{};
 }
 
+bool neighbours::is_standby(store_id store) const noexcept {
+  const auto number = number_of(store);
+  return number && roster_->is_standby(*number);
+}
+
 const neighbours::neighbour* neighbours::find(store_id store) const {
   const auto number = number_of(store);
   const auto found = number ? up_.find(*number) : up_.end();

@@ -31,6 +31,7 @@ public:
   // These two give nothing and 0 for one that is no member.
   [[nodiscard]] std::optional<node_number> number_of(store_id store) const noexcept;
   [[nodiscard]] store_id store_of(node_number number) const noexcept;
+  [[nodiscard]] bool is_standby(store_id store) const noexcept;
 
   void on_up(node_number node);
   void on_down(node_number node) { up_.erase(node); }

@@ -44,7 +44,8 @@ enum class topic : std::uint8_t {
   history = 6,
   failover = 7,
   groups = 9,
-  copies = 10
+  copies = 10,
+  standby = 14
 };
 
 // The other topics travel on the connection for small frames.
@@ -106,6 +107,8 @@ public:
     std::function<void(node_number)> on_room{};  // `has_room` was false, and is true again
     // Its connections are closed and a new one was refused, so its process is probably gone. The session goes on.
     std::function<void(node_number)> on_refused{};
+    // Its store has shown up at this address in another cluster, as only a promotion makes it do.
+    std::function<void(node_number, const std::string& address)> on_parted{};
   };
   // A topic has one listener, from before `serve`. Any of its functions may be empty.
   virtual void listen(topic which, listener told) = 0;

@@ -36,6 +36,7 @@ void peers::on_hello(connection& from) {
   if (const auto matched = check_match(self_, theirs); !matched) {
     if (auto* known = find(store); known != nullptr && known->who.process == theirs.process)
       end(*known, severity::info, matched.error().text);
+    if (told_.on_mismatch) told_.on_mismatch(theirs.node);
     return from.linger(matched.error());
   }
   if (store == self_.node.store || store == store_id{}) return from.linger(store);

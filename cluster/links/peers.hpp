@@ -51,6 +51,7 @@ public:
     std::function<void(peer&, addressed_frame&)> on_frame;
     std::function<void(peer&, std::size_t lane_index)> on_room;
     std::function<void(peer&)> on_connections_changed;
+    std::function<void(const node_identity&)> on_mismatch{};  // it was turned away at its hello
   };
 
   peers(const hello& self, std::chrono::milliseconds down_after, const logger& log, hooks told)

@@ -43,7 +43,8 @@ public:
                 [this](store_id store, const peer::session_state& last) { on_ended(store, last); },
                 [this](peer& from, addressed_frame& what) { on_frame(from, what); },
                 [this](peer& to, std::size_t index) { on_room(to, index); },
-                [this](peer& with) { on_connections_changed(with); }}},
+                [this](peer& with) { on_connections_changed(with); },
+                [this](const node_identity& who) { on_mismatch(who); }}},
         context_{std::move(proof), peers_},
         door_{loop_, context_, log},
         dialer_{loop_,
@@ -270,6 +271,15 @@ private:
     if (with == nullptr || !with->now.is_up || with->has_connection()) return;
     for (const auto& [which, told] : listeners_) {
       if (told.on_refused) told.on_refused(*with->now.number);
+    }
+  }
+
+  void on_mismatch(const node_identity& who) {
+    if (who.cluster == cluster_id{} || who.cluster == self_.node.cluster) return;
+    for (const auto& one : members_) {
+      for (const auto& [which, told] : listeners_) {
+        if (one.store == who.store && told.on_parted) told.on_parted(one.number, who.address);
+      }
     }
   }
 

@@ -114,8 +114,9 @@ public:
 
   // A founding has no effects: each node compares what it has. Only the first one counts.
   schema_effects apply(std::uint64_t index, const schema_change& change, node_number from);
-  // Removes what the node's earlier incarnation owned.
-  schema_effects on_started(std::uint64_t index, node_number who, schema_member as);
+  // Removes what the node's earlier incarnation owned. A node that is promoted has a replica of every group, so none is lost
+  // with the members that go next.
+  schema_effects on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted = false);
   // Removes that too, and the node's queues and claims. Its durable queues begin anew on the successor. A group and what it
   // holds stay, unless it can only have lived on that node.
   schema_effects on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor);

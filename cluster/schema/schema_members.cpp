@@ -28,11 +28,14 @@ bool leads_to_queues_of(const topology& where, const exchange_state& exchange,
 
 }  // namespace
 
-schema_effects schema::on_started(std::uint64_t index, node_number who, schema_member as) {
+schema_effects schema::on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted) {
   schema_effects out;
   image_.index = index;
   image_.members[who] = as;
   note_growth(out);
+  if (is_promoted) {
+    for (const auto& group : access_.groups()) note_spread(*group, out);
+  }
   for (auto& [name, in] : image_.vhosts) {
     end_incarnation(in, who, out);
     // The node's start erases what a transient exchange has kept, so its mailbox's id is not used again.

@@ -74,6 +74,7 @@ public:
                      .on_up =
                          [this](node_number node) {
                            others_.on_up(node);
+                           if (group_->members()->is_standby(node)) others_.on_lost(node);
                            tell_progress(node);
                          },
                      .on_down =
@@ -168,7 +169,8 @@ public:
 
   void on_started(std::uint64_t index, const member& who) override {
     may_replicate_more_ = true;
-    follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value}), role_without_asker());
+    follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value}, who.is_promoted),
+           role_without_asker());
   }
 
   void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) override {

@@ -58,6 +58,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not reach {{ $labels.member }}: queues that only it has cannot be used"
           description: "`posthorn cluster status` shows the nodes. One that starts again joins by itself"
+      - alert: PosthornStandbyLags
+        expr: posthorn_cluster_standby_lag_seconds > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.standby }} lags by {{ $value | humanizeDuration }}: so much would be lost with the main site"
+          description: "`posthorn cluster status` shows its lag. See whether it runs, has room on its disk, and reaches the main site"
+      - alert: PosthornStandbyHasNoCopy
+        expr: posthorn_cluster_standby_complete == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows of no whole copy on the standby {{ $labels.standby }}"
+          description: "A standby that is new or was long away gets a copy. If that never ends, the network is slower than the publishers"
       - alert: PosthornGroupHasNoLeader
         expr: posthorn_cluster_groups_without_leader > 0
         for: 1m

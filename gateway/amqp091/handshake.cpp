@@ -212,6 +212,8 @@ void handshake::on(const method::connection_open& m) {
   const auto refuse_with = [&](const refusal& why) {
     connection_.refuse(reply_code::not_allowed, why.text, about);  // [amqp 70]
   };
+  if (const auto& why = server.settings.closed_because; !why.empty())
+    return refuse_with({refusal::kind::access_refused, why});
   const auto access = server.node.access();
   const auto entry = access->find_vhost(name);
   auto vhost = server.node.find_vhost(name);

@@ -68,6 +68,7 @@ struct server_settings {
   std::vector<network> proxy_trusted{};      // whose headers of the PROXY protocol are believed
   http_handler on_http{};                    // none: HTTP is answered as what is unknown, [amqp 68]
   https_handler on_https{};                  // none: within TLS, too
+  std::string closed_because{};              // unless it is empty, every client is refused with this text
 };
 
 // The number of connections and channels that are open now.

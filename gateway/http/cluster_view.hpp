@@ -8,6 +8,7 @@
 #include "gateway/http/broker_view.hpp"
 #include "gateway/http/group_summary.hpp"
 #include "gateway/http/message.hpp"
+#include "gateway/http/standby_summary.hpp"
 #include "mailbox/ids.hpp"
 
 #include <algorithm>
@@ -57,6 +58,8 @@ struct member_summary {
   std::int64_t down_since = 0;                    // milliseconds since 1970; 0: it runs, or nobody saw it go
   std::vector<std::string> alarms{};              // "memory", "disk"
   std::shared_ptr<const member_report> report{};  // null: it has not answered the last survey
+  bool is_standby = false;
+  lag_summary lag{};  // only a standby has one
 };
 
 struct cluster_summary {
@@ -65,6 +68,8 @@ struct cluster_summary {
   std::uint64_t term = 0;
   std::vector<member_summary> members;  // the oldest comes first
   std::vector<group_summary> groups{};
+  // Nobody asks these or counts on them, so a standby is among `members` only in its own summary.
+  std::vector<member_summary> standbys{};
 
   // Null: no member has this name.
   [[nodiscard]] const member_summary* find(std::string_view name) const {

@@ -52,6 +52,10 @@ void show_held_messages(const call& asked, const responder& answer);
 void bring_messages_in(const call& asked, const responder& answer);
 void forget_node(const call& asked, const responder& answer);
 
+// standby.cpp
+void promote_node(const call& asked, const responder& answer);
+response check_serves_clients(const call& asked);
+
 // overview.cpp
 response show_memory(const call& asked);
 response show_memory_in_percent(const call& asked);

@@ -6,6 +6,7 @@
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/recovery.hpp"
+#include "gateway/http/standby.hpp"
 #include "gateway/http/topology_order.hpp"
 #include "mailbox/readable_text.hpp"
 
@@ -57,6 +58,7 @@ json::object member_as_json(const member_summary& one, std::uint64_t queues) {
   out["queues"] = queues;
   for (const char* unknown : {"version", "uptime", "schema_index", "connections", "outbox"})
     out[unknown] = nullptr;
+  add_standby_fields(one, out);
   auto& links = out["links"].emplace_array();
   if (!one.report) return out;
   for (const auto& link : one.report->links) links.push_back(link_as_json(link));
@@ -66,6 +68,13 @@ json::object member_as_json(const member_summary& one, std::uint64_t queues) {
   out["connections"] = one.report->totals.connections;
   out["outbox"] = one.report->outbox;
   return out;
+}
+
+cluster_summary with_other_standbys(cluster_summary cluster) {
+  for (const auto& one : cluster.standbys) {
+    if (!one.is_self) cluster.members.push_back(one);
+  }
+  return cluster;
 }
 
 cluster_summary summary_of_node_alone(const call& asked) {
@@ -162,22 +171,25 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
     }
   }
   for (auto& one : problems_of_groups(cluster)) out.push_back(std::move(one));
+  for (auto& one : problems_of_standbys(cluster)) out.push_back(std::move(one));
   return out;
 }
 
 response show_cluster(const call& asked) {
   const auto* const cluster = if_member(asked.node.cluster);
-  auto now = cluster == nullptr ? summary_of_node_alone(asked) : cluster->summary();
+  auto now = cluster == nullptr ? summary_of_node_alone(asked) : with_other_standbys(cluster->summary());
   std::sort(now.members.begin(), now.members.end(),
             [](const auto& a, const auto& b) { return a.name < b.name; });
   take_leaders_word(now);
   std::map<node_number, std::uint64_t> queues;
   std::map<group_id, std::uint64_t> replicated;
+  std::uint64_t unreplicated = 0;
   each_declared_queue(asked, [&](const std::string&, const queue_definition& queue) {
     if (queue.group != group_id{}) {
       ++replicated[queue.group];
     } else {
       ++queues[cluster == nullptr ? node_number{} : home_of(queue.id)];
+      if (queue.durable && !queue.owner) ++unreplicated;
     }
   });
   for (const auto& group : now.groups) {
@@ -190,6 +202,7 @@ response show_cluster(const call& asked) {
   out["leader"] = now.leader ? json::value(text_of(*now.leader)) : json::value(nullptr);
   out["term"] = now.term;
   out["majority"] = now.spare_voters() >= 0;
+  out["unreplicated_queues"] = unreplicated;
   auto& nodes = out["nodes"].emplace_array();
   for (const auto& one : now.members) nodes.push_back(member_as_json(one, queues[one.number]));
   auto& groups = out["groups"].emplace_array();
@@ -200,7 +213,7 @@ response show_cluster(const call& asked) {
 void forget_node(const call& asked, const responder& answer) {
   auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr) return answer(error_response(409, "this node is alone: it has no other to forget"));
-  const auto now = cluster->summary();
+  const auto now = with_other_standbys(cluster->summary());
   const auto* const who = now.find(asked["node"]);
   if (who == nullptr) return answer(error_response(404, no_such_node(asked, asked["node"])));
   if (who->is_running) {

@@ -12,6 +12,7 @@ http = static_library('http',
   # one file for each resource
   'membership.cpp',
   'recovery.cpp',
+  'standby.cpp',
   'actors.cpp', 'alarms.cpp', 'bindings.cpp', 'clients.cpp', 'definitions.cpp', 'definitions_import.cpp', 'delayed.cpp', 'exchanges.cpp', 'health.cpp',
   'limits.cpp', 'logins.cpp', 'mail.cpp', 'message_filter.cpp', 'messages.cpp', 'overview.cpp', 'parameters.cpp', 'permissions.cpp', 'policies.cpp', 'queues.cpp', 'replicas.cpp', 'users.cpp', 'vhosts.cpp',
   'client_totals.cpp', 'durable.cpp', 'given_values.cpp', 'streams.cpp', 'trace.cpp',

@@ -65,4 +65,37 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
   return out.text();
 }
 
+std::string standby_metrics(const http::cluster_summary& cluster,
+                            const std::optional<cluster::promotion_figures>& promotion) {
+  using seconds = std::chrono::duration<double>;
+  metrics_text out;
+  if (promotion) {
+    out.begin("posthorn_cluster_promotion_seconds", "gauge",
+              "Time from the order to promote this node until it served (RTO).");
+    out.add_fraction(seconds{promotion->took}.count(), {});
+  }
+  if (promotion && promotion->lag) {
+    out.begin("posthorn_cluster_promotion_lag_seconds", "gauge",
+              "The lag of this node when it was promoted (RPO).");
+    out.add_fraction(seconds{*promotion->lag}.count(), {});
+  }
+  if (cluster.standbys.empty()) return out.text();
+  out.begin("posthorn_cluster_standby_up", "gauge", "1 while this node reaches the standby.");
+  for (const auto& one : cluster.standbys) out.add(one.is_running ? 1 : 0, {{"standby", one.name}});
+  out.begin("posthorn_cluster_standby_complete", "gauge",
+            "1 while the standby is known to have a whole copy.");
+  for (const auto& one : cluster.standbys) out.add(one.lag.age ? 1 : 0, {{"standby", one.name}});
+  out.begin("posthorn_cluster_standby_lag_seconds", "gauge",
+            "The standby has all that was confirmed so long ago (RPO).");
+  for (const auto& one : cluster.standbys) {
+    if (one.lag.age) out.add_fraction(seconds{*one.lag.age}.count(), {{"standby", one.name}});
+  }
+  out.begin("posthorn_cluster_standby_lag_entries", "gauge",
+            "Entries of all logs that the standby is known to lack.");
+  for (const auto& one : cluster.standbys) {
+    if (one.lag.entries) out.add(*one.lag.entries, {{"standby", one.name}});
+  }
+  return out.text();
+}
+
 }  // namespace posthorn::peers

@@ -1,6 +1,7 @@
 // A node's metrics about its cluster. It asks nobody for them.
 #pragma once
 
+#include "cluster/standby/standby_watch.hpp"
 #include "gateway/http/cluster_view.hpp"
 
 #include <string>
@@ -9,5 +10,8 @@ namespace posthorn::peers {
 
 [[nodiscard]] std::string cluster_metrics(const http::cluster_summary& cluster,
                                           const http::member_report& own);
+// Empty: the cluster has no standby, and this process has promoted none.
+[[nodiscard]] std::string standby_metrics(const http::cluster_summary& cluster,
+                                          const std::optional<cluster::promotion_figures>& promotion);
 
 }  // namespace posthorn::peers

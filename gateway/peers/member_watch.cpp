@@ -49,6 +49,10 @@ void leave_out_abandoned(std::vector<http::group_summary>& groups, const broker&
 
 }  // namespace
 
+http::lag_summary summary_of(const cluster::standby_lag& lag, std::int64_t date) {
+  return {lag.entries, lag.age, lag.age ? date - lag.age->count() : 0, lag.is_promoted};
+}
+
 http::cluster_summary member_watch::summary() const {
   const auto roster = part_.group().members();
   std::ostringstream id;
@@ -76,6 +80,11 @@ http::cluster_summary member_watch::summary() const {
     if ((is_self ? own : its.told).memory_alarm) shown.alarms.emplace_back("memory");
     if ((is_self ? own : its.told).disk_alarm) shown.alarms.emplace_back("disk");
     if (roster->leader == one.number && shown.is_running) out.leader = one.name;
+    if (!one.is_standby) continue;
+    shown.is_standby = true;
+    shown.lag = summary_of(part_.standbys().lag_of(one.number), broker_.context().clock.date());
+    out.standbys.push_back(shown);
+    if (!is_self) out.members.pop_back();
   }
   if (out.spare_voters() < 0) out.leader.reset();
   out.groups = group_summaries(part_, [&out](node_number who) {
@@ -177,7 +186,9 @@ void member_watch::tell(node_number whom) const {
 
 void member_watch::apply_statuses() {
   status all;
+  const auto roster = part_.group().members();
   for (const auto& [number, its] : known_) {
+    if (roster->is_standby(number)) continue;
     all.memory_alarm |= its.told.memory_alarm;
     all.disk_alarm |= its.told.disk_alarm;
     add_counts(all.counts.vhosts, its.told.counts.vhosts);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cluster/cluster_node.hpp"
+#include "cluster/standby/standby_watch.hpp"
 #include "gateway/amqp091/connection_counts.hpp"
 #include "gateway/http/cluster_view.hpp"
 
@@ -15,6 +16,9 @@
 #include <vector>
 
 namespace posthorn::peers {
+
+// `date` is now.
+[[nodiscard]] http::lag_summary summary_of(const cluster::standby_lag& lag, std::int64_t date);
 
 class member_watch {
 public:

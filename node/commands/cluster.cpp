@@ -5,6 +5,7 @@
 #include "node/commands/cluster_status.hpp"
 #include "node/commands/local_cluster.hpp"
 #include "node/commands/order.hpp"
+#include "node/commands/standby.hpp"
 #include "node/commands/verb.hpp"
 
 #include <boost/json/parse.hpp>
@@ -153,6 +154,8 @@ void add_cluster(CLI::App& app, command_context& context) {
         ->option_text("SECONDS")
         ->check(CLI::Range(1U, 86400U));
   }
+
+  add_cluster_promote(*group, context);
 
   const auto [local, plan] = add_verb(*group, context, "start-local",
                                       "Try a cluster on this machine; Ctrl+C stops it", run_local_cluster);

@@ -2,6 +2,7 @@
 
 #include "node/commands/answer_field.hpp"
 #include "node/commands/order.hpp"
+#include "node/commands/standby.hpp"
 #include "node/commands/text_table.hpp"
 
 #include <CLI/CLI.hpp>
@@ -40,7 +41,10 @@ std::string members_as_text(const json::value& all, const terminal& screen) {
       return part(node, key).is_null() ? "-" : with_thousands(number_at(node, key));
     };
     const auto name = text_at(node, "name");
-    const auto* const role = name == leader ? "leader" : part(node, "votes") == true ? "voter" : "learner";
+    const auto* const role = name == leader                  ? "leader"
+                             : part(node, "votes") == true   ? "voter"
+                             : part(node, "standby") == true ? "standby"
+                                                             : "learner";
     if (part(node, "running") == true) ++running;
     table.add_row({name, text_at(node, "address"), state_of_member(node), role, count("schema_index"),
                    count("queues"), count("connections"), count("outbox")});
@@ -91,7 +95,8 @@ exit_code print_cluster_status(const command_context& context) {
     context.out << json::serialize(*all) << '\n';
   } else if (part(*all, "clustered") == true) {
     context.out << members_as_text(*all, context.screen)
-                << groups_as_text(items_at(*all, "groups"), context.screen);
+                << groups_as_text(items_at(*all, "groups"), context.screen)
+                << standbys_as_text(*all, context.screen);
   } else {
     context.out
         << "This node is alone. Started with --cluster, it founds a cluster and keeps all that it has.\n"

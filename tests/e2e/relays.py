@@ -6,8 +6,11 @@ A cut is laid on a direction, from one node to another, whichever of them made t
   mid-frame  a part of the next bytes still arrives, and then the connection is reset
   swallow    bytes and ends vanish. A connection that has lost some never passes anything that way again
   stall      bytes wait, and arrive when the cut is mended, however late that is
+
+`delay` makes a way long: all that passes it arrives so much later.
 """
 import asyncio
+import collections
 import contextlib
 import os
 import random
@@ -54,6 +57,7 @@ class _end(asyncio.Protocol):
         self.transport = self.other = None
         self.has_swallowed = self.is_full = self.has_ended = False
         self.waiting = b""
+        self.under_way = collections.deque()
 
     def cut(self):
         return self.owner.cuts.get((self.node, self.other.node))
@@ -102,13 +106,24 @@ class _end(asyncio.Protocol):
             self.hand_over(self.waiting)
             self.transport.resume_reading()
             if self.has_ended:
-                self.other.transport.close()
+                self.after_delay(self.other.transport.close)
 
     def hand_over(self, data):
         self.waiting = b""
         if data and not self.other.transport.is_closing():
             self.owner.passed += len(data)
-            self.other.transport.write(data)
+            self.after_delay(lambda: self.other.transport.is_closing() or self.other.transport.write(data))
+
+    def after_delay(self, action):
+        delay = self.owner.delays.get(frozenset((self.node, self.other.node)), 0)
+        if not delay and not self.under_way:
+            action()
+            return
+        self.under_way.append(action)
+        self.owner.loop.call_later(delay, self.arrive)
+
+    def arrive(self):
+        self.under_way.popleft()()
 
     def reset(self):
         self.owner.hits += not self.transport.is_closing()
@@ -151,6 +166,7 @@ class relays:
 
     def __init__(self, seed=None):
         self.nodes, self.servers, self.ends, self.cuts = [], [], set(), {}
+        self.delays = {}
         # These count the connections that were made, the bytes that were passed on, and how often a cut has met traffic.
         self.connections = self.passed = self.hits = 0
         self.random = random.Random(seed)
@@ -180,6 +196,10 @@ class relays:
         if kind not in KINDS:
             raise ValueError(f"a cut is one of {KINDS}")
         self._run(self._lay({**self.cuts, (source, target): kind, **({} if one_way else {(target, source): kind})}))
+
+    def delay(self, one, other, seconds):
+        """Each direction takes so long from now on; `mend` does not change that."""
+        self.delays = {**self.delays, frozenset((one, other)): seconds}
 
     def isolate(self, node, kind="swallow"):
         for other in self.nodes:

@@ -1,0 +1,132 @@
+#include "cluster/standby/promotion.hpp"
+
+#include "access/access_record.hpp"
+#include "cluster/consensus/cluster_directory.hpp"
+#include "cluster/consensus/member_table.hpp"
+#include "cluster/consensus/schema_replica.hpp"
+#include "cluster/schema/schema_codec.hpp"
+#include "persist/file_system.hpp"
+#include "persist/replica_writer.hpp"
+
+#include <algorithm>
+
+namespace posthorn::cluster {
+namespace {
+
+struct replayed_schema {
+  member_table table;
+  schema value;
+};
+
+result<void> replay_entry(const group_entry& entry, replayed_schema& into) {
+  const auto events = into.table.apply(entry);
+  if (!events) return events.error();
+  auto index = events->first_index;
+  std::optional<node_number> successor;
+  if (const auto& who = events->started) {
+    successor = who->number;
+    into.value.on_started(index++, who->number, {who->keeps_queues, who->store.value}, who->is_promoted);
+  }
+  for (const auto& gone : events->removed) into.value.on_removed(index++, gone.number, successor);
+  for (const auto& bytes : events->changes) {
+    const auto change = decode_change(bytes);
+    if (!change) return change.error();
+    into.value.apply(index++, *change, events->from);
+  }
+  return {};
+}
+
+// The end of the log may define groups of which neither the store nor their own logs know yet.
+result<replayed_schema> replay_schema(const group_state& log) {
+  replayed_schema made;
+  if (log.snapshot && log.snapshot->index != 0) {
+    const auto rest = made.table.restore(log.snapshot->data);
+    if (!rest) return rest.error();
+    auto restored = decode_schema(*rest);
+    if (!restored) return restored.error();
+    made.value = std::move(*restored);
+  }
+  for (const auto& entry : log.entries) {
+    if (const auto replayed = replay_entry(*entry, made); !replayed) return replayed.error();
+  }
+  return made;
+}
+
+std::uint64_t end_of_log(const group_state& log) {
+  return (log.snapshot ? log.snapshot->index : 0) + log.entries.size();
+}
+
+// Term 1 belongs to a group's founders.
+group_write with_last_entry(group_id group, const group_state& log, group_entry last) {
+  last.term = std::max<std::uint64_t>(log.marks.term, 1) + 1;
+  const auto index = end_of_log(log) + 1;
+  return {.group = group,
+          .marks = {.term = last.term, .commit = index},
+          .first = index,
+          .entries = {std::make_shared<const group_entry>(std::move(last))}};
+}
+
+// A part of a copy may have half of a turn or gaps in a stream, so a group without a whole one begins empty.
+result<group_write> take_group_over(group_id group, const group_state& log, const replica_set& alone,
+                                    replica_writer& replicas) {
+  auto write = with_last_entry(group, log, {.replicas = alone, .kind = entry_kind::release});
+  if (!log.marks.lacks_store && end_of_log(log) != 0) return write;
+  const auto index = std::exchange(write.first, 0);
+  if (const auto erased = replicas.erase(group); !erased) return erased.error();
+  if (const auto ended = replicas.end_copy(group, index); !ended) return ended.error();
+  write.snapshot = std::make_shared<const group_snapshot>(group_snapshot{index, write.marks.term, alone});
+  write.replaces_log = true;
+  write.entries.clear();
+  return write;
+}
+
+result<void> take_over(cluster_directory& directory, const cluster_settings& settings,
+                       replica_writer& replicas) {
+  auto standing = directory.as_opened();
+  const replica_set alone{{standing.store, true}};
+  const auto log = directory.take(schema_group_id);
+  const auto replayed = replay_schema(log);
+  if (!replayed) return replayed.error();
+  const auto* const own = replayed->table.find(standing.store);
+  if (own == nullptr) return refused("its log does not name it as a member");
+
+  const member_start start{standing.store,       standing.name, own->start.address,
+                           standing.incarnation, draw_id(),     settings.keeps_queues};
+  std::vector<group_write> writes{
+      with_last_entry(schema_group_id, log, {.data = member_table::promotion(start), .replicas = alone})};
+  for (const auto& [name, text] : replayed->value.image().records) {
+    if (!name.starts_with(record_kind::group)) continue;
+    const auto group = group_record::of_text(text);
+    if (!group) return group.error();
+    // This node has yet to bring its own mailboxes into the group, and is its only founder.
+    if (group->adopts && group->founders.front() == standing.store.value && !directory.knows(group->id))
+      continue;
+    auto write = take_group_over(group->id, directory.take(group->id), alone, replicas);
+    if (!write) return write.error();
+    writes.push_back(std::move(*write));
+  }
+  standing.cluster = {draw_id()};
+  return directory.write({standing, std::move(writes)});
+}
+
+}  // namespace
+
+result<void> complete_promotion(const std::filesystem::path& data_directory, const std::string& node_name,
+                                const cluster_settings& settings, replica_writer& replicas) {
+  const auto file = data_directory / promotion_file;
+  const auto failed = [](errc code, const std::string& why) {
+    return error{code, "the node cannot complete its promotion, and tries again at its next start: " + why};
+  };
+  std::error_code failure;
+  if (!std::filesystem::exists(file, failure))
+    return failure ? refused(file.string() + ": " + failure.message()) : result<void>{};
+  const auto directory = open_cluster_directory(data_directory, node_name);
+  if (!directory) return directory.error();
+  if (const auto taken = take_over(**directory, settings, replicas); !taken)
+    return failed(taken.error().code, taken.error().text);
+  if (std::filesystem::remove(file, failure); failure)
+    return failed(errc::refused, file.string() + ": " + failure.message());
+  return sync_directory(file.parent_path());
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,30 @@
+// Makes a member's data directory that of the only member of a new cluster, with all that its store and its logs have (ADR 23).
+//
+// The cluster gets a new id, so no node of the old one is let in. Each log gets an entry of a new term that names this store as
+// its only replica, and all before that entry counts as committed. Nodes, groups and mailboxes keep their numbers.
+//
+// Threads   the one that starts the broker, before the cluster's runs; it waits for the disk.
+#pragma once
+
+#include "cluster/settings.hpp"
+#include "mailbox/result.hpp"
+
+#include <filesystem>
+#include <string>
+#include <string_view>
+
+namespace posthorn {
+class replica_writer;
+}
+
+namespace posthorn::cluster {
+
+// A promotion is decided when the data directory has this file. Each start does all of it anew until the file is removed.
+inline constexpr std::string_view promotion_file = "cluster/promotion";
+
+// Does nothing unless a promotion is decided.
+[[nodiscard]] result<void> complete_promotion(const std::filesystem::path& data_directory,
+                                              const std::string& node_name, const cluster_settings& settings,
+                                              replica_writer& replicas);
+
+}  // namespace posthorn::cluster
