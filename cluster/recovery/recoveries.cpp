@@ -46,6 +46,7 @@ recoveries::recoveries(parts with) : with_{with}, back_{std::make_shared<way_bac
 
 void recoveries::serve(broker& running) {
   broker_ = &running;
+  if (with_.members.members()->is_standby(with_.node.number)) return;
   with_.network.after(recovery_tick, [this] { on_tick(); });
 }
 
@@ -98,6 +99,8 @@ bool recoveries::hears_schema_majority() const {
 }
 
 result<void> recoveries::may_recover(group_id group) const {
+  if (with_.members.members()->is_standby(with_.node.number))
+    return refused("this node is a standby, which serves only after `posthorn cluster promote`");
   if (with_.groups.leader_of(group) || with_.groups.hears_majority(group))
     return refused("a majority of its replicas runs, so it needs no recovery");
   if (with_.groups.end_of(group).has != replica_end::content::whole)
@@ -345,7 +348,7 @@ void recoveries::promote(group_id group, mailboxes due) {
 void recoveries::end_if_hopeless(group_id group) {
   const auto all = with_.members.members();
   const bool hears_all = std::all_of(all->members.begin(), all->members.end(),
-                                     [&](const member& one) { return runs(one.number); });
+                                     [&](const member& one) { return one.is_standby || runs(one.number); });
   if (!hears_all || all->removed.empty() || read_.contains(group)) return;
   auto end = with_.groups.end_of(group);
   if (!end.is_hopeless) return;

@@ -36,6 +36,7 @@ struct shared_vhost {
 struct schema_member {
   bool keeps_queues = true;
   std::uint64_t store = 0;  // may be unknown until the schema replicates
+  bool is_standby = false;
 };
 
 // A snapshot holds this. As a change, it founds the schema with what the first node has.

@@ -115,6 +115,7 @@ void put_image(wire::SharedImage::Builder to, const schema_image& image) {
   put_each(to.initMembers(length_of(image.members)), image.members, [](auto one, const auto& node) {
     one.setNumber(node.first.value);
     one.setKeepsQueues(node.second.keeps_queues);
+    one.setStandby(node.second.is_standby);
     one.setStore(node.second.store);
   });
   put_each(to.initRecords(length_of(image.records)), image.records, [](auto one, const auto& record) {
@@ -288,7 +289,7 @@ shared_vhost vhost_in(wire::SharedImage::Vhost::Reader from) {
 schema_image image_in(wire::SharedImage::Reader from) {
   schema_image out{from.getIndex(), from.getAccessVersion(), from.getLastMailbox(), from.getLastBinding()};
   for (const auto one : from.getMembers())
-    out.members[{one.getNumber()}] = {one.getKeepsQueues(), one.getStore()};
+    out.members[{one.getNumber()}] = {one.getKeepsQueues(), one.getStore(), one.getStandby()};
   out.replicates = from.getReplicates();
   out.last_group = from.getLastGroup();
   for (const auto one : from.getRecords())

@@ -69,7 +69,10 @@ bool schema::replace_queue(const recovery_change::mailbox& asked, group_record& 
   renew(in->second, queue_removed{*found}, made.home, out, made.id);
   made.fills[asked.id] = {(*in->second.where.find_queue(asked.name))->id, true};
   auto& open = old.recoveries[asked.id] = {.vhost = asked.vhost, .name = asked.name, .filling = made.id};
-  for (const auto& [number, one] : image_.members) open.awaited.insert(number);
+  for (const auto& [number, one] : image_.members) {
+    // A standby could keep what it has only by founding a group.
+    if (!one.is_standby) open.awaited.insert(number);
+  }
   return true;
 }
 

@@ -71,6 +71,7 @@ struct SharedImage {  # holds the whole schema, with every list in a fixed order
     number @0 :UInt64;
     keepsQueues @1 :Bool;
     store @2 :UInt64;
+    standby @3 :Bool;
   }
   struct Vhost {
     name @0 :Data;

@@ -169,7 +169,8 @@ public:
 
   void on_started(std::uint64_t index, const member& who) override {
     may_replicate_more_ = true;
-    follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value}, who.is_promoted),
+    follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value, who.is_standby},
+                             who.is_promoted),
            role_without_asker());
   }
 

@@ -25,7 +25,8 @@ result<void> replay_entry(const group_entry& entry, replayed_schema& into) {
   std::optional<node_number> successor;
   if (const auto& who = events->started) {
     successor = who->number;
-    into.value.on_started(index++, who->number, {who->keeps_queues, who->store.value}, who->is_promoted);
+    into.value.on_started(index++, who->number, {who->keeps_queues, who->store.value, who->is_standby},
+                          who->is_promoted);
   }
   for (const auto& gone : events->removed) into.value.on_removed(index++, gone.number, successor);
   for (const auto& bytes : events->changes) {
