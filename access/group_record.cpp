@@ -71,6 +71,10 @@ std::string group_record::text() const {
   out["only-at-home"] = is_only_at_home;
   out["kinds"] = std::move(names);
   put_recoveries(*this, out);
+  if (!chosen.empty()) {
+    auto& nodes = out["chosen"].emplace_array();
+    for (const auto& node : chosen) nodes.emplace_back(json_of_text(node));
+  }
   return json_text(out);
 }
 
@@ -88,6 +92,9 @@ result<group_record> group_record::of_text(std::string_view text) {
     for (const auto& kind : parsed->at("kinds").as_array())
       out.kinds.emplace_back(std::string_view{kind.as_string()});
     read_recoveries(parsed->as_object(), out);
+    if (const auto* nodes = parsed->as_object().if_contains("chosen")) {
+      for (const auto& node : nodes->as_array()) out.chosen.emplace_back(std::string_view{node.as_string()});
+    }
     if (out.id == group_id{} || out.founders.empty()) return corrupted("a group has no id or no founder");
     return out;
   } catch (const std::exception&) {

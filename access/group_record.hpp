@@ -23,8 +23,9 @@ struct group_record {
   std::vector<std::uint64_t> founders{};
   bool adopts = false;
 
-  bool is_only_at_home = false;      // no other node can ever have voted in it
-  std::vector<std::string> kinds{};  // a group has kinds of durable actors or queues, never both
+  bool is_only_at_home = false;       // no other node can ever have voted in it
+  std::vector<std::string> kinds{};   // a group has kinds of durable actors or queues, never both
+  std::vector<std::string> chosen{};  // an operator wants the replicas on the nodes with these names
 
   // Both go by the ids of the mailboxes that recovered queues had before.
   std::map<mailbox_id, open_recovery> recoveries{};  // these are this group's

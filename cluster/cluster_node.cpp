@@ -119,6 +119,21 @@ public:
   }
 
   [[nodiscard]] recovery_orders& recovery() noexcept override { return *recoveries_; }
+  void set_standings(std::map<node_number, node_standing> all) override {
+    std::vector<node_number> drained;
+    for (const auto& [number, one] : all) {
+      if (one.is_drained) drained.push_back(number);
+    }
+    schema_->avoid(drained);
+    group_->avoid(std::move(drained));
+    groups_->set_standings(std::move(all));
+  }
+  void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
+                       std::function<void(const result<void>&)> done) override {
+    schema_->choose_replicas(std::move(chosen), std::move(done));
+  }
+
+  [[nodiscard]] const cluster_settings& settings() const noexcept override { return settings_; }
   [[nodiscard]] links& network() noexcept override { return *links_; }
   [[nodiscard]] schema_group& group() noexcept override { return *group_; }
   [[nodiscard]] journal_groups& groups() noexcept override { return *groups_; }
@@ -178,20 +193,22 @@ private:
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
-    groups_ = make_journal_groups({.network = *links_,
-                                   .store = *replicas_,
-                                   .members = [this] { return group_->members(); },
-                                   .directory = *directory,
-                                   .writer = writer,
-                                   .seed = around_->draw_seed(),
-                                   .log = log_,
-                                   .on_fatal = node.on_fatal,
-                                   .settings = std::move(limits),
-                                   .may_take_copy =
-                                       [this](group_id group) {
-                                         return adoptions_->may_take_copy(group) &&
-                                                recoveries_->may_take_copy(group);
-                                       }});
+    if (settings_.spreads) limits.spread_after = settings_.spread_after;
+    groups_ = make_journal_groups(
+        {.network = *links_,
+         .store = *replicas_,
+         .members = [this] { return group_->members(); },
+         .directory = *directory,
+         .writer = writer,
+         .seed = around_->draw_seed(),
+         .log = log_,
+         .on_fatal = node.on_fatal,
+         .settings = std::move(limits),
+         .may_take_copy =
+             [this](group_id group) {
+               return adoptions_->may_take_copy(group) && recoveries_->may_take_copy(group);
+             },
+         .queue_count = [this](group_id group) { return schema_->queue_count(group); }});
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
     leads_ = std::make_unique<node_leads>(lead_journal::parts{node, *links_, *groups_, *replicas_}, *schema_,
                                           queues_->addresses(), recovered);

@@ -17,6 +17,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 
 namespace posthorn {
@@ -61,6 +62,12 @@ public:
   // Does `journal_groups::vacate` once the schema knows of it. On the cluster's thread.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
   [[nodiscard]] virtual recovery_orders& recovery() noexcept = 0;
+  [[nodiscard]] virtual const cluster_settings& settings() const noexcept = 0;
+  // Tells groups and schema what the members, this one included, have said of themselves. On the cluster's thread.
+  virtual void set_standings(std::map<node_number, node_standing> all) = 0;
+  // Does `shared_schema::choose_replicas`. On the cluster's thread.
+  virtual void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
+                               std::function<void(const result<void>&)> done) = 0;
   // The broker has followed the schema's log up to here.
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.

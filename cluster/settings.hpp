@@ -24,9 +24,22 @@ struct cluster_settings {
   bool keeps_queues = true;                    // false: queues that its clients declare live on other nodes
   unsigned groups_per_node = 2;  // its new replicated queues of one size share so many journal groups
   bool is_standby = false;       // a new node joins as a standby; for a member, its cluster's log decides
+  std::string zone{};            // the replicas of a group are spread over the zones of the nodes
+  bool spreads = true;           // false: leads and replicas are spread only when an operator asks
+  std::chrono::milliseconds spread_after{30'000};  // the members have not changed for so long by then
+  // With so many more connections than another node, this one sends new clients there. 0: it never does.
+  std::uint64_t busy_above = 0;
 };
 
 namespace cluster {
+
+// A member says this of itself. It holds until the member starts anew.
+struct node_standing {
+  bool is_drained = false;
+  std::string zone{};
+
+  friend bool operator==(const node_standing&, const node_standing&) = default;
+};
 
 // How much a line of the log matters.
 enum class severity : std::uint8_t { debug, info, warning, error };

@@ -41,7 +41,7 @@ struct http_door::impl {
     shown.trace = &trace;
     shown.durable = &durable;
     shown.streams = &streams;
-    shown.cluster = peers.get();
+    shown.cluster = peers ? peers.get() : &alone;
   }
   ~impl() {
     clients.detach();
@@ -66,6 +66,7 @@ struct http_door::impl {
 
   node_context& node;
   const std::shared_ptr<node_cluster> peers;  // null: the node is alone
+  node_cluster alone;                         // lets such a node be drained
   bool is_inner = false;
   node_status status;
   node_administration administration;

@@ -1,5 +1,6 @@
 #include "gateway/node_clients.hpp"
 
+#include "gateway/amqp091/connection_counts.hpp"
 #include "gateway/amqp091/server.hpp"
 
 #include <utility>
@@ -26,6 +27,10 @@ void node_clients::list_own_clients(std::function<void(std::vector<client_report
     const std::lock_guard guard{to->mutex};
     if (to->is_there) answer(std::move(all));
   });
+}
+
+void node_clients::turn_away(const std::string& reason) {
+  if (const auto* const door = door_.load()) door->limited_counts().turn_away_while_drained(reason);
 }
 
 void node_clients::close_client(std::uint64_t id, const std::string& reason) {

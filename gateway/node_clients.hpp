@@ -32,6 +32,7 @@ public:
   void list_clients(std::function<void(std::vector<client_report>)> answer) const override;
   void list_own_clients(std::function<void(std::vector<client_report>)> answer) const override;
   void close_client(std::uint64_t id, const std::string& reason) override;
+  void turn_away(const std::string& reason) override;
 
 private:
   // Outlives this, for the door's threads may still have an answer.

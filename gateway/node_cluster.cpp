@@ -24,13 +24,18 @@ constexpr std::int64_t survey_interval = 900, survey_age_max = 5000;
 
 // Other threads hold the desk and post to it; only work that the desk runs touches the rest.
 struct node_cluster::state {
-  state(broker& its_broker, cluster::cluster_node& its_part) : running{its_broker}, part{its_part} {}
+  using outcome = std::function<void(const result<void>&)>;
+
+  state(broker& its_broker, cluster::cluster_node& its_part, const std::atomic<bool>& drained)
+      : running{its_broker}, part{its_part}, members{its_broker, its_part, drained} {}
 
   void listen();
   void tick();
   void on_question(wire::Management::Reader asked, const peers::questions::reply& reply);
   void on_doors_changed();
   void end_questions();
+  // Runs `work` on the cluster's thread, and gives its outcome to `done` unless the door closes first.
+  void order(std::function<void(outcome)> work, outcome done);
   void gather_clients(std::vector<client_report> own, std::function<void(std::vector<client_report>)> answer);
   [[nodiscard]] http::member_report report_with(http::node_summary totals) const {
     return {std::move(totals), part.schema_index(), part.outbox_count(), members.links()};
@@ -39,7 +44,7 @@ struct node_cluster::state {
   broker& running;
   cluster::cluster_node& part;
   const std::shared_ptr<peers::desk> desk = std::make_shared<peers::desk>();
-  peers::member_watch members{running, part};
+  peers::member_watch members;
   peers::questions questions{part, desk,
                              [this](wire::Management::Reader asked, const peers::questions::reply& reply) {
                                on_question(asked, reply);
@@ -50,6 +55,8 @@ struct node_cluster::state {
   std::map<group_id, std::function<void(const result<void>&)>> handing_over;
   std::map<std::uint64_t, http::responder> recovering;  // by the numbers of the orders
   std::uint64_t last_recovery_order = 0;
+  std::map<std::uint64_t, outcome> orders;
+  std::uint64_t order_count = 0;
   std::atomic<std::int64_t> survey_began_at{0}, survey_ended_at{0};
 };
 
@@ -128,6 +135,19 @@ void node_cluster::state::end_questions() {
   for (const auto& [number, answer] : std::exchange(recovering, {}))
     answer(http::error_response(503, "this door closes"));
   for (const auto& [group, done] : std::exchange(handing_over, {})) done(overloaded("this door closes"));
+  for (const auto& [number, done] : std::exchange(orders, {})) done(overloaded("this door closes"));
+}
+
+void node_cluster::state::order(std::function<void(outcome)> work, outcome done) {
+  desk->post([this, work = std::move(work), done = std::move(done)] {
+    orders[++order_count] = done;
+    const outcome on_outcome = [this, at = desk, number = order_count](const result<void>& how) {
+      at->post([this, number, how] {
+        if (const auto waiting = orders.extract(number)) waiting.mapped()(how);
+      });
+    };
+    part.network().post([work, on_outcome] { work(on_outcome); });
+  });
 }
 
 void node_cluster::state::gather_clients(std::vector<client_report> own,
@@ -160,7 +180,7 @@ node_cluster::node_cluster() = default;
 node_cluster::~node_cluster() { detach(); }
 
 void node_cluster::attach(broker& running, cluster::cluster_node& part) {
-  state_ = std::make_unique<state>(running, part);
+  state_ = std::make_unique<state>(running, part, is_drained_);
   state_->desk->post([this] { state_->tick(); });
   state_->listen();
   is_member_ = true;
@@ -281,9 +301,46 @@ void node_cluster::hand_over(group_id group, node_number to, std::function<void(
   state_->desk->post([its = state_.get(), group, to, done = std::move(done), on_outcome] {
     if (!its->handing_over.emplace(group, done).second)
       return done(overloaded("the lead is being handed over already: ask again in a moment"));
-    its->part.network().post(
-        [&groups = its->part.groups(), group, to, on_outcome] { groups.hand_over(group, to, on_outcome); });
+    its->part.network().post([&groups = its->part.groups(), group, to, on_outcome] {
+      groups.place(group, to);
+      groups.hand_over(group, to, on_outcome);
+    });
   });
+}
+
+void node_cluster::drain(bool is_drained) {
+  if (is_drained_.exchange(is_drained) == is_drained || !is_member_) return;
+  state_->desk->post([its = state_.get()] { its->members.on_own_change(); });
+}
+
+http::service_summary node_cluster::own_service() const {
+  http::service_summary out{.is_drained = is_drained_};
+  if (!is_member_) return out;
+  out.has_majority = state_->members.has_majority();
+  out.is_busy = state_->members.is_busy();
+  for (const auto& group : state_->part.groups().figures()) {
+    if (group.leader != self()) continue;
+    ++out.lead_count;
+    if (!group.has_heir) ++out.heirless_count;
+  }
+  return out;
+}
+
+void node_cluster::spread(std::function<void(const result<void>&)> done) {
+  state_->order(
+      [&groups = state_->part.groups()](const state::outcome& told) {
+        groups.spread();
+        told({});
+      },
+      std::move(done));
+}
+
+void node_cluster::choose_replicas(http::replica_choices chosen,
+                                   std::function<void(const result<void>&)> done) {
+  if (chosen.empty()) return done({});
+  state_->order([&part = state_->part, chosen = std::move(chosen)](
+                    const state::outcome& told) { part.choose_replicas(chosen, told); },
+                std::move(done));
 }
 
 }  // namespace posthorn

@@ -45,6 +45,8 @@ public:
   // Nobody is asked or answered any more.
   void detach();
 
+  void drain(bool is_drained) override;
+  [[nodiscard]] http::service_summary own_service() const override;
   [[nodiscard]] bool is_member() const noexcept override { return is_member_; }
   [[nodiscard]] node_number self() const noexcept override;
   [[nodiscard]] http::cluster_summary summary() const override;
@@ -61,11 +63,13 @@ public:
   void order_recovery(std::function<void(cluster::recovery_orders&, const http::responder&)> order,
                       http::responder answer) override;
   void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) override;
+  void spread(std::function<void(const result<void>&)> done) override;
+  void choose_replicas(http::replica_choices chosen, std::function<void(const result<void>&)> done) override;
 
 private:
   struct state;
   std::unique_ptr<state> state_;  // is set before `is_member_`
-  std::atomic<bool> is_member_ = false;
+  std::atomic<bool> is_member_ = false, is_drained_ = false;
 };
 
 }  // namespace posthorn

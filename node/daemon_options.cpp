@@ -67,7 +67,7 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
 namespace {
 
 // Few operators ever set these. The short help, which has to fit a screen, leaves them out.
-constexpr std::array<std::string_view, 21> rare_settings{
+constexpr std::array<std::string_view, 25> rare_settings{
     "amqp.channel_max",        "amqp.consumer_max",
     "amqp.frame_max",          "amqp.handshake_timeout",
     "amqp.dead_letter_retry",  "amqp.product",
@@ -77,7 +77,9 @@ constexpr std::array<std::string_view, 21> rare_settings{
     "access.default_vhost",    "access.definitions_at",
     "access.password_hash",    "cluster.down_after",
     "cluster.keeps_queues",    "cluster.standby",
-    "cluster.groups_per_node", "threads.io",
+    "cluster.groups_per_node", "cluster.zone",
+    "cluster.spread",          "cluster.spread_after",
+    "cluster.busy_above",      "threads.io",
     "threads.actors"};
 
 }  // namespace

@@ -171,6 +171,10 @@ struct settings {
   bool cluster_keeps_queues = true;
   bool cluster_standby = false;
   std::uint64_t cluster_groups_per_node = 0;
+  std::string cluster_zone;
+  bool cluster_spread = true;
+  std::chrono::milliseconds cluster_spread_after{};
+  std::uint64_t cluster_busy_above = 0;
 
   std::uint64_t threads_io = 0;
   std::uint64_t threads_actors = 0;

@@ -31,6 +31,7 @@ void kind_leaders::on_own_kinds() {
   };
   if (std::erase_if(own_, is_early) != 0) network_->way.after(kinds_grace, [this] { on_own_kinds(); });
   for (const auto& [name, session] : network_->sessions) tell(*session);
+  look();
 }
 
 void kind_leaders::on_kinds(const actor_session& from, capnp::List<capnp::Data>::Reader names) {
@@ -71,16 +72,18 @@ bool kind_leaders::look_at(group_id group, lead& own) {
   bool lacks = false;
   auto most = own_count;
   std::optional<node_number> best;
-  std::vector<node_number> able;
+  std::vector<node_number> able, heirs;
   for (const auto& [node, kinds] : others_) {
     const auto count = count_in(group, kinds);
     if (count != 0) able.push_back(node);
+    if (count >= own_count) heirs.push_back(node);
     lacks = lacks || count > own_count;
     if (count <= most || !can_lead(group, node)) continue;
     most = count;
     best = node;
   }
   groups_.prefer(group, std::move(able));
+  groups_.name_heirs(group, own_count != 0 ? std::optional{std::move(heirs)} : std::nullopt);
   const auto now = network_->way.now();
   own.lacks_since = lacks ? std::optional{own.lacks_since.value_or(now)} : std::nullopt;
   if (!best || own.is_handed_over || (own_count != 0 && now < *own.lacks_since + kinds_grace)) return lacks;

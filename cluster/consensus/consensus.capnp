@@ -161,6 +161,11 @@ struct GroupsFrame {  # groups_frame
     commit @2 :UInt64;
     replicas @3 :List(RaftReplica);
     settled @4 :Bool;
+    weight @5 :UInt32;  # this and the following: group_mobility
+    leadMayMove @6 :Bool;
+    replicasMayMove @7 :Bool;
+    changing @8 :Bool;
+    handingOver @9 :Bool;
   }
   sentAt @0 :UInt64;
   storeBehind @1 :Bool;
@@ -171,6 +176,8 @@ struct GroupsFrame {  # groups_frame
   notes @6 :List(RaftNote);
   claims @7 :List(Claim);
   missesReceiver @8 :Bool;
+  asksToSpread @9 :Bool;  # this and the following: spread_orders
+  placed @10 :List(UInt64);
 }
 
 struct CopyFrame {

@@ -121,6 +121,8 @@ public:
 
   // The member's process is probably gone. If it leads, the next election does not wait for its silence.
   virtual void on_refused(node_number who) = 0;
+  // These members are drained: while this node is one of them, it hands the lead to a voter that is not.
+  virtual void avoid(std::vector<node_number> drained) = 0;
 };
 
 }  // namespace posthorn::cluster

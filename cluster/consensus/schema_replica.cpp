@@ -157,9 +157,28 @@ void schema_replica::on_tick() {
   for (const auto ticket : proposals_.expire(now())) with_.machine.on_unanswered(ticket, silence);
   answer_removals([this](const removal& one) { return now() >= one.give_up_at; }, silence);
   for (const auto& [store, peer] : peers_) introduce(store);
-  if (auto* raft = std::get_if<consensus>(&phase_)) raft->keep_commit();
+  if (auto* raft = std::get_if<consensus>(&phase_)) {
+    raft->keep_commit();
+    give_way(*raft);
+  }
   report_waiting();
   settle();
+}
+
+// The schema stands still during a hand-over, so one that fails is not tried again at once.
+void schema_replica::give_way(consensus& raft) {
+  const auto is_drained = [this](node_number who) {
+    return std::count(drained_.begin(), drained_.end(), who) != 0;
+  };
+  const auto all = drained_.empty() ? nullptr : members();
+  if (!all || !is_drained(all->self) || !raft.can_submit() || now() < gives_way_at_) return;
+  for (const auto& one : all->members) {
+    if (is_drained(one.number) || !votes_in(raft.replicas(), one.store) ||
+        !raft.has_caught_up(one.store, now()))
+      continue;
+    gives_way_at_ = now() + 3 * settings_.raft.election_timeout;
+    return raft.hand_over_to(one.store, now());
+  }
 }
 
 void schema_replica::report_waiting() {

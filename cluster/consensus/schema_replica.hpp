@@ -36,6 +36,7 @@ public:
   void remove(node_number who, std::function<void(const result<void>&)> done) override;
   [[nodiscard]] std::shared_ptr<const roster> members() const override;
   void on_refused(node_number who) override;
+  void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
 
   // It is null unless the replica is running.
   [[nodiscard]] const consensus* group() const noexcept { return std::get_if<consensus>(&phase_); }
@@ -65,6 +66,7 @@ private:
   void hear_forming(forming& state, const node_identity& from, peer_message message);
   void hear_running(consensus& raft, store_id from, peer_message message);
   void on_tick();
+  void give_way(consensus& raft);
   void report_waiting();
   void settle();
   void settle_soon();
@@ -117,6 +119,8 @@ private:
   std::size_t log_size_ = 0;
   bool have_members_changed_ = false;
 
+  std::vector<node_number> drained_;
+  time gives_way_at_{0};
   leader_desk desk_;
   proposal_queue proposals_;
   std::uint64_t ticket_count_ = 0;

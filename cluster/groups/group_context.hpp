@@ -22,6 +22,7 @@ struct group_context : group_parts {
   neighbours nodes;
   std::vector<journal_groups::listener> listeners;
   std::map<group_id, std::vector<node_number>> preferred;
+  std::map<group_id, std::optional<std::vector<node_number>>> heirs;
   // The group gets a turn in the next round of the thread.
   std::function<void(group_id)> wake;
   std::vector<group_write> writes;  // go to the log together

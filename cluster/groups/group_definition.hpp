@@ -3,6 +3,7 @@
 
 #include "cluster/links/links.hpp"
 
+#include <string>
 #include <vector>
 
 namespace posthorn::cluster {
@@ -16,6 +17,8 @@ struct group_definition {
   // The group begins with mailboxes that its only founder had alone, so every other replica begins with a copy.
   bool adopts = false;
   bool is_filled = false;  // it adopts what a recovery gives it: cluster/recovery/group_filler.hpp
+  // An operator has chosen the nodes with these names, and their number counts instead of `size`.
+  std::vector<std::string> chosen{};
 
   friend bool operator==(const group_definition&, const group_definition&) = default;
 };

@@ -29,6 +29,11 @@ frame to_frame(const groups_frame& sent) {
     root.setLogShort(sent.condition.is_log_short);
     root.setUnfit(sent.condition.is_unfit);
     root.setLeaving(sent.condition.is_leaving);
+    root.setAsksToSpread(sent.orders.asks_to_spread);
+    if (!sent.orders.placed.empty()) {
+      auto placed = root.initPlaced(list_size(sent.orders.placed));
+      for (unsigned i = 0; i < placed.size(); ++i) placed.set(i, sent.orders.placed[i].value);
+    }
     auto notes = root.initNotes(list_size(sent.notes));
     for (unsigned i = 0; i < notes.size(); ++i) to_wire(sent.notes[i], notes[i], tail);
     if (!sent.claims) return;
@@ -40,6 +45,11 @@ frame to_frame(const groups_frame& sent) {
       to.setTerm(one.term);
       to.setCommit(one.commit);
       to.setSettled(one.is_settled);
+      to.setWeight(one.mobility.weight);
+      to.setLeadMayMove(one.mobility.lead_may_move);
+      to.setReplicasMayMove(one.mobility.replicas_may_move);
+      to.setChanging(one.mobility.is_changing);
+      to.setHandingOver(one.mobility.is_handing_over);
       to_wire(one.replicas, to.initReplicas(list_size(one.replicas)));
     }
   }));
@@ -53,6 +63,8 @@ result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
     made.condition = {root.getStoreBehind(), root.getStoreFull(), root.getLogShort(), root.getUnfit(),
                       root.getLeaving()};
     for (const auto one : root.getNotes()) made.notes.push_back(from_wire(one, sender, tail));
+    made.orders.asks_to_spread = root.getAsksToSpread();
+    for (const auto group : root.getPlaced()) made.orders.placed.push_back({group});
     if (!root.hasClaims()) return;
     made.claims.emplace();
     for (const auto one : root.getClaims())
@@ -60,7 +72,9 @@ result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
                               one.getTerm(),
                               one.getCommit(),
                               from_wire(one.getReplicas()),
-                              one.getSettled()});
+                              one.getSettled(),
+                              {one.getWeight(), one.getLeadMayMove(), one.getReplicasMayMove(),
+                               one.getChanging(), one.getHandingOver()}});
   };
   if (const auto read = read_tailed<wire::GroupsFrame>(octets_in(from), fill); !read) return read.error();
   return made;

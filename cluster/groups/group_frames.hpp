@@ -14,12 +14,27 @@ struct node_condition {
   friend bool operator==(const node_condition&, const node_condition&) = default;
 };
 
+// A leader says this of its group, so that all nodes plan alike. One of an older version lets nothing move.
+struct group_mobility {
+  std::uint32_t weight = 0;  // grows with its queues and its traffic
+  bool lead_may_move = false, replicas_may_move = false;
+  bool is_changing = false;  // a replica comes or goes
+  bool is_handing_over = false;
+};
+
+// An operator has given these orders at the sender. Each is told once.
+struct spread_orders {
+  bool asks_to_spread = false;
+  std::vector<group_id> placed{};  // the receiver gets these leads by hand
+};
+
 // A leader tells this to all members, also to those without a replica.
 struct leader_claim {
   group_id group{};
   std::uint64_t term = 0, commit = 0;
   replica_set replicas{};
   bool is_settled = false;  // these replicas are committed
+  group_mobility mobility{};
 };
 
 struct groups_frame {
@@ -28,6 +43,7 @@ struct groups_frame {
   std::vector<group_note> notes{};
   std::optional<std::vector<leader_claim>> claims{};  // the sender leads these groups, and no others
   bool misses_receiver = false;                       // the sender does not hear it
+  spread_orders orders{};
 };
 
 // A replica without content asks its leader for the next piece of a copy.

@@ -1,7 +1,5 @@
 #include "cluster/groups/group_leader.hpp"
 
-#include "cluster/groups/replica_plan.hpp"
-
 #include <tuple>
 
 namespace posthorn::cluster {
@@ -243,16 +241,30 @@ bool group_leader::could_lead(store_id other) const {
          !node_.nodes.condition_of(other).is_unfit;
 }
 
-store_id group_leader::best_successor() const {
+bool group_leader::is_heir(store_id other) const {
+  const auto& named = node_.heirs[group_.id];
+  return other != node_.nodes.self() && node_.nodes.is_fit(other) &&
+         (!named || std::find(named->begin(), named->end(), node_.nodes.number_of(other)) != named->end());
+}
+
+bool group_leader::has_heir() const {
+  const auto& all = raft_.replicas();
+  return std::any_of(all.begin(), all.end(),
+                     [this](const auto& one) { return one.votes && is_heir(one.store); });
+}
+
+store_id group_leader::best_successor(bool heirs_only) const {
   const auto rank = [this](store_id other) {
     const auto its = node_.nodes.condition_of(other);
-    return std::tuple{!its.is_leaving, !its.is_full(), raft_.match_of(other)};
+    return std::tuple{!its.is_leaving, !its.is_full(), !node_.nodes.standing_of(other).is_drained,
+                      raft_.match_of(other)};
   };
   store_id best{};
   const auto& all = raft_.replicas();
   for (std::size_t i = 0; i < all.size(); ++i) {
     // Groups begin at different voters, so that a node's leads are spread.
     const auto other = all[(i + group_.id.value) % all.size()].store;
+    if (heirs_only && !is_heir(other)) continue;
     if (could_lead(other) && (best == store_id{} || rank(other) > rank(best))) best = other;
   }
   return best;
@@ -298,18 +310,16 @@ void group_leader::pass_lead_on() {
 
 // --- replicas ---
 
-void group_leader::follow_roster() {
+bool group_leader::is_changing() const {
+  const auto& all = raft_.replicas();
+  return move_ || !raft_.are_replicas_committed() ||
+         std::any_of(all.begin(), all.end(),
+                     [this](const auto& one) { return !one.votes && !node_.nodes.is_standby(one.store); });
+}
+
+std::vector<planned_store> group_leader::planned_stores() const {
   const auto now = node_.nodes.awake_time();
   const auto& nodes = node_.nodes;
-  const auto own = nodes.condition_of(nodes.self());
-  if (now >= rests_until_ &&
-      (own.is_unfit || (own.is_full() && !nodes.condition_of(best_successor()).is_full())))
-    static_cast<void>(hand_over({}));
-  if (is_handing_over()) return;
-  // No entry may come between the pieces of a change.
-  is_plan_due_ = appended_size_ != 0;
-  if (is_plan_due_ || !raft_.can_change_replicas()) return;
-
   const auto& all = nodes.members();
   const auto is_preferred = [&nodes, &preferred = node_.preferred[group_.id]](store_id store) {
     return std::find(preferred.begin(), preferred.end(), nodes.number_of(store)) != preferred.end();
@@ -332,10 +342,44 @@ void group_leader::follow_roster() {
     if (!is_among(raft_.replicas(), store))
       stores.push_back({store, planned_store::role::none, stays(store), nodes.hears(store)});
   }
-  for (auto& one : stores) one.is_preferred = is_preferred(one.store);
+  for (auto& one : stores) {
+    one.is_preferred = is_preferred(one.store);
+    one.is_chosen = std::count(group_.chosen.begin(), group_.chosen.end(), nodes.name_of(one.store)) != 0;
+    one.leads = one.store == nodes.self();
+    one.zone = nodes.standing_of(one.store).zone;
+  }
   std::erase_if(stores, [&nodes](const planned_store& one) { return nodes.is_standby(one.store); });
-  auto next = with_standbys(next_replicas(std::move(stores), group_.size), raft_.replicas(), all);
-  if (!next) return;
+  return stores;
+}
+
+std::optional<replica_set> group_leader::plan_replicas() {
+  auto stores = planned_stores();
+  if (move_ && (!group_.chosen.empty() || !goes_on(*move_, stores))) move_.reset();
+  if (move_) return next_replicas_of_move(std::move(stores), *move_);
+  if (group_.chosen.empty()) return next_replicas(std::move(stores), group_.size);
+  return next_chosen_replicas(std::move(stores), group_.chosen.size());
+}
+
+void group_leader::follow_roster() {
+  const auto now = node_.nodes.awake_time();
+  const auto& nodes = node_.nodes;
+  const auto own = nodes.condition_of(nodes.self());
+  if (now >= rests_until_ &&
+      (own.is_unfit || (own.is_full() && !nodes.condition_of(best_successor()).is_full())))
+    static_cast<void>(hand_over({}));
+  if (is_handing_over()) return;
+  // No entry may come between the pieces of a change.
+  is_plan_due_ = appended_size_ != 0;
+  if (is_plan_due_ || !raft_.can_change_replicas()) return;
+
+  auto next = with_standbys(plan_replicas(), raft_.replicas(), nodes.members());
+  if (!next) {
+    // The replicas come first, since the heir may be one that is about to go, and would hand the lead back.
+    const bool gives_way = phase_ == phase::leading && nodes.standing_of(nodes.self()).is_drained;
+    const auto heir = gives_way ? best_successor(true) : store_id{};
+    if (heir != store_id{} && now >= rests_until_) static_cast<void>(hand_over(heir));
+    return;
+  }
   if (!votes_in(*next, nodes.self())) {
     if (now >= rests_until_) static_cast<void>(hand_over({}));
     return;

@@ -8,6 +8,7 @@
 
 #include "cluster/groups/change_joiner.hpp"
 #include "cluster/groups/copy_source.hpp"
+#include "cluster/groups/replica_plan.hpp"
 
 namespace posthorn::cluster {
 
@@ -37,6 +38,11 @@ public:
   // Begins a hand-over to that voter, or with 0 to the best one, or says why not.
   result<void> hand_over(store_id to);
   [[nodiscard]] bool is_handing_over() const noexcept { return successor_ != store_id{}; }
+  // A voter would take the lead if this node were drained.
+  [[nodiscard]] bool has_heir() const;
+  // The second gets a copy and a vote, and then the first gives its replica up. It is given up if the second fails.
+  void move_replica(store_id from, store_id to) { move_ = {from, to}; }
+  [[nodiscard]] bool is_changing() const;
 
   [[nodiscard]] bool is_current() const noexcept { return raft_.leads() && raft_.term() == term_; }
   [[nodiscard]] bool can_submit() const;
@@ -65,7 +71,10 @@ private:
   [[nodiscard]] bool has_log_room() const;
   [[nodiscard]] bool takes_entries(store_id other) const;
   [[nodiscard]] bool could_lead(store_id other) const;
-  [[nodiscard]] store_id best_successor() const;
+  [[nodiscard]] bool is_heir(store_id other) const;
+  [[nodiscard]] store_id best_successor(bool heirs_only = false) const;
+  [[nodiscard]] std::vector<planned_store> planned_stores() const;
+  [[nodiscard]] std::optional<replica_set> plan_replicas();
 
   group_context& node_;
   const group_definition& group_;
@@ -84,6 +93,7 @@ private:
   std::size_t trailing_max_;
 
   std::map<store_id, follower> followers_;
+  std::optional<replica_move> move_;
   store_id successor_{};
   time give_up_at_{0}, rests_until_{0};
 };

@@ -1,6 +1,7 @@
 #include "cluster/groups/group_parts.hpp"
 
 #include "cluster/groups/group_replica.hpp"
+#include "cluster/groups/spreading.hpp"
 
 #include <mutex>
 #include <set>
@@ -66,6 +67,7 @@ public:
       wake_all();
     });
     start_defined();
+    if (!groups_.empty()) spreading_.on_change();
   }
 
   void define(std::vector<group_definition> all) override {
@@ -110,6 +112,27 @@ public:
 
   void prefer(group_id group, std::vector<node_number> nodes) override {
     node_.preferred[group] = std::move(nodes);
+  }
+
+  void name_heirs(group_id group, std::optional<std::vector<node_number>> nodes) override {
+    node_.heirs[group] = std::move(nodes);
+  }
+
+  void set_standings(std::map<node_number, node_standing> all) override {
+    node_.nodes.set_standings(std::move(all));
+    wake_all();
+  }
+
+  void spread() override {
+    node_.nodes.ask_all_to_spread();
+    spreading_.on_asked();
+    publish();
+  }
+
+  void place(group_id group, node_number at) override {
+    if (node_.nodes.store_of(at) == node_.nodes.self()) return spreading_.on_placed(group);
+    node_.nodes.tell_placed(at, group);
+    node_.has_news = true;
   }
 
   void hand_over(group_id group, std::optional<node_number> to, group_context::outcome done) override {
@@ -312,6 +335,8 @@ private:
     auto read = read_groups_frame(what, store);
     if (!read) return node_.network.drop(from, read.error().text);
     if (node_.nodes.on_frame(from, *read)) wake_all();
+    if (read->orders.asks_to_spread) spreading_.on_asked();
+    for (const auto group : read->orders.placed) spreading_.on_placed(group);
     for (auto& [id, note] : read->notes) {
       if (auto* one = find(id)) {
         const auto before = one->leader();
@@ -359,6 +384,7 @@ private:
       one.on_tick(std::max(limit / groups_.size(), limit - std::min(limit, trailing - one.trailing_size())));
       woken_.insert(id);
     }
+    spreading_.on_tick();
     node_.has_news = true;
     run_round();
   }
@@ -439,7 +465,7 @@ private:
     if (!std::exchange(node_.has_news, false) && !has_changed) return node_.nodes.flush();
     std::vector<leader_claim> claims;
     for (const auto& [id, one] : groups_) {
-      if (one.leading() != nullptr) claims.push_back(one.claim());
+      if (one.leading() != nullptr) claims.emplace_back(one.claim()).mobility = spreading_.mobility_of(one);
     }
     node_.nodes.flush(std::move(claims));
     publish();
@@ -460,7 +486,7 @@ private:
   void publish() {
     std::vector<group_figures> all;
     for (const auto& [id, one] : groups_) {
-      if (defined_.contains(id)) all.push_back(one.figures());
+      if (defined_.contains(id)) all.emplace_back(one.figures()).is_spreading = spreading_.is_due(id);
     }
     const std::lock_guard lock{figures_mutex_};
     figures_.swap(all);
@@ -469,6 +495,7 @@ private:
   group_context node_;
   std::map<group_id, group_definition> defined_;
   std::map<group_id, group_replica> groups_;  // none is ever removed
+  spreading spreading_{node_, groups_};
   std::set<group_id> begun_, woken_;
   std::map<group_id, raft_note> early_asks_;
   std::map<store_id, std::vector<leader_claim>> last_claims_;  // of the nodes that are heard

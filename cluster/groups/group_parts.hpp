@@ -14,6 +14,8 @@ struct group_settings {
   // Tests show with these that their checkers can fail: forget_vote, count_before_write, elect_short_log, membership_hole,
   // wiped_voter (each start loses the groups' logs and content, and keeps the id), no_lease_wait.
   std::string defect{};
+  // Leads and replicas are spread when the members have not changed for so long. Nothing: only when an operator asks.
+  std::optional<std::chrono::milliseconds> spread_after{};
 };
 
 struct group_parts {
@@ -30,6 +32,7 @@ struct group_parts {
   group_settings settings{};
   // While it says no, the node fetches no copy of that group.
   std::function<bool(group_id)> may_take_copy{};
+  std::function<std::size_t(group_id)> queue_count{};
 };
 
 // It listens to the links, so it is called before their thread starts or on it, and before they serve. The groups are

@@ -6,6 +6,8 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::seconds hand_over_time_max{4};
+// A drained node stands for election so much later, by when another voter has won if one can.
+constexpr std::chrono::milliseconds drained_reluctance{100};
 
 consensus_settings raft_settings_of(const group_context& node) {
   return {.heartbeat = group_tick,
@@ -164,7 +166,7 @@ void group_replica::send() {
 }
 
 void group_replica::work() {
-  if (!raft_.leads()) raft_.on_time(node_.nodes.awake_time());
+  if (const auto now = node_.nodes.awake_time(); !raft_.leads() && now >= stands_at()) raft_.on_time(now);
   follow_role();
   if (copy_) work_on_copy();
   if (!copy_) carry_out();
@@ -198,6 +200,7 @@ void group_replica::carry_out() {
     if (raft_.size_between(begin, joined_) > node_.settings.in_flight_size_max) return node_.wake(group_.id);
     const auto entry = raft_.entry(++joined_);
     auto change = joiner_.add(entry, leader_ ? leader_->take_spread(joined_) : nullptr);
+    carried_size_ += entry->data.size();
     if (entry->rest != 0) continue;
     carried_ = joined_;
     node_.store.carry_out(group_.id, carried_, std::move(change));
@@ -231,10 +234,17 @@ void group_replica::answer_hand_overs() {
 
 // --- questions ---
 
+group_replica::time group_replica::stands_at() const {
+  const auto due = raft_.deadline();
+  const bool holds_back =
+      node_.nodes.standing_of(node_.nodes.self()).is_drained && due < time::max() - drained_reluctance;
+  return holds_back ? due + drained_reluctance : due;
+}
+
 group_replica::time group_replica::deadline() const {
   const bool would_stand =
       !raft_.leads() && raft_.may_stand() && votes_in(raft_.replicas(), node_.nodes.self());
-  return would_stand ? raft_.deadline() : time::max();
+  return would_stand ? stands_at() : time::max();
 }
 
 store_id group_replica::leader() const noexcept {
@@ -261,6 +271,7 @@ group_figures group_replica::figures() const {
                      std::max(raft_.commit_index(), claim_.commit),
                      copy_ ? 0 : raft_.snapshot().index,
                      {}};
+  made.has_heir = leading() != nullptr && leader_->has_heir();
   for (const auto& [store, votes] : claim_.replicas) {
     const auto number = node_.nodes.number_of(store);
     if (!number || node_.nodes.is_standby(store)) continue;

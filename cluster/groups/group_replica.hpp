@@ -43,6 +43,9 @@ public:
     return leader_ && leader_->is_current() ? leader_.get() : nullptr;
   }
   [[nodiscard]] const consensus& raft() const noexcept { return raft_; }
+  [[nodiscard]] const group_definition& definition() const noexcept { return group_; }
+  // The changes that it has carried out since the node's start have this size together.
+  [[nodiscard]] std::uint64_t carried_size() const noexcept { return carried_size_; }
   // The replica wants a turn then, by the clock of `awake_time`.
   [[nodiscard]] time deadline() const;
   [[nodiscard]] bool is_handing_over() const noexcept { return !hand_overs_.empty(); }
@@ -68,6 +71,7 @@ private:
   void carry_out();
   void compact();
   void answer_hand_overs();
+  [[nodiscard]] time stands_at() const;
 
   group_context& node_;
   group_definition group_;
@@ -77,6 +81,7 @@ private:
 
   // The joiner has the entries up to the first, and the store those up to the second.
   std::uint64_t joined_ = 0, carried_ = 0;
+  std::uint64_t carried_size_ = 0;
   change_joiner joiner_;
   std::uint64_t needed_from_ = 0;
   std::size_t trailing_max_;

@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,6 +33,8 @@ struct group_figures {
   std::optional<node_number> leader;
   std::uint64_t term = 0, committed = 0, stored = 0;
   std::vector<replica_figures> replicas;  // standbys are left out
+  bool has_heir = false;                  // this node leads, and another could take over if it were drained
+  bool is_spreading = false;              // its lead or replicas may yet move
 };
 
 // How far this node is in a group's log.
@@ -93,6 +96,14 @@ public:
   // These nodes can run the group's durable actors. While this one leads, they get votes even if they keep no queues, or make
   // four voters of three.
   virtual void prefer(group_id group, std::vector<node_number> nodes) = 0;
+  // Only these nodes run all of the group's durable actors that this one does, so a drain hands over to no other.
+  virtual void name_heirs(group_id group, std::optional<std::vector<node_number>> nodes) = 0;
+  // A drained node hands over what it leads, and lets the others win elections. This node is among `all`.
+  virtual void set_standings(std::map<node_number, node_standing> all) = 0;
+  // All nodes begin to spread leads and replicas. The figures say so when this returns.
+  virtual void spread() = 0;
+  // An operator wants the lead there, so that no spreading takes it away. It comes before the hand-over.
+  virtual void place(group_id group, node_number at) = 0;
   // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not. Only the leader can.
   virtual void hand_over(group_id group, std::optional<node_number> to,
                          std::function<void(const result<void>&)> done) = 0;

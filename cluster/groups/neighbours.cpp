@@ -40,6 +40,24 @@ const neighbours::neighbour* neighbours::find(store_id store) const {
   return found != up_.end() ? &found->second : nullptr;
 }
 
+std::string neighbours::name_of(store_id store) const {
+  const auto number = number_of(store);
+  return number ? roster_->find(*number)->name : std::string{};
+}
+
+const node_standing& neighbours::standing_of(store_id store) const {
+  static const node_standing untold;
+  const auto number = number_of(store);
+  const auto found = number ? standings_.find(*number) : standings_.end();
+  return found != standings_.end() ? found->second : untold;
+}
+
+bool neighbours::is_fit(store_id store) const {
+  const auto its = condition_of(store);
+  return reaches(store) && !its.is_full() && !its.is_unfit && !its.is_leaving &&
+         !standing_of(store).is_drained;
+}
+
 void neighbours::on_up(node_number node) {
   up_[node] = {awake_time()};
   met_.insert(node);
@@ -112,12 +130,21 @@ void neighbours::add(group_note sent) {
   if (number && up_.contains(*number)) up_[*number].waiting.push_back(std::move(sent));
 }
 
+void neighbours::ask_all_to_spread() {
+  for (auto& [number, one] : up_) one.orders = {.asks_to_spread = true};
+}
+
+void neighbours::tell_placed(node_number node, group_id group) {
+  if (const auto found = up_.find(node); found != up_.end()) found->second.orders.placed.push_back(group);
+}
+
 void neighbours::flush(const std::optional<std::vector<leader_claim>>& claims) {
   for (auto& [number, one] : up_) {
     if (one.waiting.empty() && !claims) continue;
     const auto now = static_cast<std::uint64_t>(network_.now().count());
     network_.send(number, topic::groups,
-                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost}));
+                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost,
+                                        std::exchange(one.orders, {})}));
   }
 }
 

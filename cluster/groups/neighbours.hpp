@@ -33,6 +33,12 @@ public:
   [[nodiscard]] store_id store_of(node_number number) const noexcept;
   [[nodiscard]] bool is_standby(store_id store) const noexcept;
 
+  [[nodiscard]] std::string name_of(store_id store) const;
+  void set_standings(std::map<node_number, node_standing> all) { standings_ = std::move(all); }
+  [[nodiscard]] const node_standing& standing_of(store_id store) const;
+  // The node may be given work: it is reached, has room, and neither stops nor leaves nor is drained.
+  [[nodiscard]] bool is_fit(store_id store) const;
+
   void on_up(node_number node);
   void on_down(node_number node) { up_.erase(node); }
   // Returns whether the node is heard anew, or its condition has changed.
@@ -54,6 +60,9 @@ public:
   bool set_condition(node_condition own) { return std::exchange(own_, own) != own; }
 
   void add(group_note sent);
+  // These two go with the next claims.
+  void ask_all_to_spread();
+  void tell_placed(node_number node, group_id group);
   // Sends one frame to each node for which notes wait; with claims, to all.
   void flush(const std::optional<std::vector<leader_claim>>& claims = std::nullopt);
   void send(store_id to, const copy_frame& what);
@@ -65,6 +74,7 @@ private:
     std::uint64_t last_sent_at = 0;
     node_condition condition{};
     std::vector<group_note> waiting{};
+    spread_orders orders{};
   };
   [[nodiscard]] const neighbour* find(store_id store) const;
 
@@ -74,6 +84,7 @@ private:
   std::map<node_number, neighbour> up_;
   std::set<node_number> met_;  // these have come up since `back_at_`
   node_condition own_;
+  std::map<node_number, node_standing> standings_;
   time looked_at_{0}, awake_{0}, back_at_{0};
 };
 

@@ -16,10 +16,24 @@ struct planned_store {
   bool answers = true;
   bool has_caught_up = false;
   bool is_preferred =
-      false;  // a group of size 0 takes an even number of voters, from four on, so that it votes
+      false;               // a group of size 0 takes an even number of voters, from four on, so that it votes
+  bool is_chosen = false;  // an operator wants a replica there
+  bool leads = false;
+  std::string zone{};
 };
 
-// New replicas are chosen in the order of `stores`. A step that lacks the leader needs a hand-over first.
+struct replica_move {
+  store_id from{}, to{};
+};
+
+// New replicas are chosen from the zones that have the fewest, and then in the order of `stores`. A step that lacks the leader needs a hand-over first.
 [[nodiscard]] std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size);
+// An operator has chosen so many nodes, which may be an even number. Others stand in for those that do not stay.
+[[nodiscard]] std::optional<replica_set> next_chosen_replicas(std::vector<planned_store> stores,
+                                                              std::size_t count);
+// False: the move is over, or has to be given up because a node that it needs has failed.
+[[nodiscard]] bool goes_on(const replica_move& move, const std::vector<planned_store>& stores);
+[[nodiscard]] std::optional<replica_set> next_replicas_of_move(std::vector<planned_store> stores,
+                                                               const replica_move& move);
 
 }  // namespace posthorn::cluster

@@ -125,6 +125,10 @@ public:
   [[nodiscard]] const schema_image& image() const noexcept { return image_; }
   [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
   [[nodiscard]] std::size_t queue_count(node_number home) const;
+  [[nodiscard]] std::size_t queue_count(group_id group) const;
+  // Gives the change that lets the groups have their replicas on these nodes, or with no names wherever the cluster likes.
+  [[nodiscard]] access_change choice_of_replicas(
+      const std::map<group_id, std::vector<std::string>>& chosen) const;
   // Gives those ids of queues and exchanges that were given out, and are in no topology and in no open recovery.
   [[nodiscard]] std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const;
   // Says whether a `replication_change` of this node would change anything. It looks at every queue.

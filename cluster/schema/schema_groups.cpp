@@ -78,7 +78,8 @@ bool schema::seems_to_work(const group_record& group, const std::vector<node_num
 group_id schema::group_for(node_number home, unsigned size, const placement& by, schema_effects& out) {
   auto groups = access_.groups();
   std::erase_if(groups, [&](const auto& one) {
-    return one->home != home || one->size != size || one->adopts || !one->kinds.empty();
+    return one->home != home || one->size != size || one->adopts || !one->kinds.empty() ||
+           !one->chosen.empty();
   });
   const auto rank = [&](const auto& one) {
     return std::pair{!seems_to_work(*one, by.homes), group_loads_[one->id]};
@@ -159,6 +160,26 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
   }
   if (auto kinds = access_.kinds_without_group(from); !kinds.empty())
     adopting_group(on_all_nodes, std::move(kinds));
+}
+
+// --- replicas that an operator chooses ---------------------------------------------------------------------------
+
+std::size_t schema::queue_count(group_id group) const {
+  const auto found = group_loads_.find(group);
+  return found == group_loads_.end() ? 0 : found->second;
+}
+
+access_change schema::choice_of_replicas(const std::map<group_id, std::vector<std::string>>& chosen) const {
+  access_change out{{}, image_.access_version};
+  for (const auto& known : access_.groups()) {
+    const auto found = chosen.find(known->id);
+    if (found == chosen.end()) continue;
+    auto group = *known;
+    group.chosen = found->second;
+    if (!group.chosen.empty()) group.is_only_at_home = false;
+    out.records.push_back({group.name(), group.text()});
+  }
+  return out;
 }
 
 // --- members come and go ----------------------------------------------------------------------------------------

@@ -32,12 +32,17 @@ constexpr milliseconds error_delay{200};
 constexpr std::uint16_t replicating_protocol = 2;
 // They know recoveries from this one on.
 constexpr std::uint16_t recovering_protocol = 3;
+// From this one on, they keep and heed the replicas that an operator has chosen.
+constexpr std::uint16_t choosing_protocol = 3;
+// Such a choice is proposed so often, if other changes of the records come between.
+constexpr unsigned choice_attempts_max = 10;
 
 std::vector<group_definition> groups_in(const access_registry& access) {
   std::vector<group_definition> out;
   for (const auto& one : access.groups()) {
     out.push_back({one->id, one->home, one->size, {}, one->adopts});
     out.back().is_filled = !one->fills.empty();
+    out.back().chosen = one->chosen;
     for (const auto store : one->founders) out.back().founders.push_back({store});
   }
   return out;
@@ -139,6 +144,19 @@ public:
                               [](const auto& one) { return one.has_changed; }));
            }});
   }
+  void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
+  void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
+                       std::function<void(const result<void>&)> done) override {
+    const auto all = group_->members();
+    for (const auto& one : all->members) {
+      if (one.protocol < choosing_protocol)
+        return done(
+            refused("replicas are chosen by hand only when all members run this version: upgrade node " +
+                    quoted_name(one.name)));
+    }
+    propose_choice(chosen, done, choice_attempts_max);
+  }
+  std::size_t queue_count(group_id group) const override { return truth_.queue_count(group); }
   bool have_others_followed(std::uint64_t index, milliseconds waited) override {
     return others_.end_wait(index, waited);
   }
@@ -362,14 +380,29 @@ private:
 
   // --- proposing ---
 
-  // Gives the members that keep queues and are up, or all that keep queues if none is.
+  void propose_choice(const std::map<group_id, std::vector<std::string>>& chosen,
+                      const std::function<void(const result<void>&)>& done, unsigned attempts) {
+    enter({open_change::held{truth_.choice_of_replicas(chosen)},
+           {},
+           [this, chosen, done, attempts](const auto& outcomes) {
+             if (!outcomes) return done(outcomes.error());
+             if (outcomes->front().has_changed) return done({});
+             if (attempts == 1) return done(overloaded("other changes have come between: ask again"));
+             propose_choice(chosen, done, attempts - 1);
+           }});
+  }
+
+  // Gives the members that keep queues and are up, without the drained ones if that leaves any. If none is up, it gives all.
   [[nodiscard]] std::vector<node_number> homes() const {
     const auto self = group_->members()->self;
     std::vector<node_number> up, down;
     for (const auto& [number, one] : truth_.image().members) {
       if (one.keeps_queues) (number == self || network_.is_up(number) ? up : down).push_back(number);
     }
-    return up.empty() ? down : up;
+    auto fit = up;
+    std::erase_if(fit,
+                  [this](node_number one) { return std::count(drained_.begin(), drained_.end(), one) != 0; });
+    return !fit.empty() ? fit : !up.empty() ? up : down;
   }
 
   // Each node asks for the adoption of its own mailboxes, so that none gets a group whose only founder is away.
@@ -442,6 +475,7 @@ private:
   logger log_;
   const unsigned groups_per_node_;
   std::function<bool(node_number)> is_heard_;
+  std::vector<node_number> drained_;
   schema_group* group_ = nullptr;
   broker* broker_ = nullptr;  // null before `attach` and after `detach`
   std::function<void()> on_current_;

@@ -9,7 +9,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 namespace posthorn {
@@ -48,6 +50,12 @@ public:
   virtual void let_groups_move(std::function<void(const result<void>&)> done) = 0;
   // `done` hears whether the step has changed anything. `refused`: a member is too old for it.
   virtual void recover(recovery_change step, std::function<void(const result<bool>&)> done) = 0;
+  // These nodes are home to no new queue while another can be.
+  virtual void avoid(std::vector<node_number> drained) = 0;
+  // The groups are to have their replicas on the nodes with these names; with none, wherever the cluster likes.
+  virtual void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
+                               std::function<void(const result<void>&)> done) = 0;
+  [[nodiscard]] virtual std::size_t queue_count(group_id group) const = 0;
   // The ids belong to queues or exchanges, never to actors. Gives those that are certainly deleted; it looks at every queue.
   [[nodiscard]] virtual std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const = 0;
   // Says whether the other running nodes have followed up to this index, or are not worth more than has been `waited`.

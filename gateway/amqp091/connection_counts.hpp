@@ -37,6 +37,21 @@ public:
     elsewhere_ = std::move(now);
   }
 
+  // New clients are sent to other nodes with these words, until they are taken back by an empty text.
+  void turn_away_while_drained(std::string reason) {
+    const std::lock_guard guard{mutex_};
+    drained_ = std::move(reason);
+  }
+  void turn_away_while_busy(std::string reason) {
+    const std::lock_guard guard{mutex_};
+    busy_ = std::move(reason);
+  }
+  // Empty: new clients are welcome.
+  [[nodiscard]] std::string reason_to_turn_away() {
+    const std::lock_guard guard{mutex_};
+    return drained_.empty() ? busy_ : drained_;
+  }
+
   // Counts a connection that opens a virtual host, or says why it may not [amqp 70].
   std::optional<refusal> enter(std::string_view vhost, const vhost_limits& of_vhost, const user& who) {
     const std::lock_guard guard{mutex_};
@@ -89,6 +104,7 @@ private:
   std::mutex mutex_;  // guards all
   counts vhosts_, connections_, channels_;
   all_counts elsewhere_;
+  std::string drained_, busy_;
 };
 
 }  // namespace posthorn::amqp091

@@ -220,6 +220,10 @@ void handshake::on(const method::connection_open& m) {
   if (!vhost || !entry || entry->closing) return refuse_with(no_vhost(name));
   client_permissions permissions{*access, terms_.user, name};
   if (!permissions.may_open()) return refuse_with(vhost_refused(name, terms_.user));
+  if (const auto elsewhere = server.counts.reason_to_turn_away(); !elsewhere.empty()) {
+    connection_.refuse(reply_code::connection_forced, elsewhere, about);
+    return;
+  }
   if (const auto full = server.counts.enter(name, entry->what.limits, *permissions.who())) {
     return refuse_with(*full);
   }

@@ -25,6 +25,8 @@ public:
   }
   // Closes one of its own, and tells it why; one that is gone is none of our business.
   virtual void close_client(std::uint64_t id, const std::string& reason) = 0;
+  // New clients are closed with these words, until they are taken back by an empty text.
+  virtual void turn_away(const std::string& /*reason*/) {}
 };
 
 }  // namespace posthorn::http

@@ -60,6 +60,8 @@ struct member_summary {
   std::shared_ptr<const member_report> report{};  // null: it has not answered the last survey
   bool is_standby = false;
   lag_summary lag{};  // only a standby has one
+  bool is_drained = false;
+  std::string zone{};
 };
 
 struct cluster_summary {
@@ -70,6 +72,7 @@ struct cluster_summary {
   std::vector<group_summary> groups{};
   // Nobody asks these or counts on them, so a standby is among `members` only in its own summary.
   std::vector<member_summary> standbys{};
+  bool is_spreading = false;  // leads or replicas may yet move
 
   // Null: no member has this name.
   [[nodiscard]] const member_summary* find(std::string_view name) const {
@@ -104,6 +107,16 @@ struct cluster_summary {
   }
 };
 
+// Says whether this node should be given clients and work, and how much of it is left.
+struct service_summary {
+  bool is_drained = false, has_majority = true;
+  bool is_busy = false;                              // it sends new clients to a node that has far fewer
+  std::uint64_t lead_count = 0, heirless_count = 0;  // no other node could take so many of its leads
+};
+
+// Has the names of the nodes that are to have each group's replicas. With none, the cluster decides.
+using replica_choices = std::map<group_id, std::vector<std::string>>;
+
 // A call of a user who has logged in at another node.
 struct passed_call {
   std::string user;
@@ -117,6 +130,10 @@ public:
   static constexpr std::chrono::milliseconds list_time{2000}, order_time{25'000};
 
   virtual ~cluster_view() = default;
+
+  // These two also work on a node alone. A drain lasts until the node starts anew.
+  virtual void drain(bool is_drained) = 0;
+  [[nodiscard]] virtual service_summary own_service() const = 0;
 
   // False: the node is alone, or still starts. Nothing below is called then.
   [[nodiscard]] virtual bool is_member() const noexcept = 0;
@@ -144,6 +161,10 @@ public:
                               responder answer) = 0;
   // This node leads the group. `done` is called when the other one does.
   virtual void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) = 0;
+  // `done` is called when the summary says that the groups are being spread.
+  virtual void spread(std::function<void(const result<void>&)> done) = 0;
+  // `done` is called when the schema has the choices. The replicas follow.
+  virtual void choose_replicas(replica_choices chosen, std::function<void(const result<void>&)> done) = 0;
 };
 
 // Gives the cluster, or null while the node belongs to none.

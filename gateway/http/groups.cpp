@@ -148,7 +148,11 @@ void transfer_lead(const call& asked, const responder& answer) {
   const auto* const to = now.find(*name);
   if (to == nullptr) return answer(error_response(400, no_such_node(asked, *name)));
   const auto which = "group " + std::to_string(group->id.value);
-  if (group->leader == to->number) return answer(done());
+  // The leader itself goes on, since it has to know that its lead is wanted there.
+  if (group->leader == to->number && !to->is_self) return answer(done());
+  if (to->is_drained && group->leader != to->number)
+    return answer(
+        error_response(409, in_quotes(*name) + " is being drained: `posthorn cluster resume` ends that"));
   if (group->leader != cluster->self())
     return answer(error_response(503, which + " has no leader just now: ask again in a moment"));
   if (!group->has_voter(to->number)) {
@@ -157,7 +161,7 @@ void transfer_lead(const call& asked, const responder& answer) {
   }
   cluster->hand_over(group->id, to->number, [answer](const result<void>& outcome) {
     if (outcome) return answer(done());
-    answer(error_response(outcome.error().code == errc::refused ? 409 : 503, outcome.error().text));
+    answer(refusal_by_cluster(outcome.error()));
   });
 }
 

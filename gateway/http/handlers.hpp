@@ -33,8 +33,15 @@ response forget_login_attempts(const call& asked);
 
 // replicas.cpp
 response show_replicas(const call& asked);
-response change_replicas(const call& asked);
-response rebalance_queues(const call& asked);
+void change_replicas(const call& asked, const responder& answer);
+
+// care.cpp
+response show_drain(const call& asked);
+response drain_node(const call& asked);
+response resume_node(const call& asked);
+void rebalance_queues(const call& asked, const responder& answer);
+response check_in_service(const call& asked);
+response check_ready(const call& asked);
 
 // groups.cpp
 void transfer_lead(const call& asked, const responder& answer);

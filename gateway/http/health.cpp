@@ -5,7 +5,7 @@
 //   GET /api/health/history?from=MS   the node's figures of the last 24 hours
 //   GET /metrics   Prometheus text; /metrics/per-object and /metrics/detailed?family=… have series for each queue
 //   GET /api/health/checks/alarms, …/local-alarms   as RabbitMQ: 200, or 503 with the alarms that are raised
-//   GET /api/health/checks/is-in-service and alike, /api/aliveness-test/VHOST, /api/healthchecks/node   200, or 503 with the reason
+//   GET /api/health/checks/metadata-store/initialized and alike, /api/aliveness-test/VHOST, /api/healthchecks/node   200, or 503 with the reason
 #include "access/pattern.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"

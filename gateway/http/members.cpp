@@ -2,6 +2,7 @@
 //   DELETE /api/cluster/nodes/NAME?force=true  forgets a node that is gone for good
 #include "gateway/http/members.hpp"
 
+#include "access/group_record.hpp"
 #include "gateway/http/groups.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
@@ -52,6 +53,8 @@ json::object member_as_json(const member_summary& one, std::uint64_t queues) {
   out["votes"] = one.votes;
   out["keeps_queues"] = one.keeps_queues;
   out["running"] = one.is_running;
+  out["being_drained"] = one.is_drained;
+  out["zone"] = one.zone.empty() ? json::value(nullptr) : json::value(text_of(one.zone));
   out["answers"] = one.report != nullptr;
   out["down_since"] = one.down_since == 0 ? json::value(nullptr) : json::value(one.down_since);
   out["alarms"] = list_of(one.alarms);
@@ -82,6 +85,8 @@ cluster_summary summary_of_node_alone(const call& asked) {
   cluster_summary out;
   out.members.push_back(
       {.name = report->totals.name, .votes = true, .is_self = true, .is_running = true, .report = report});
+  out.members.back().is_drained =
+      asked.node.cluster != nullptr && asked.node.cluster->own_service().is_drained;
   return out;
 }
 
@@ -145,6 +150,10 @@ std::string no_such_node(const call& asked, const std::string& name) {
   return "there is no node '" + name + "': this one is '" + asked.node.broker.node_name() + "'" + others;
 }
 
+response refusal_by_cluster(const error& why) {
+  return error_response(why.code == errc::refused ? 409 : 503, why.text);
+}
+
 std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
   std::vector<problem_summary> out;
   if (const auto spare = cluster.spare_voters(); spare < 0) {
@@ -203,10 +212,17 @@ response show_cluster(const call& asked) {
   out["term"] = now.term;
   out["majority"] = now.spare_voters() >= 0;
   out["unreplicated_queues"] = unreplicated;
+  out["spreading"] = now.is_spreading;
   auto& nodes = out["nodes"].emplace_array();
   for (const auto& one : now.members) nodes.push_back(member_as_json(one, queues[one.number]));
   auto& groups = out["groups"].emplace_array();
-  for (const auto& group : now.groups) groups.push_back(group_as_json(group, now, replicated[group.id]));
+  replica_choices chosen;
+  for (const auto& group : asked.access->groups()) chosen[group->id] = group->chosen;
+  for (const auto& group : now.groups) {
+    auto shown = group_as_json(group, now, replicated[group.id]);
+    shown["chosen"] = list_of(chosen[group.id]);
+    groups.push_back(std::move(shown));
+  }
   return json_response(out);
 }
 
@@ -228,7 +244,7 @@ void forget_node(const call& asked, const responder& answer) {
     return answer(std::move(*no));
   cluster->forget(who->number, [answer](const result<void>& outcome) {
     if (outcome) return answer(done());
-    answer(error_response(outcome.error().code == errc::refused ? 409 : 503, outcome.error().text));
+    answer(refusal_by_cluster(outcome.error()));
   });
 }
 

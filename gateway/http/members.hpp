@@ -17,6 +17,8 @@ namespace posthorn::http {
 [[nodiscard]] std::string cluster_name_of(const call& asked);
 // Says that no node has this name, and which names there are.
 [[nodiscard]] std::string no_such_node(const call& asked, const std::string& name);
+// Says why the cluster has not done an order: 409 if it never will, and else 503.
+[[nodiscard]] response refusal_by_cluster(const error& why);
 // Lists a lost majority, the nodes that are down, and the alarms of other nodes.
 [[nodiscard]] std::vector<problem_summary> problems_of(const cluster_summary& cluster);
 

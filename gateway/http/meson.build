@@ -17,6 +17,7 @@ http = static_library('http',
   'limits.cpp', 'logins.cpp', 'mail.cpp', 'message_filter.cpp', 'messages.cpp', 'overview.cpp', 'parameters.cpp', 'permissions.cpp', 'policies.cpp', 'queues.cpp', 'replicas.cpp', 'users.cpp', 'vhosts.cpp',
   'client_totals.cpp', 'durable.cpp', 'given_values.cpp', 'streams.cpp', 'trace.cpp',
   'errand.cpp', 'json_edit.cpp', 'move_request.cpp', 'moves.cpp',
+  'care.cpp',
   'cluster_checks.cpp', 'groups.cpp', 'members.cpp', 'placement.cpp',
   include_directories: root_inc, cpp_args: version_args, link_with: http_live_socket,
   dependencies: [dashboard_assets_dep, access_dep, mailbox_dep, net_dep, boost_dep, threads_dep], cpp_pch: '../' + json_pch)

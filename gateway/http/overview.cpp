@@ -134,7 +134,7 @@ json::object member_of_cluster(const call& asked, const node_summary& node) {
   out["name"] = text_of(node.name);
   out["type"] = "disc";
   out["running"] = true;
-  out["being_drained"] = false;
+  out["being_drained"] = asked.node.cluster != nullptr && asked.node.cluster->own_service().is_drained;
   out["partitions"] = json::array{};
   out["cluster_links"] = cluster_links_of(asked);
   add_versions(out);

@@ -122,7 +122,7 @@ json::object silent_node_as_json(const member_summary& one) {
   out["name"] = text_of(one.name);
   out["type"] = "disc";
   out["running"] = false;
-  out["being_drained"] = false;
+  out["being_drained"] = one.is_drained;
   out["cluster_links"] = json::array{};
   return out;
 }

@@ -35,6 +35,10 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
   out.gauge("posthorn_cluster_members", "Nodes that belong to the cluster.", cluster.members.size());
   out.begin("posthorn_cluster_member_up", "gauge", "1 while this node reaches the member.");
   for (const auto& one : cluster.members) out.add(one.is_running ? 1 : 0, {{"member", one.name}});
+  out.begin("posthorn_cluster_member_drained", "gauge", "1 while the member is being drained.");
+  for (const auto& one : cluster.members) out.add(one.is_drained ? 1 : 0, {{"member", one.name}});
+  out.gauge("posthorn_cluster_spreading", "1 while leads or replicas may yet move to other nodes.",
+            cluster.is_spreading ? 1 : 0);
   out.gauge("posthorn_cluster_majority", "1 while this node reaches a majority of the voters.",
             cluster.spare_voters() >= 0 ? 1 : 0);
   out.gauge("posthorn_cluster_leader", "1 on the node that leads the schema.",

@@ -11,6 +11,9 @@ struct PeerStatus {  # topic status: to every node when it comes up, and after e
   vhosts @2 :List(Count);       # connections of each virtual host
   connections @3 :List(Count);  # connections of each user
   channels @4 :List(Count);     # channels of each user
+  drained @5 :Bool;
+  zone @6 :Data;
+  takesClients @7 :Bool;  # it has an AMQP door and a majority, and is not drained
 
   struct Count {
     name @0 :Data;

@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/node_events.hpp"
+#include "cluster/groups/journal_groups.hpp"
 #include "gateway/peers/group_summaries.hpp"
 #include "gateway/peers/wire_values.hpp"
 
@@ -35,6 +36,16 @@ void add_counts(named_counts& to, const named_counts& more) {
   for (const auto& [name, count] : more) to[name] += count;
 }
 
+// A node compares the fewest connections that it had in so many ticks with what another has said. That is newer, so two nodes
+// never send clients to each other.
+constexpr std::size_t busy_tick_count = 6;
+
+std::uint64_t sum_of_counts(const named_counts& counts) {
+  std::uint64_t sum = 0;
+  for (const auto& [name, count] : counts) sum += count;
+  return sum;
+}
+
 // A group that has lost its majority for good stays in the schema. Once its queues are deleted, it is nobody's problem.
 void leave_out_abandoned(std::vector<http::group_summary>& groups, const broker& running) {
   std::set<group_id> abandoned;
@@ -59,7 +70,9 @@ http::cluster_summary member_watch::summary() const {
   id << std::hex << std::setw(16) << std::setfill('0') << roster->cluster.value;
   http::cluster_summary out{id.str(), std::nullopt, roster->term, {}};
   const status own{broker_.alarms().of(resource::memory).is_raised(),
-                   broker_.alarms().of(resource::disk).is_raised()};
+                   broker_.alarms().of(resource::disk).is_raised(),
+                   {},
+                   {is_drained_, part_.settings().zone}};
   const known_member unknown;
   const std::lock_guard guard{mutex_};
   for (const auto& one : roster->members) {
@@ -79,6 +92,8 @@ http::cluster_summary member_watch::summary() const {
                                                                 its.report});
     if ((is_self ? own : its.told).memory_alarm) shown.alarms.emplace_back("memory");
     if ((is_self ? own : its.told).disk_alarm) shown.alarms.emplace_back("disk");
+    shown.is_drained = (is_self ? own : its.told).standing.is_drained;
+    shown.zone = (is_self ? own : its.told).standing.zone;
     if (roster->leader == one.number && shown.is_running) out.leader = one.name;
     if (!one.is_standby) continue;
     shown.is_standby = true;
@@ -92,7 +107,21 @@ http::cluster_summary member_watch::summary() const {
     return member != nullptr && member->is_running;
   });
   leave_out_abandoned(out.groups, broker_);
+  for (const auto& group : part_.groups().figures())
+    out.is_spreading = out.is_spreading || group.is_spreading;
   return out;
+}
+
+bool member_watch::has_majority() const {
+  const auto roster = part_.group().members();
+  int surplus = 0;
+  const std::lock_guard guard{mutex_};
+  for (const auto& one : roster->members) {
+    const auto found = known_.find(one.number);
+    const bool runs = one.number == roster->self || (found != known_.end() && found->second.is_up);
+    if (one.votes) surplus += runs ? 1 : -1;
+  }
+  return surplus > 0;
 }
 
 std::vector<http::link_summary> member_watch::links() const {
@@ -103,6 +132,7 @@ std::vector<http::link_summary> member_watch::links() const {
 void member_watch::on_up(node_number who) {
   std::unique_lock lock{mutex_};
   const auto before = std::exchange(known_[who], {.is_up = true});
+  known_[who].told.standing.zone = before.told.standing.zone;
   lock.unlock();
   if (before.down_since != 0) keep("node_up", who, "it is back");
   tell(who);
@@ -112,7 +142,8 @@ void member_watch::on_up(node_number who) {
 void member_watch::on_down(node_number who) {
   {
     const std::lock_guard guard{mutex_};
-    known_[who] = {.down_since = broker_.context().clock.date()};
+    const auto before = std::exchange(known_[who], {.down_since = broker_.context().clock.date()});
+    known_[who].told.standing.zone = before.told.standing.zone;
   }
   keep("node_down", who, "it has stopped, or cannot be reached");
   apply_statuses();
@@ -124,7 +155,9 @@ void member_watch::on_status(node_number from, const cluster::frame& what) {
     status told{
         root.getMemoryAlarm(),
         root.getDiskAlarm(),
-        {counts_in(root.getVhosts()), counts_in(root.getConnections()), counts_in(root.getChannels())}};
+        {counts_in(root.getVhosts()), counts_in(root.getConnections()), counts_in(root.getChannels())},
+        {root.getDrained(), cluster::text_of(root.getZone())},
+        root.getTakesClients()};
     const std::lock_guard guard{mutex_};
     known_[from].told = std::move(told);
   });
@@ -152,17 +185,34 @@ void member_watch::on_report(node_number from, std::shared_ptr<const http::membe
 }
 
 void member_watch::count_with(amqp091::connection_counts* counts) {
-  if (counts_ != nullptr) counts_->set_elsewhere({});
+  if (counts_ != nullptr) {
+    counts_->set_elsewhere({});
+    counts_->turn_away_while_busy({});
+  }
   counts_ = counts;
   apply_statuses();
 }
 
 void member_watch::on_tick() {
+  on_own_change();
+  watch_connections();
+}
+
+void member_watch::on_own_change() {
   const auto& alarms = broker_.alarms();
   status now{alarms.of(resource::memory).is_raised(), alarms.of(resource::disk).is_raised()};
   if (counts_ != nullptr) now.counts = counts_->own();
+  now.standing = {is_drained_, part_.settings().zone};
+  now.takes_clients = counts_ != nullptr && !now.standing.is_drained && has_majority() &&
+                      !part_.group().members()->is_standby(broker_.context().number);
   if (now == own_) return;
+  if (now.standing.is_drained != own_.standing.is_drained) {
+    broker_.context().log(node_context::severity::warning, now.standing.is_drained
+                                                               ? "this node is being drained"
+                                                               : "this node is in service again");
+  }
   own_ = std::move(now);
+  watch_standings();
   for (const auto& [number, its] : known_) {
     if (its.is_up) tell(number);
   }
@@ -174,6 +224,9 @@ void member_watch::tell(node_number whom) const {
     const auto& counts = own_.counts;
     root.setMemoryAlarm(own_.memory_alarm);
     root.setDiskAlarm(own_.disk_alarm);
+    root.setDrained(own_.standing.is_drained);
+    root.setZone(cluster::as_data(own_.standing.zone));
+    root.setTakesClients(own_.takes_clients);
     put_counts(root.initVhosts(length_of(counts.vhosts)), counts.vhosts);
     put_counts(root.initConnections(length_of(counts.connections)), counts.connections);
     put_counts(root.initChannels(length_of(counts.channels)), counts.channels);
@@ -184,7 +237,37 @@ void member_watch::tell(node_number whom) const {
   });
 }
 
+void member_watch::watch_standings() {
+  std::map<node_number, cluster::node_standing> all;
+  for (const auto& [number, its] : known_) all[number] = its.told.standing;
+  all[broker_.context().number] = own_.standing;
+  if (all == standings_) return;
+  standings_ = all;
+  part_.network().post([&part = part_, all = std::move(all)] { part.set_standings(all); });
+}
+
+void member_watch::watch_connections() {
+  const auto surplus_max = part_.settings().busy_above;
+  if (surplus_max == 0 || counts_ == nullptr) return;
+  recent_counts_.push_back(sum_of_counts(own_.counts.vhosts));
+  if (recent_counts_.size() > busy_tick_count) recent_counts_.pop_front();
+  const auto own = *std::min_element(recent_counts_.begin(), recent_counts_.end());
+  const auto roster = part_.group().members();
+  const cluster::member* better = nullptr;
+  auto fewest = own;
+  for (const auto& [number, its] : known_) {
+    const auto count = sum_of_counts(its.told.counts.vhosts);
+    if (!its.told.takes_clients || count >= fewest || roster->find(number) == nullptr) continue;
+    fewest = count;
+    better = roster->find(number);
+  }
+  const bool is_busy = better != nullptr && own - fewest > surplus_max;
+  counts_->turn_away_while_busy(is_busy ? "this node is busy: connect to '" + better->name + "'" : "");
+  is_busy_ = is_busy;
+}
+
 void member_watch::apply_statuses() {
+  watch_standings();
   status all;
   const auto roster = part_.group().members();
   for (const auto& [number, its] : known_) {

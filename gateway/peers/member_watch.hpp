@@ -1,7 +1,8 @@
 // Knows which members run and what each has said last. It tells them this node's alarms and counts of connections, makes
-// theirs hold here, and keeps an event when a node or the majority goes or comes back.
+// theirs hold here, and keeps an event when a node or the majority goes or comes back. It also says who is drained and in
+// which zone, and decides whether this node is so much busier than another that new clients should go there.
 //
-// Threads   `summary` and `links` from any; everything else on the desk's.
+// Threads   the questions from any; everything else on the desk's.
 #pragma once
 
 #include "cluster/cluster_node.hpp"
@@ -9,6 +10,8 @@
 #include "gateway/amqp091/connection_counts.hpp"
 #include "gateway/http/cluster_view.hpp"
 
+#include <atomic>
+#include <deque>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -22,10 +25,13 @@ namespace posthorn::peers {
 
 class member_watch {
 public:
-  member_watch(broker& running, cluster::cluster_node& part) : broker_{running}, part_{part} {}
+  member_watch(broker& running, cluster::cluster_node& part, const std::atomic<bool>& is_drained)
+      : broker_{running}, part_{part}, is_drained_{is_drained} {}
 
   [[nodiscard]] http::cluster_summary summary() const;
   [[nodiscard]] std::vector<http::link_summary> links() const;
+  [[nodiscard]] bool has_majority() const;
+  [[nodiscard]] bool is_busy() const noexcept { return is_busy_; }
 
   void on_up(node_number who);
   void on_down(node_number who);
@@ -35,13 +41,16 @@ public:
   void on_report(node_number from, std::shared_ptr<const http::member_report> report);
   // Null: the node has no AMQP door.
   void count_with(amqp091::connection_counts* counts);
-  // Tells the others what has changed here.
+  // Both tell the others what has changed here.
   void on_tick();
+  void on_own_change();
 
 private:
   struct status {
     bool memory_alarm = false, disk_alarm = false;
     amqp091::connection_counts::all_counts counts{};
+    cluster::node_standing standing{};
+    bool takes_clients = false;
 
     friend bool operator==(const status&, const status&) = default;
   };
@@ -56,12 +65,18 @@ private:
   void apply_statuses();
   void keep(const char* kind, node_number who, const char* reason) const;
   void watch_majority();
+  void watch_standings();
+  void watch_connections();
 
   broker& broker_;
   cluster::cluster_node& part_;
+  const std::atomic<bool>& is_drained_;
   amqp091::connection_counts* counts_ = nullptr;
   status own_;
-  std::optional<bool> had_majority_;  // nothing: there was none yet since the start
+  std::optional<bool> had_majority_;                         // nothing: there was none yet since the start
+  std::map<node_number, cluster::node_standing> standings_;  // the cluster's thread was told these
+  std::deque<std::uint64_t> recent_counts_;                  // of the own connections, one for each tick
+  std::atomic<bool> is_busy_ = false;
 
   mutable std::mutex mutex_;  // The desk holds it to change the two below, and others to read them.
   std::map<node_number, known_member> known_;

@@ -1,5 +1,6 @@
 // posthorn cluster: several nodes as one broker.
 #include "node/commands/answer_field.hpp"
+#include "node/commands/cluster_care.hpp"
 #include "node/commands/cluster_join.hpp"
 #include "node/commands/cluster_recover.hpp"
 #include "node/commands/cluster_status.hpp"
@@ -129,6 +130,7 @@ void add_cluster(CLI::App& app, command_context& context) {
   group->fallthrough();
   add_cluster_status(*group, context);
   add_cluster_recover(*group, context);
+  add_cluster_care(*group, context);
 
   const auto [transfer, lead] =
       add_verb(*group, context, "transfer", "Let another node lead a replicated queue", transfer_a_lead);

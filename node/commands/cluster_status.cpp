@@ -20,6 +20,7 @@ namespace json = boost::json;
 std::string state_of_member(const json::value& node) {
   if (part(node, "running") != true) return "down";
   std::string out = part(node, "answers") == true ? "running" : "no answer";
+  if (part(node, "being_drained") == true) out += ", being drained";
   for (const auto& alarm : items_at(node, "alarms")) out += ", low on " + cell_of(alarm);
   return out;
 }
@@ -46,8 +47,10 @@ std::string members_as_text(const json::value& all, const terminal& screen) {
                              : part(node, "standby") == true ? "standby"
                                                              : "learner";
     if (part(node, "running") == true) ++running;
-    table.add_row({name, text_at(node, "address"), state_of_member(node), role, count("schema_index"),
-                   count("queues"), count("connections"), count("outbox")});
+    const auto zone = text_at(node, "zone");
+    table.add_row({name, text_at(node, "address") + (zone.empty() ? "" : " in " + zone),
+                   state_of_member(node), role, count("schema_index"), count("queues"), count("connections"),
+                   count("outbox")});
   }
   text_table head{{text_table::column{}, text_table::column{}}};
   head.add_row({"cluster", text_at(all, "name") + " (" + text_at(all, "id") + ')'});
@@ -57,6 +60,8 @@ std::string members_as_text(const json::value& all, const terminal& screen) {
                               ? "none: no majority, so nothing can be declared, bound or deleted"
                           : leader.empty() ? "none: an election is under way"
                                            : leader + ", in term " + std::to_string(number_at(all, "term"))});
+  if (part(all, "spreading") == true)
+    head.add_row({"groups", "are being spread, or will be when the nodes are calm"});
   return head.to_string() + '\n' + table.to_string(screen);
 }
 
@@ -78,6 +83,7 @@ std::string groups_as_text(const json::array& groups, const terminal& screen) {
     std::string replicas;
     for (const auto& one : items_at(group, "replicas"))
       replicas += (replicas.empty() ? "" : ", ") + replica_in_words(one);
+    if (!items_at(group, "chosen").empty()) replicas += "; chosen by hand";
     table.add_row({std::to_string(number_at(group, "id")),
                    part(group, "leader").is_null() ? "none" : text_at(group, "leader"),
                    std::to_string(number_at(group, "term")), with_thousands(number_at(group, "queues")),

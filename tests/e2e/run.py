@@ -194,6 +194,7 @@ def main():
     parser.add_argument("--seed", type=int, help="replays the chances of an earlier run")
     parser.add_argument("--messages", type=int, default=5_000_000, help="messages of the memory test")
     parser.add_argument("--faulty-node", metavar="PATH", help="posthornd built with its defects on demand")
+    parser.add_argument("--older-node", metavar="PATH", help="the posthornd of an earlier release, for the rolling upgrade")
     parser.add_argument("--powercut", metavar="PATH", help="the power cut layer (compiled here if not given)")
     parser.add_argument("--powercut-selftest", metavar="PATH", help="its self-test (compiled here if not given)")
     parser.add_argument("--clockshift", metavar="PATH", help="the layer that moves clocks (compiled here if not given)")

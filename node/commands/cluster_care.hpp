@@ -1,0 +1,20 @@
+// posthorn cluster drain, resume and rebalance.
+#pragma once
+
+#include "node/commands/command.hpp"
+
+namespace posthorn {
+
+struct drain_order {
+  std::string node;  // empty: the one that is asked
+  bool closes_clients = false;
+  unsigned seconds = 60;
+};
+
+// Returns when the node leads no group that another one could.
+exit_code drain_a_node(const command_context& context, const drain_order& given);
+exit_code resume_a_node(const command_context& context, const drain_order& given);
+
+void add_cluster_care(CLI::App& group, command_context& context);
+
+}  // namespace posthorn
