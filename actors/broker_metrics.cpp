@@ -37,7 +37,7 @@ node_counters::node_counters(caf::actor_system& system) {
   headers_oversized =
       counter("deliveries-oversized", "Deliveries whose headers do not fit a frame of their client.");
   unroutable = counter("messages-unroutable", "Publishes that reached no queue.");
-  deduplicated = counter("messages-deduplicated", "Publishes that an exchange had seen before.");
+  deduplicated = counter("messages-deduplicated", "Publishes that an exchange or an actor had seen before.");
   connections_opened = counter("connections-opened", "Connections accepted.");
   connections_closed = counter("connections-closed", "Connections that ended.");
   commits = counter("store-commits", "Transactions of the store.");

@@ -1,6 +1,7 @@
 #include "actors/durable/durable_actor.hpp"
 
 #include "actors/durable/history.hpp"
+#include "actors/durable/known_senders.hpp"
 #include "actors/durable/message_tree.hpp"
 #include "actors/durable/trace_context.hpp"
 #include "actors/durable/turn.hpp"
@@ -106,6 +107,7 @@ public:
         figures_{figures},
         name_{std::move(name)},
         state_{std::move(state)},
+        senders_{state_.questions},
         last_event_{state_.last_event} {}
 
   result<void> begin() override {
@@ -146,6 +148,22 @@ public:
   }
 
   answer take(const delivery& message, outgoing& sent, const occasion& when) override {
+    if (!has_headers(message.message->properties())) return take_new(message, sent, when);
+    const auto numbered = sender_number_of(message.message->properties());
+    if (!numbered) return of(verdict::rejected, numbered.error().text);
+    if (*numbered && senders_.has(**numbered)) {
+      node_.counters.deduplicated->inc();
+      return without_effect();
+    }
+    auto out = take_new(message, sent, when);
+    if (*numbered && out.what == verdict::done && out.changed) {
+      senders_.add(**numbered, when.now);
+      to_be_written_ = true;
+    }
+    return out;
+  }
+
+  answer take_new(const delivery& message, outgoing& sent, const occasion& when) {
     const auto& envelope = *message.message;
     const auto type = text_property(envelope.properties(), property::type);
     const auto* handle = type ? kind_->find_handler(*type) : nullptr;
@@ -155,12 +173,8 @@ public:
     const auto question = correlation_id_of(envelope.properties());
     const bool is_answer = question && question->starts_with(question_prefix(state_.mailbox));
     const auto open = std::find(state_.questions.begin(), state_.questions.end(), question.value_or(""));
-    if (is_answer && open == state_.questions.end()) {
-      // An answer races with its deadline, and the other of the two has come first.
-      answer nothing;
-      nothing.changed = false;
-      return nothing;
-    }
+    // An answer races with its deadline, and the other of the two has come first.
+    if (is_answer && open == state_.questions.end()) return without_effect();
     const auto where = vhost->snapshot();
     const auto trace = trace_of(message);
     raw_turn turn{{node_, port_.origin->journal, *where, message, sent, name_, state_.path, state_.state,
@@ -243,6 +257,7 @@ public:
     auto& states = to.writes.states;
     if (states.empty() || states.back().now.path != state_.path) states.emplace_back();
     states.back().now = state_;
+    senders_.append_to(states.back().now.questions);
   }
 
   [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
@@ -259,6 +274,12 @@ private:
     answer out;
     out.what = what;
     out.why = std::move(why);
+    return out;
+  }
+
+  static answer without_effect() {
+    answer out;
+    out.changed = false;
     return out;
   }
 
@@ -383,6 +404,7 @@ private:
   std::string name_;
 
   actor_state state_;         // last_event is what the store will have with the state that was saved last
+  known_senders senders_;     // they are written among the state's questions
   std::uint64_t last_event_;  // of the journal
   bool recovered_ = false;
   bool changed_ = false;
