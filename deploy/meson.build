@@ -47,6 +47,7 @@ if is_variable('actors_dep')
     header_folders += meson.project_build_root() + ':' + folder
   endforeach
   posthorn_parts += [peers, management_schema]
+  posthorn_parts += light
   public_requires = ['capnp', 'capnp-json']
   if caf_bundled
     posthorn_parts += caf_core

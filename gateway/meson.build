@@ -30,6 +30,9 @@ amqp_client_dep = declare_dependency(link_with: amqp_client, include_directories
   dependencies: amqp091_codec_dep)
 remote = static_library('remote', 'remote/amqp_link.cpp',
   include_directories: root_inc, cpp_pch: broker_pch, dependencies: [amqp_client_dep, actors_dep, boost_dep, caf_dep])
-remote_dep = declare_dependency(link_with: remote, include_directories: root_inc, dependencies: amqp_client_dep)
+light = static_library('light', 'remote/client_tls.cpp', 'remote/light_link.cpp', 'remote/node_rotation.cpp',
+  'remote/standing_orders.cpp', 'remote/unconfirmed_messages.cpp',
+  include_directories: root_inc, dependencies: [amqp_client_dep, openssl_dep, threads_dep])
+remote_dep = declare_dependency(link_with: [remote, light], include_directories: root_inc, dependencies: amqp_client_dep)
 
 gateway_dep = declare_dependency(dependencies: [amqp091_codec_dep, amqp091_dep, http_dep, doors_dep, remote_dep])

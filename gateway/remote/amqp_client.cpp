@@ -185,6 +185,11 @@ result<std::unique_ptr<amqp_client>> amqp_client::open(const amqp_address& addre
     }
     const int yes = 1;
     ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+    if (address.cover) {
+      auto covered = address.cover(fd, address);
+      if (!covered) return covered.error();
+      made->cover_ = std::move(*covered);
+    }
     if (auto done = made->handshake(address); !done) return done.error();
     return made;
   }
@@ -228,8 +233,7 @@ result<void> amqp_client::handshake(const amqp_address& address) {
   method::connection_tune_ok tune_ok;
   tune_ok.channel_max = tune.channel_max;
   tune_ok.frame_max = frame_max_;
-  tune_ok.heartbeat =
-      0;  // under load there is always something to hear, and a paused producer stays connected
+  tune_ok.heartbeat = static_cast<std::uint16_t>(address.heartbeat.count());
   amqp::encode(0, tune_ok, bytes);
   method::connection_open open;
   open.virtual_host = address.vhost;
@@ -244,10 +248,16 @@ result<void> amqp_client::may_wait() const {
   return error{errc::unreachable, "interrupted while the broker did not answer"};
 }
 
+std::ptrdiff_t amqp_client::send_once(std::string_view bytes) {
+  return cover_ ? cover_->send(bytes) : ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+std::string amqp_client::reason_of(int code) const { return cover_ ? cover_->failure() : reason(code); }
+
 result<void> amqp_client::send(std::string_view bytes) {
   auto give_up_at = std::chrono::steady_clock::now() + answer_time_;
   while (!bytes.empty()) {
-    const auto count = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+    const auto count = send_once(bytes);
     if (count > 0) {
       bytes.remove_prefix(static_cast<std::size_t>(count));
       give_up_at = std::chrono::steady_clock::now() + answer_time_;
@@ -280,7 +290,7 @@ result<bool> amqp_client::receive(std::chrono::milliseconds timeout) {
 
 result<void> amqp_client::send_some(std::string_view& rest) {
   while (!rest.empty()) {
-    const auto count = ::send(fd_, rest.data(), rest.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+    const auto count = send_once(rest);
     if (count > 0) {
       rest.remove_prefix(static_cast<std::size_t>(count));
       continue;
@@ -300,7 +310,7 @@ error amqp_client::why_gone(int code) {
       if (!*frame) break;
     }
   }
-  return gone(reason(code));
+  return gone(reason_of(code));
 }
 
 // Reads what there is behind what was received before. What was looked at makes room for it; a frame that needs more
@@ -321,14 +331,15 @@ result<bool> amqp_client::fill() {
     at_ = 0;
     end_ = kept;
   }
-  const auto count = ::recv(fd_, received_.get() + end_, capacity_ - end_, MSG_DONTWAIT);
+  const std::span room{received_.get() + end_, capacity_ - end_};
+  const auto count = cover_ ? cover_->receive(room) : ::recv(fd_, room.data(), room.size(), MSG_DONTWAIT);
   if (count > 0) {
     end_ += static_cast<std::size_t>(count);
     return true;
   }
   if (count == 0) return gone("without a word");
   if (errno == EAGAIN || errno == EINTR) return false;
-  return gone(reason(errno));
+  return gone(reason_of(errno));
 }
 
 void amqp_client::shrink() {
@@ -348,7 +359,7 @@ result<void> amqp_client::open_channels(std::uint16_t last) {
   return {};
 }
 
-result<std::optional<amqp::frame>> amqp_client::next() {
+result<std::optional<amqp::frame>> amqp_client::next(channel_close how) {
   while (true) {
     amqp::frame frame;
     const std::string_view unread{received_.get() + at_, end_ - at_};
@@ -366,7 +377,7 @@ result<std::optional<amqp::frame>> amqp_client::next() {
     if (frame.type == amqp::frame_type::heartbeat) continue;
     if (frame.type == amqp::frame_type::method) {
       const auto id = amqp::method_id_of(frame.payload);
-      if (id.class_ == 10 || id.class_ == 20) {
+      if (id.class_ == 10 || (id.class_ == 20 && how == channel_close::is_an_error)) {
         if (auto ok = on_connection_method(frame.payload); !ok) return ok.error();
       }
     }

@@ -1,4 +1,4 @@
-// One AMQP connection, as the load generator needs it. What sets it up waits for the broker, but never so that both
+// One AMQP connection, as the load generator and the light client need it. What sets it up waits for the broker, but never so that both
 // sides wait for each other to read; `send_some`, `receive_now` and `next` never wait.
 //
 // Owns      its socket and what was received on it.
@@ -15,6 +15,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -22,6 +23,25 @@
 #include <string_view>
 
 namespace posthorn {
+
+struct amqp_address;
+
+// Stands between a connection and its socket, as TLS does. `send` and `receive` never wait, and answer as the system's calls do.
+class socket_cover {
+public:
+  // Greets the other side on a socket that is connected, and stays the caller's.
+  using maker = std::function<result<std::unique_ptr<socket_cover>>(int socket, const amqp_address& to)>;
+
+  socket_cover() = default;
+  virtual ~socket_cover() = default;
+  socket_cover(const socket_cover&) = delete;
+  socket_cover& operator=(const socket_cover&) = delete;
+
+  [[nodiscard]] virtual std::ptrdiff_t send(std::string_view bytes) = 0;
+  // Nothing is kept back if there is room for 16 KiB, so that the socket tells whether more can be read.
+  [[nodiscard]] virtual std::ptrdiff_t receive(std::span<char> into) = 0;
+  [[nodiscard]] virtual std::string failure() const = 0;
+};
 
 struct amqp_address {
   std::string host = "127.0.0.1";
@@ -32,6 +52,8 @@ struct amqp_address {
   std::chrono::milliseconds answer_time{
       30'000};                             // for which an answer, or the connection itself, is waited for
   const interruption* ended_by = nullptr;  // ends every wait soon; outlives all that use the address
+  std::chrono::seconds heartbeat{0};       // whoever asks for them has to send them
+  socket_cover::maker cover{};             // null: the socket is used as it is
 
   // For what is to be tidied up after the wish to end: it does not count any more, but nobody waits long.
   [[nodiscard]] amqp_address for_the_end() const {
@@ -65,6 +87,9 @@ public:
   // Gives the memory for what was received back, when all of it was looked at.
   void shrink();
   [[nodiscard]] std::uint32_t frame_max() const noexcept { return frame_max_; }
+  [[nodiscard]] std::uint16_t channel_max() const noexcept {
+    return channel_max_ == 0 ? UINT16_MAX : channel_max_;
+  }
   // Whether the broker has told us to stop publishing, and not yet to go on.
   [[nodiscard]] bool is_blocked() const noexcept { return is_blocked_; }
   // In the broker's words, the last time that it did.
@@ -84,9 +109,10 @@ public:
   // Handles what has come in by now; false when nothing had.
   [[nodiscard]] result<bool> receive_now() { return fill(); }
 
-  // The next frame that came in whole. Its bytes are valid until the next `send` or `receive`. A close, whether of
-  // the channel or the connection, is an error; other methods of the connection are dealt with here.
-  [[nodiscard]] result<std::optional<amqp091::frame>> next();
+  enum class channel_close : std::uint8_t { is_an_error, is_a_frame };
+  // The next frame that came in whole. Its bytes are valid until the next `send` or `receive`. A close of the
+  // connection is an error; its other methods are dealt with here.
+  [[nodiscard]] result<std::optional<amqp091::frame>> next(channel_close how = channel_close::is_an_error);
 
   // Sends a method, and waits for its answer; other frames are skipped.
   template <class Answer, class Method>
@@ -106,10 +132,13 @@ private:
   [[nodiscard]] result<void> handshake(const amqp_address& address);
   [[nodiscard]] error why_gone(int code);
   [[nodiscard]] result<void> expect(amqp091::method_id id);
+  [[nodiscard]] std::ptrdiff_t send_once(std::string_view bytes);
+  [[nodiscard]] std::string reason_of(int code) const;
   [[nodiscard]] result<bool> fill();
   [[nodiscard]] result<void> on_connection_method(std::span<const std::byte> payload);
 
   int fd_;
+  std::unique_ptr<socket_cover> cover_;  // null: there is none
   std::chrono::milliseconds answer_time_{30'000};
   std::uint32_t frame_max_ = 4096;
   std::uint16_t channel_max_ = 0;  // 0: as many as there are numbers

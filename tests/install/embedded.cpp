@@ -2,6 +2,8 @@
 // own, and a durable one. Then its node founds a cluster.
 //
 // usage: embedded [clash]    (clash: another part of it has taken a type id of the node's, and the node says so)
+#include <posthorn/amqp.hpp>
+#include <posthorn/light_client.hpp>
 #include <posthorn/node.hpp>
 
 #include "mailbox/envelope.capnp.h"
@@ -69,6 +71,15 @@ bool founds_a_cluster(const std::filesystem::path& directory) {
   return started && (*started)->add(notes()) && (*started)->state_of<note>("notes/first");
 }
 
+bool answers_a_light_client(posthorn::node& node) {
+  const auto door = posthorn::listen_for_amqp(node, {.host = "127.0.0.1", .port = 0});
+  if (!door) return false;
+  const auto client =
+      posthorn::light_client::connect({.addresses = {"127.0.0.1:" + std::to_string((*door)->port())}});
+  if (!client) std::fprintf(stderr, "%s\n", client.error().text.c_str());
+  return client && (*client)->ask<note, note>("notes/first", 10s, [](note::Builder) {});
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -95,7 +106,8 @@ int main(int count, char** arguments) {
     }
     auto got = node.ask<note, note>("notes/first", 10s,
                                     [](note::Builder m) { m.setBody(kj::StringPtr("hello").asBytes()); });
-    echoed = got && (*got)->get().getBody() == kj::StringPtr("hello").asBytes();
+    echoed =
+        got && (*got)->get().getBody() == kj::StringPtr("hello").asBytes() && answers_a_light_client(node);
   }
   const bool has_founded = founds_a_cluster(directory);
   std::filesystem::remove_all(directory);
