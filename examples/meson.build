@@ -1,6 +1,7 @@
 subdir('bank')
 subdir('chat')
 subdir('cluster')
+subdir('failover')
 subdir('orders')
 subdir('prices')
 subdir('shop')

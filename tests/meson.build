@@ -90,6 +90,7 @@ if concurrency_tests.length() > 0
 endif
 
 subdir('ledger_node')
+subdir('light_driver')
 
 # The end-to-end tests bring their own programs: a load driver, and the layers that cut the power and move clocks. Preloading
 # mixes with no sanitizer.

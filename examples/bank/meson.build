@@ -10,3 +10,5 @@ executable('bank', 'bank.cpp', dependencies: bank_example_deps, build_by_default
 # The same with defects on demand, for tests/e2e/bank.py: proof that its checker can fail.
 executable('bank_with_faults', 'bank.cpp', dependencies: bank_example_deps, cpp_args: '-DBANK_FAULTS',
   override_options: 'optimization=0', build_by_default: get_option('tests'))
+executable('teller', 'teller.cpp', dependencies: bank_example_deps, override_options: 'optimization=0',
+  build_by_default: get_option('tests'))
