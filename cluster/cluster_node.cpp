@@ -6,6 +6,7 @@
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
 #include "cluster/consensus/schema_replica.hpp"
+#include "cluster/discovery/discovery.hpp"
 #include "cluster/failover/failover.hpp"
 #include "cluster/leads/node_leads.hpp"
 #include "cluster/queues/outbox.hpp"
@@ -51,7 +52,7 @@ class running_member final : public cluster_node, public other_nodes {
 public:
   running_member(cluster_settings cluster, const broker_settings& settings, std::function<void()> on_removed,
                  std::shared_ptr<surroundings> around)
-      : settings_{std::move(cluster)},
+      : settings_{with_address_of_pod(std::move(cluster))},
         name_{settings.node_name},
         directory_{settings.data_directory},
         on_removed_{std::move(on_removed)},
@@ -69,6 +70,7 @@ public:
                      "begin with an empty directory and import its definitions");
     }
     if (auto made = make_parts(node, recovered); !made) return made;
+    if (auto started = start_discovery(); !started) return started;
     if (on_waiting) on_waiting();
     links_->start();
     is_running_ = true;
@@ -103,6 +105,7 @@ public:
     if (actors_) actors_->stop();
     if (serves_) hand_leads_over();
     links_->stop();
+    if (discovery_) discovery_->stop();
     failover_->detach();
     leads_->detach();
     queues_->detach();
@@ -141,6 +144,9 @@ public:
   [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
   [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
   [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
+  [[nodiscard]] std::optional<discovery_figures> discovered() const noexcept override {
+    return discovery_ ? std::optional{discovery_->figures()} : std::nullopt;
+  }
 
   [[nodiscard]] std::string name_of(node_number node) const override {
     const auto all = group_->members();
@@ -221,6 +227,16 @@ private:
     return {};
   }
 
+  result<void> start_discovery() {
+    if (settings_.discovery.source.empty()) return {};
+    auto started =
+        discovery::start({*links_, *group_, *groups_, links_->self(), settings_.discovery, log_,
+                          [this](auto addresses) { group_->on_discovered(std::move(addresses)); }});
+    if (!started) return started.error();
+    discovery_ = std::move(*started);
+    return {};
+  }
+
   void hand_leads_over() {
     const auto done = std::make_shared<std::promise<result<void>>>();
     auto answer = done->get_future();
@@ -278,9 +294,10 @@ private:
   std::unique_ptr<tcp_links> links_;
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
-  std::unique_ptr<schema_group> group_;
+  std::unique_ptr<schema_replica> group_;
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;
+  std::unique_ptr<discovery> discovery_;
   std::unique_ptr<node_leads> leads_;
   std::unique_ptr<adoptions> adoptions_;
   std::unique_ptr<recoveries> recoveries_;

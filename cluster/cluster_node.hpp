@@ -72,6 +72,8 @@ public:
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.
   [[nodiscard]] virtual std::uint64_t outbox_count() const noexcept = 0;
+  // Nothing: the node has no source of discovery.
+  [[nodiscard]] virtual std::optional<discovery_figures> discovered() const noexcept = 0;
   // A program reaches the actors of other nodes by this, after `serve`.
   [[nodiscard]] virtual remote_actors& actors() noexcept = 0;
 };

@@ -10,6 +10,17 @@
 
 namespace posthorn {
 
+// Where a node looks for the others if it has no list of them: docs/discovery.md.
+struct discovery_settings {
+  std::string source{};  // "dns:NAME", "srv:NAME", "etcd:URL/PREFIX" or "kubernetes:SERVICE"; empty: nowhere
+  unsigned expected_nodes = 3;  // more than half of so many are needed to found a cluster
+  // A member that is down and missing from the source for so long is forgotten. 0: none is.
+  std::chrono::milliseconds forget_after{0};
+  std::filesystem::path ca{};                  // vouches for etcd or the API of Kubernetes
+  std::filesystem::path certificate{}, key{};  // are shown to them
+  std::uint16_t amqp_port = 5672;              // is written into the node's key in etcd
+};
+
 // How a node finds the other nodes of its cluster, and proves to them that it belongs there.
 struct cluster_settings {
   std::string listen{};     // "host:port" for other nodes
@@ -29,6 +40,7 @@ struct cluster_settings {
   std::chrono::milliseconds spread_after{30'000};  // the members have not changed for so long by then
   // With so many more connections than another node, this one sends new clients there. 0: it never does.
   std::uint64_t busy_above = 0;
+  discovery_settings discovery{};  // serves to form the cluster if `nodes` is empty
 };
 
 namespace cluster {
@@ -39,6 +51,12 @@ struct node_standing {
   std::string zone{};
 
   friend bool operator==(const node_standing&, const node_standing&) = default;
+};
+
+// How the last look at the source of discovery went.
+struct discovery_figures {
+  bool answers = false;
+  std::uint64_t listed_count = 0;  // is that of the last answer
 };
 
 // How much a line of the log matters.

@@ -19,6 +19,8 @@ if is_product
     install_dir: get_option('datadir') / 'fish/vendor_completions.d')
   install_data('monitoring/alerts.yaml', 'monitoring/board.json', install_tag: 'node',
     install_dir: get_option('datadir') / 'posthorn/monitoring')
+  install_data('kubernetes/deployment-etcd.yaml', 'kubernetes/statefulset.yaml', install_tag: 'node',
+    install_dir: get_option('datadir') / 'posthorn/kubernetes')
   install_symlink('posthornd', pointing_to: 'posthorn', install_tag: 'node',
     install_dir: get_option('datadir') / 'bash-completion/completions')
   # For whoever wants to call it by the names of the tools whose words it understands: a folder to put on the PATH.

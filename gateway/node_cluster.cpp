@@ -215,7 +215,8 @@ std::vector<http::link_summary> node_cluster::own_links() const { return state_-
 std::string node_cluster::metrics() const {
   const auto now = summary();
   return peers::cluster_metrics(now, state_->report_with({})) +
-         peers::standby_metrics(now, state_->part.standbys().promotion());
+         peers::standby_metrics(now, state_->part.standbys().promotion()) +
+         peers::discovery_metrics(state_->part.discovered());
 }
 
 std::optional<node_number> node_cluster::home_of_actor(const std::string& name) const {

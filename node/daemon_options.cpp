@@ -67,20 +67,36 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
 namespace {
 
 // Few operators ever set these. The short help, which has to fit a screen, leaves them out.
-constexpr std::array<std::string_view, 25> rare_settings{
-    "amqp.channel_max",        "amqp.consumer_max",
-    "amqp.frame_max",          "amqp.handshake_timeout",
-    "amqp.dead_letter_retry",  "amqp.product",
-    "tls.login_from",          "http.metrics_listen",
-    "http.allow_origins",      "http.definitions_size_max",
-    "store.map_size",          "store.read_at_start_max",
-    "access.default_vhost",    "access.definitions_at",
-    "access.password_hash",    "cluster.down_after",
-    "cluster.keeps_queues",    "cluster.standby",
-    "cluster.groups_per_node", "cluster.zone",
-    "cluster.spread",          "cluster.spread_after",
-    "cluster.busy_above",      "threads.io",
-    "threads.actors"};
+constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_max",
+                                                                "amqp.consumer_max",
+                                                                "amqp.frame_max",
+                                                                "amqp.handshake_timeout",
+                                                                "amqp.dead_letter_retry",
+                                                                "amqp.product",
+                                                                "tls.login_from",
+                                                                "http.metrics_listen",
+                                                                "http.allow_origins",
+                                                                "http.definitions_size_max",
+                                                                "store.map_size",
+                                                                "store.read_at_start_max",
+                                                                "access.default_vhost",
+                                                                "access.definitions_at",
+                                                                "access.password_hash",
+                                                                "cluster.down_after",
+                                                                "cluster.keeps_queues",
+                                                                "cluster.standby",
+                                                                "cluster.groups_per_node",
+                                                                "cluster.zone",
+                                                                "cluster.spread",
+                                                                "cluster.spread_after",
+                                                                "cluster.busy_above",
+                                                                "cluster.expected_nodes",
+                                                                "cluster.forget_after",
+                                                                "cluster.discovery_ca",
+                                                                "cluster.discovery_certificate",
+                                                                "cluster.discovery_key",
+                                                                "threads.io",
+                                                                "threads.actors"});
 
 }  // namespace
 

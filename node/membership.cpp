@@ -2,6 +2,7 @@
 
 #include "actors/durable/actor_registry.hpp"
 #include "actors/other_nodes.hpp"
+#include "cluster/discovery/discovery.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/probe.hpp"
 #include "mailbox/readable_text.hpp"
@@ -122,6 +123,7 @@ bool node_membership::gives_up_joining(const std::string& why) {
 result<void> node_membership::prepare(broker_settings& wanted) {
   if (!cluster_) return {};
   if (auto checked = cluster::check_credentials(*cluster_); !checked) return checked;
+  if (auto checked = cluster::check_discovery(cluster_->discovery); !checked) return checked;
   if (choice_ && choice_->joins.empty()) {
     log_.write(log_level::warning,
                "the node has left its cluster and runs alone, whatever its settings say: `posthorn cluster "
@@ -129,7 +131,7 @@ result<void> node_membership::prepare(broker_settings& wanted) {
                "makes it a member again");
     return {};
   }
-  if (choice_) cluster_->nodes = {choice_->joins};
+  if (choice_ && choice_->joins != cluster_choice::by_discovery) cluster_->nodes = {choice_->joins};
   if (choice_ && choice_->ends_standby) cluster_->is_standby = false;
   read_promotion();
   part_ = cluster::cluster_node::prepare(*cluster_, wanted, [this] { on_removed(); });
@@ -151,7 +153,7 @@ std::string node_membership::address() const {
 }
 
 result<bool> node_membership::record_change() {
-  if (is_removed_) next_ = cluster_choice{};
+  if (is_removed_) next_ = choice_after_removal();
   if (!next_ && promotion_) {
     if (const auto decided = record_promotion(); !decided) return decided.error();
     return true;
@@ -249,6 +251,7 @@ void node_membership::leave(bool is_forced, outcome answer) {
 
 // Runs on the cluster's thread.
 void node_membership::remove_self() {
+  was_asked_to_leave_ = true;
   const auto all = part_->group().members();
   if (all->members.size() == 1) return on_removed();
   part_->group().remove(all->self, [this](const result<void>& done) {
@@ -262,7 +265,13 @@ void node_membership::on_removed() {
   if (is_removed_.exchange(true)) return;
   log_.write(log_level::warning,
              "the node is no member of its cluster any more, and goes on with another store");
-  later_([this] { change_to({}); });
+  later_([this] { change_to(choice_after_removal()); });
+}
+
+// Where members are forgotten without an operator, nobody takes such a node out of the load balancer, so it must not serve alone.
+cluster_choice node_membership::choice_after_removal() const {
+  const bool returns = cluster_->discovery.forget_after.count() != 0 && !was_asked_to_leave_;
+  return {returns ? cluster_choice::by_discovery : ""};
 }
 
 void node_membership::refuse(const error& why) {

@@ -76,6 +76,7 @@ private:
   [[nodiscard]] result<void> may_join() const;
   void on_probed(const std::string& address, const result<cluster::node_identity>& found);
   void remove_self();
+  [[nodiscard]] cluster_choice choice_after_removal() const;
   void on_removed();
   void refuse(const error& why);
   void change_to(cluster_choice next);
@@ -98,6 +99,7 @@ private:
   std::shared_ptr<cluster::cluster_node> part_;
   broker* broker_ = nullptr;  // is set before HTTP lets anybody in
   std::atomic<bool> is_removed_ = false;
+  std::atomic<bool> was_asked_to_leave_ = false;
 
   // These belong to HTTP's thread for as long as it serves.
   outcome asked_;

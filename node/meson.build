@@ -8,7 +8,7 @@ configure_file(input: 'sample_settings.hpp.in', output: 'sample_settings.hpp',
 
 node_base = static_library('node_base',
   'command_line.cpp', 'daemon_options.cpp', 'log.cpp', 'password_text.cpp', 'private_file.cpp', 'quantity.cpp',
-  'rabbitmq_config.cpp', 'service_notifier.cpp', 'setting_faults.cpp', 'setting_table.cpp',
+  'rabbitmq_config.cpp', 'rabbitmq_formation.cpp', 'service_notifier.cpp', 'setting_faults.cpp', 'setting_table.cpp',
   'setting_value.cpp', 'settings.cpp', 'settings_file.cpp', 'settings_given.cpp', 'standard_output.cpp', 'typed_text.cpp', 'utf8.cpp',
   'commands/events.cpp', 'commands/plans.cpp',
   'commands/familiar_cluster.cpp', 'commands/familiar_life.cpp', 'commands/familiar_nodes.cpp',

@@ -97,6 +97,13 @@ std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
   wanted.listen = to_string(*chosen.cluster_listen);
   if (chosen.cluster_advertise) wanted.advertise = to_string(*chosen.cluster_advertise);
   for (const auto& one : chosen.cluster_nodes) wanted.nodes.push_back(to_string(one));
+  wanted.discovery = {.source = chosen.cluster_discovery.text,
+                      .expected_nodes = static_cast<unsigned>(chosen.cluster_expected_nodes),
+                      .forget_after = chosen.cluster_forget_after,
+                      .ca = chosen.cluster_discovery_ca.value_or(""),
+                      .certificate = chosen.cluster_discovery_certificate.value_or(""),
+                      .key = chosen.cluster_discovery_key.value_or(""),
+                      .amqp_port = chosen.amqp_listen.port};
   wanted.secret_file = chosen.cluster_secret_file.value_or("");
   wanted.certificate = chosen.cluster_certificate.value_or("");
   wanted.key = chosen.cluster_key.value_or("");

@@ -1,6 +1,7 @@
 #include "node/rabbitmq_config.hpp"
 
 #include "mailbox/saved_text.hpp"
+#include "node/rabbitmq_formation.hpp"
 #include "node/settings.hpp"
 #include "node/typed_text.hpp"
 
@@ -30,6 +31,7 @@ enum class how : std::uint8_t {
   san_type,
   level,
   format,
+  formation,   // together with the other keys of its kind
   all_names,   // a pattern that is .* already
   is_default,  // what the node does anyway
   told,        // it has a name here, but no value of the same meaning
@@ -140,12 +142,13 @@ constexpr auto rows = std::to_array<known_key>({
     {"log.console", "", how::is_default, "the log goes to standard error"},
     {"log.*", "", {}, "the log goes to standard error, where the service manager keeps it"},
     {"cluster_name", "", {}, "the store keeps it: posthorn set_cluster_name NAME"},
-    {"cluster_formation.*", "", {}, "cluster.nodes lists the nodes, as HOST:PORT"},
+    {"cluster_formation.classic_config.*", "cluster.nodes", how::formation},
+    {"cluster_formation.*", "cluster.discovery", how::formation},
     {"cluster_partition_handling*", "", {}, "a minority always refuses changes, and serves its own queues"},
     {"cluster_*", "", {}, "see the table [cluster]"},
     {"distribution.*", "", {}, "cluster.listen says where other nodes connect"},
     {"net_ticktime", "", {}, "cluster.down_after says when a node counts as down"},
-    {"peer_discovery*", "", {}, "cluster.nodes lists the nodes, as HOST:PORT"},
+    {"peer_discovery*", "", {}, "cluster.nodes or cluster.discovery says how nodes find each other"},
     {"auth_mechanisms.*", "", {}, "the node takes PLAIN, AMQPLAIN and, with certificates, EXTERNAL"},
     {"auth_backends.*", "", {}, "users are the node's own"},
     {"auth_*", "", {}, "users are the node's own"},
@@ -241,6 +244,20 @@ public:
     const auto* const r = row_of(line.key);
     if (r == nullptr) return leave(line, "nothing here is known by that name");
     if (auto why = fault_of(line, *r); !why.empty()) leave(line, std::move(why));
+  }
+
+  void take_formation() {
+    auto made = import_formation(formation_);
+    for (const auto& one : made.settings) {
+      auto why = set(one.name, one.value, one.from.key);
+      if (!why.empty()) made.rest.push_back({one.from.line, one.from.key, std::move(why)});
+    }
+    if (taken_.contains("cluster.nodes") || taken_.contains("cluster.discovery"))
+      set("cluster.listen", "*:25672",
+          "add secret_file: it takes the place of Erlang's cookie, and may be that file");
+    out_.rest.insert(out_.rest.end(), made.rest.begin(), made.rest.end());
+    std::sort(out_.rest.begin(), out_.rest.end(),
+              [](const auto& a, const auto& b) { return a.line < b.line; });
   }
 
   std::string toml() {
@@ -340,6 +357,7 @@ private:
         if (value == "critical" || value == "none") return take("error");
         return take(value == "notice" ? "info" : value);
       case how::format: return take(value == "json" ? "json" : "text");
+      case how::formation: formation_.push_back({line.number, line.key, value}); return {};
       case how::all_names: return value == ".*" ? std::string{} : std::string{r.why};
       case how::told: return std::string{r.why};
       case how::is_default: {
@@ -360,6 +378,7 @@ private:
 
   imported_config& out_;
   std::map<std::string, entry, std::less<>> taken_;
+  std::vector<formation_key> formation_;
   std::string http_port_, http_ip_;
   bool is_required_ = false;
 };
@@ -378,6 +397,7 @@ result<imported_config> import_rabbitmq_config(std::string_view bytes) {
   importer work{out};
   const auto lines = lines_of(*text);
   for (const auto& line : lines) work.take(line);
+  work.take_formation();
   out.toml = work.toml();
   out.taken = lines.size() - out.rest.size();
   return out;

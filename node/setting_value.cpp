@@ -338,6 +338,18 @@ bool read(const setting&, const found_value& found, bool& out) {
   return typed != nullptr || read_named(found, truths, out);
 }
 
+// What stands behind the kind is checked when the node starts.
+bool read(const setting&, const found_value& found, discovery_source& out) {
+  const auto* text = found.text();
+  if (text == nullptr || text->size() > 2048) return false;
+  const auto kind = text->substr(0, text->find(':') + 1);
+  const bool is_known = kind == "dns:" || kind == "srv:" || kind == "etcd:" || kind == "kubernetes:";
+  if (!is_known && *text != "none") return false;
+  if (!std::all_of(text->begin(), text->end(), [](char c) { return c > ' ' && c < '\x7f'; })) return false;
+  out.text = is_known ? *text : "";
+  return true;
+}
+
 // The addresses come with commas between them, or as a list of TOML. One that is named twice counts once.
 bool read(const setting& row, const found_value& found, address_list& out) {
   const auto* list = std::get_if<std::vector<std::string>>(&found.value);
@@ -398,6 +410,9 @@ std::string show(const address_list& value) {
   std::string out;
   for (const auto& one : value) out += (out.empty() ? "" : ", ") + to_string(one);
   return toml_string(out.empty() ? "none" : out);
+}
+std::string show(const discovery_source& value) {
+  return toml_string(value.text.empty() ? "none" : value.text);
 }
 std::string show(const site_list& value) {
   std::string out;
@@ -513,6 +528,8 @@ std::string setting::expected() const {
           return R"("auto", "none", or HOST:PORT, such as "*:15692")";
         } else if constexpr (std::is_same_v<type, address_list>) {
           return R"("none", or HOST:PORT with commas between them, such as "mq1:25672, mq2:25672")";
+        } else if constexpr (std::is_same_v<type, discovery_source>) {
+          return R"("none", "dns:NAME", "srv:NAME", "etcd:URL/PREFIX" or "kubernetes:SERVICE")";
         } else if constexpr (std::is_same_v<type, bool>) {
           return "true or false";
         } else if constexpr (std::is_same_v<type, site_list>) {

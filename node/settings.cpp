@@ -74,6 +74,19 @@ void settle_first_user(effective_settings& effective, setting_faults& wrong) {
 
 // A node that was meant for a cluster must not come up alone because one setting is missing.
 void check_cluster(const settings& values, setting_faults& wrong) {
+  const bool discovers = !values.cluster_discovery.text.empty();
+  if (discovers && !values.cluster_listen)
+    wrong.add(
+        "cluster.discovery needs cluster.listen: say with --cluster '*:25672' where other nodes connect to "
+        "this one");
+  if (discovers && !values.cluster_nodes.empty())
+    wrong.add("cluster.nodes and cluster.discovery are both given: leave one out");
+  if (discovers && values.cluster_standby)
+    wrong.add("a standby names nodes of the main site in cluster.nodes: leave cluster.discovery out");
+  if (!discovers && values.cluster_forget_after.count() != 0)
+    wrong.add(
+        "cluster.forget_after needs cluster.discovery, which tells a node that is gone from one that is "
+        "down");
   if (!values.cluster_listen && (!values.cluster_nodes.empty() || values.cluster_advertise)) {
     wrong.add(std::string{values.cluster_advertise ? "cluster.advertise" : "cluster.nodes"} +
               " needs cluster.listen: say with --cluster HOST:PORT where other nodes connect to this one");

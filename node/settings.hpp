@@ -41,6 +41,13 @@ struct listen_address {
 // The nodes that form a cluster.
 using address_list = std::vector<listen_address>;
 
+// Where the nodes of a cluster are listed: "dns:mq.example.org". Empty: nowhere.
+struct discovery_source {
+  std::string text;
+
+  friend bool operator==(const discovery_source&, const discovery_source&) = default;
+};
+
 struct byte_size {
   std::uint64_t bytes = 0;
 
@@ -166,6 +173,11 @@ struct settings {
 
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;
+  discovery_source cluster_discovery;
+  std::uint64_t cluster_expected_nodes = 0;
+  std::chrono::milliseconds cluster_forget_after{};
+  std::optional<std::filesystem::path> cluster_discovery_ca, cluster_discovery_certificate,
+      cluster_discovery_key;
   std::optional<std::filesystem::path> cluster_secret_file, cluster_certificate, cluster_key, cluster_ca;
   std::chrono::milliseconds cluster_down_after{};
   bool cluster_keeps_queues = true;
@@ -184,17 +196,16 @@ struct settings {
 };
 
 // The member that a setting fills. Its type says how the setting is written.
-using setting_member =
-    std::variant<std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
-                 std::uint64_t settings::*, std::chrono::seconds settings::*,
-                 std::chrono::milliseconds settings::*, byte_size settings::*,
-                 std::optional<byte_size> settings::*, log_level settings::*, log_format settings::*,
-                 std::optional<listen_address> settings::*, std::optional<std::filesystem::path> settings::*,
-                 network_list settings::*, memory_limit settings::*, certificate_check settings::*,
-                 login_source settings::*, product_name settings::*, prefetch_scope settings::*,
-                 object_name settings::*, std::optional<hidden_text> settings::*,
-                 definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
-                 site_list settings::*, address_list settings::*, bool settings::*>;
+using setting_member = std::variant<
+    std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
+    std::uint64_t settings::*, std::chrono::seconds settings::*, std::chrono::milliseconds settings::*,
+    byte_size settings::*, std::optional<byte_size> settings::*, log_level settings::*,
+    log_format settings::*, std::optional<listen_address> settings::*,
+    std::optional<std::filesystem::path> settings::*, network_list settings::*, memory_limit settings::*,
+    certificate_check settings::*, login_source settings::*, product_name settings::*,
+    prefetch_scope settings::*, object_name settings::*, std::optional<hidden_text> settings::*,
+    definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
+    site_list settings::*, address_list settings::*, discovery_source settings::*, bool settings::*>;
 
 // One row of the table.
 struct setting {

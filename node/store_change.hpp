@@ -23,6 +23,8 @@ namespace posthorn {
 
 struct cluster_choice {
   static constexpr const char* file_name = "cluster-choice";
+  // This stands for an address when the node joins whomever its settings lead it to.
+  static constexpr const char* by_discovery = "discovered";
 
   std::string joins{};  // is empty if the node has left
   bool was_empty = false;

@@ -15,7 +15,7 @@ bank_schema = static_library('bank_schema', bank_capnp, dependencies: capnp_dep,
 bank_dep = declare_dependency(link_with: bank_schema, sources: bank_capnp[1],
   include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep])
 cluster_core_dep = declare_dependency(  # the parts of the cluster that need no CAF
-  dependencies: [cluster_links_dep, cluster_groups_dep, cluster_schema_value_dep, cluster_standby_value_dep])
+  dependencies: [cluster_links_dep, cluster_groups_dep, cluster_discovery_dep, cluster_schema_value_dep, cluster_standby_value_dep])
 simulator_dep = declare_dependency(dependencies: cluster_dep, sources: files(  # whole nodes: docs/testing.md
   'simulator/client.cpp', 'simulator/disk.cpp', 'simulator/ledger.cpp', 'simulator/network.cpp', 'simulator/process.cpp',
   'simulator/storm.cpp', 'simulator/trial.cpp', 'simulator/world.cpp'))

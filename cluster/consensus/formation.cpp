@@ -1,15 +1,17 @@
 #include "cluster/consensus/formation.hpp"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 
 namespace posthorn::cluster {
 
 formation::formation(const store_standing& self, const std::vector<std::string>& list, bool has_content,
-                     bool is_standby)
+                     bool is_standby, std::size_t expected_count)
     : self_(self.store),
       name_(self.name),
       is_standby_(is_standby),
+      expected_count_(expected_count),
       status_{.has_content = has_content,
               .round = self.incarnation << 32U,
               .promised_to = self.promised_to,
@@ -17,9 +19,35 @@ formation::formation(const store_standing& self, const std::vector<std::string>&
   for (const auto& address : list) list_[address] = {};
 }
 
+void formation::on_discovered(const std::vector<std::string>& addresses) {
+  auto before = std::exchange(found_, {});
+  for (const auto& address : addresses) found_[address] = before[address];
+}
+
+void formation::make_list() {
+  list_.clear();
+  std::set<store_id> counted;
+  const auto add = [&](std::string address, store_id store) {
+    if (store != store_id{} && !counted.insert(store).second) return;
+    while (!list_.emplace(address, store).second) address += ' ';
+  };
+  std::set<std::string_view> of_peers;
+  for (const auto& [store, other] : peers_) {
+    // One that has not found itself in a source may be a standby, which never promises.
+    if (!other.status.is_listed && !other.status.has_content && other.cluster == cluster_id{}) continue;
+    add(other.address, store);
+    of_peers.insert(other.address);
+  }
+  for (const auto& [address, store] : found_) {
+    if (store == self_ || !of_peers.contains(address)) add(address, store);
+  }
+  add({}, self_);
+}
+
 void formation::on_dialed(const std::string& address, store_id store) {
-  const auto found = list_.find(address);
-  if (found == list_.end()) return;
+  auto& addresses = expected_count_ != 0 ? found_ : list_;
+  const auto found = addresses.find(address);
+  if (found == addresses.end()) return;
   found->second = store;
   if (store == self_ && !is_standby_) status_.is_listed = true;
 }
@@ -27,11 +55,12 @@ void formation::on_dialed(const std::string& address, store_id store) {
 void formation::on_status(const node_identity& from, const formation_status& status) {
   auto& known = peers_[from.store];
   known.name = from.name;
+  known.address = from.address;
   if (status.round >= known.status.round) known.status = status;
 }
 
 void formation::on_cluster(const node_identity& from, cluster_id cluster) {
-  peers_[from.store] = {from.name, cluster};
+  peers_[from.store] = {from.name, cluster, {}, from.address};
 }
 
 const formation::peer* formation::peer_at(store_id store) const {
@@ -98,7 +127,7 @@ bool formation::is_promise_void() const {
   if (const auto* candidate = peer_at(status_.promised_to))
     return candidate->cluster == cluster_id{} && candidate->status.round > status_.promised_round;
   // The whole list is here and has no cluster, so the candidate's disk was wiped before anything came of it.
-  return present_count() == list_.size();
+  return present_count() == whole_count();
 }
 
 void formation::set_standing(bool stands) {
@@ -110,6 +139,7 @@ formation::decision formation::decide(std::chrono::milliseconds now) {
   if (is_standby_ && (list_.empty() || status_.has_content))
     return {.failure = refused("a standby begins with an empty data directory, and --cluster-nodes names "
                                "nodes of the main site")};
+  if (expected_count_ != 0) make_list();
   if (list_.empty()) return {.founds = true};
   if (auto failure = look_for_cluster()) return {.failure = std::move(failure)};
   if (joins_ != cluster_id{}) {
@@ -123,19 +153,20 @@ formation::decision formation::decide(std::chrono::milliseconds now) {
     status_.promised_round = 0;
   }
   const auto present = present_count();
-  if (present <= list_.size() / 2) {
+  if (present <= whole_count() / 2) {
     majority_since_.reset();
   } else if (!majority_since_) {
     majority_since_ = now;
   }
-  const bool has_waited = present == list_.size() || (majority_since_ && now - *majority_since_ >= grace);
+  const auto wait_max = expected_count_ != 0 ? grace_of_discovery : grace;
+  const bool has_waited = present == whole_count() || (majority_since_ && now - *majority_since_ >= wait_max);
   const auto best = best_candidate();
   set_standing(best == self_ && status_.is_listed && has_waited);
   if (const auto* other = peer_at(best); other != nullptr && other->status.stands) {
     status_.promised_to = best;
     status_.promised_round = other->status.round;
   }
-  return {.founds = status_.stands && promise_count() > list_.size() / 2};
+  return {.founds = status_.stands && promise_count() > whole_count() / 2};
 }
 
 std::string formation::obstacle() const {
@@ -145,6 +176,15 @@ std::string formation::obstacle() const {
   std::string absent;
   for (const auto& [address, store] : list_) {
     if (store != self_ && !peers_.contains(store)) absent += (absent.empty() ? "" : ", ") + address;
+  }
+  if (expected_count_ != 0) {
+    const bool awaits_candidate = status_.promised_to != store_id{} && !peers_.contains(status_.promised_to);
+    return std::to_string(present_count()) + " of " + std::to_string(whole_count()) +
+           " nodes are here, and more than half have to be (--cluster-expected-nodes)" +
+           (status_.is_listed ? "" : "; discovery has not found this node itself") +
+           (awaits_candidate ? "; a node that may have founded the cluster has to come back or be replaced"
+                             : "") +
+           (absent.empty() ? "" : "; there is no answer from " + absent);
   }
   if (absent.empty())
     return "no node of its list has founded one; see that all have the same --cluster-nodes";

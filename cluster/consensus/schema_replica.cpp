@@ -38,7 +38,10 @@ void schema_replica::begin() {
   report_at_ = now() + first_report_after;
   auto stored = with_.directory->take(schema_group_id);
   if (standing_.cluster == cluster_id{}) {
-    formation rules{standing_, with_.settings.nodes, with_.has_content, self_.is_standby};
+    const auto& given = with_.settings;
+    const bool discovers = given.nodes.empty() && !given.discovery.source.empty();
+    formation rules{standing_, given.nodes, with_.has_content, self_.is_standby,
+                    discovers ? std::max(1U, given.discovery.expected_nodes) : 0};
     rules.on_dialed(self_.address, self_.store);
     phase_ = forming{std::move(rules)};
   } else if (standing_.is_founder && stored.marks.term == 0) {
@@ -75,6 +78,19 @@ void schema_replica::on_refused(node_number who) {
   if (raft == nullptr || found == nullptr || found->store != raft->leader()) return;
   raft->on_lost(found->store, now());
   settle_soon();
+}
+
+void schema_replica::on_discovered(std::vector<std::string> addresses) {
+  discovered_ = std::move(addresses);
+  if (auto* state = std::get_if<forming>(&phase_)) {
+    state->rules.on_discovered(discovered_);
+    state->rules.on_dialed(self_.address, self_.store);
+  }
+  dial();
+  std::erase_if(dial_failures_, [this](const auto& one) {
+    return !std::binary_search(dialed_.begin(), dialed_.end(), one.first);
+  });
+  settle();
 }
 
 void schema_replica::on_dialed(const std::string& address, const result<store_id>& found) {
@@ -273,6 +289,7 @@ void schema_replica::follow_hint(const leader_hint& hint) {
 void schema_replica::dial() {
   // The list serves a member only until it knows today's addresses.
   auto addresses = has_started() ? std::vector<std::string>{} : with_.settings.nodes;
+  if (!has_started()) addresses.insert(addresses.end(), discovered_.begin(), discovered_.end());
   if (!leader_address_.empty()) addresses.push_back(leader_address_);
   for (const auto& one : table_.rows()) {
     if (one.start.store != self_.store) addresses.push_back(one.start.address);

@@ -38,6 +38,9 @@ public:
   void on_refused(node_number who) override;
   void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
 
+  // The source of discovery lists these addresses by now.
+  void on_discovered(std::vector<std::string> addresses);
+
   // It is null unless the replica is running.
   [[nodiscard]] const consensus* group() const noexcept { return std::get_if<consensus>(&phase_); }
 
@@ -107,7 +110,7 @@ private:
   store_standing standing_;
   std::variant<std::monostate, forming, founding, consensus, ended> phase_;
   std::map<store_id, node_identity> peers_;
-  std::vector<std::string> dialed_;
+  std::vector<std::string> discovered_, dialed_;
   std::string leader_address_;
   std::map<std::string, std::string> dial_failures_;
   time wake_at_ = time::max(), report_at_{0};

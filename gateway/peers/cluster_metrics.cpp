@@ -29,6 +29,16 @@ void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) 
 
 }  // namespace
 
+std::string discovery_metrics(const std::optional<cluster::discovery_figures>& found) {
+  if (!found) return {};
+  metrics_text out;
+  out.gauge("posthorn_cluster_discovery_up", "1 while the source of discovery answers.",
+            found->answers ? 1 : 0);
+  out.gauge("posthorn_cluster_discovery_nodes", "Nodes that the source has listed last.",
+            found->listed_count);
+  return out.text();
+}
+
 std::string cluster_metrics(const http::cluster_summary& cluster, const http::member_report& own) {
   metrics_text out;
   const auto* const leader = cluster.leader ? cluster.find(*cluster.leader) : nullptr;

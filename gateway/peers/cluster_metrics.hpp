@@ -1,6 +1,7 @@
 // A node's metrics about its cluster. It asks nobody for them.
 #pragma once
 
+#include "cluster/settings.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "gateway/http/cluster_view.hpp"
 
@@ -13,5 +14,6 @@ namespace posthorn::peers {
 // Empty: the cluster has no standby, and this process has promoted none.
 [[nodiscard]] std::string standby_metrics(const http::cluster_summary& cluster,
                                           const std::optional<cluster::promotion_figures>& promotion);
+[[nodiscard]] std::string discovery_metrics(const std::optional<cluster::discovery_figures>& found);
 
 }  // namespace posthorn::peers

@@ -1,0 +1,47 @@
+// The setting cluster.discovery, taken apart: docs/discovery.md.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "mailbox/result.hpp"
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+namespace posthorn::cluster::discovering {
+
+struct web_address {
+  bool is_tls = false;
+  std::string host;
+  std::uint16_t port = 0;
+
+  // "https://etcd:2379"
+  [[nodiscard]] std::string text() const;
+};
+
+struct dns_name {
+  std::string name;
+  std::uint16_t port = 0;  // 0: the node's own
+};
+struct srv_name {
+  std::string name;
+};
+struct etcd_prefix {
+  std::vector<web_address> servers;
+  std::string prefix;  // begins and ends with a slash
+};
+struct kubernetes_service {
+  std::string space, name;  // without a namespace, that of the pod is meant
+};
+using source_name = std::variant<dns_name, srv_name, etcd_prefix, kubernetes_service>;
+
+[[nodiscard]] result<source_name> parse_source_name(std::string_view text);
+// Takes "http://HOST" and "https://HOST:PORT", with nothing behind them.
+[[nodiscard]] result<web_address> parse_web_address(std::string_view text, std::uint16_t usual_port);
+// "HOST:PORT". Empty: the two make no address.
+[[nodiscard]] std::string node_address(std::string_view host, std::int64_t port);
+
+}  // namespace posthorn::cluster::discovering
