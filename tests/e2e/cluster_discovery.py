@@ -105,7 +105,7 @@ def test_etcd_is_watched_and_told_again_what_it_has_lost(t):
 
 def test_etcd_with_certificates(t):
     root = authority(os.path.join(t.directory, "authority"))
-    served, shown = root.issue("etcd"), root.issue("node", subject="/O=posthorn")
+    served, shown = root.issue("etcd"), root.issue("node")
     registry = etcd(t, scheme="https", options=["--cert-file", served[0], "--key-file", served[1], "--client-cert-auth", "--trusted-ca-file",
                                                 root.certificate]).start()
     trusting, stranger = group = discovering(t, 2, f"etcd:{registry.url}/mq", "--cluster-expected-nodes", "1")
@@ -220,6 +220,27 @@ def test_only_a_majority_forgets_and_who_was_forgotten_joins_anew(t):
     equal((after["id"], [each["number"] for each in after["nodes"]]), (before["id"], [each["number"] for each in before["nodes"][:2]] + [3]))
     require(os.path.isdir(os.path.join(third.data_dir, "former-store-1")), "its old store is not kept")
     equal(received(third), [b"kept"])
+
+
+def test_no_replica_of_a_group_that_stands_still_is_forgotten(t):
+    registry = etcd(t).start()
+    group = discovering(t, 5, f"etcd:{registry.url}/mq", "--cluster-expected-nodes", "5", "--cluster-forget-after", "200ms")
+    group.start()
+    send(group[0], b"kept")
+
+    def voters():
+        names = [one["node"] for each in group[0].api("GET", "cluster")["groups"] if each["queues"] for one in each["replicas"] if one["votes"]]
+        return len(names) == 3 and [each for each in group if each.name in names]
+    gone = poll("the queue has three replicas", voters, 30)[1:]
+    for each in gone:
+        registry.call("kv/put", key=f"/mq/{each.name}", value=value_of(each))  # It stays listed until both have stopped.
+        each.terminate()
+    for each in gone:
+        registry.call("kv/deleterange", key=f"/mq/{each.name}")
+    poll("the leader says why it forgets nobody", lambda: any("a replica of a group that has no majority" in each.log() for each in group), 30)
+    equal(len(members(group[0])), 5)
+    group.start()
+    equal(received(group[0]), [b"kept"])
 
 
 def test_wrong_settings_say_what_to_do(t):

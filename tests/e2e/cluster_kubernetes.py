@@ -1,4 +1,5 @@
 """The manifests of deploy/kubernetes and of the manual: checked against the API's models, and run as they stand (pods.py)."""
+import concurrent.futures
 import copy
 import importlib
 import os
@@ -178,15 +179,28 @@ def test_the_api_is_not_trusted_blindly_and_its_refusals_are_told(t):
     apart(t, work)
 
 
-def lose_one(t, kube, pods):
-    """A pod is lost with all that it has, and another one with another name comes for it."""
+def lose_one(t, kube, pods, is_lost=True):
+    """A pod goes without preStop and with all that it has, and another one with another name comes for it."""
     lost, since = pods.pop(0), time.monotonic()
-    kube.delete(lost, is_lost=True)
+    kube.delete(lost, is_lost)
     pods.append(kube.create("mq"))
     kube.wait_ready(pods)
     wait_replicated(pods)
     require(any(f"'{lost.name}' is forgotten" in each.log() for each in pods), "no log says who was forgotten")
-    t.note(f"a lost pod was forgotten, and its replicas were made anew, after {time.monotonic() - since:.1f} s")
+    t.note(f"a pod was forgotten, and its replicas were made anew, after {time.monotonic() - since:.1f} s")
+
+
+def roll_out(kube, old):
+    """As in Kubernetes, the next pod does not wait for the end of the one before. Nor does it wait for minReadySeconds here."""
+    new, ending = [], []
+    with concurrent.futures.ThreadPoolExecutor(len(old)) as kubelets:
+        for each in old:
+            new.append(kube.create("mq"))
+            kube.wait_ready(new[-1:])
+            ending.append(kubelets.submit(lambda one: (kube.pre_stop(one), kube.delete(one)), each))
+    for each in ending:
+        each.result()
+    return new
 
 
 def shortened(t):
@@ -205,14 +219,10 @@ def test_the_deployment_with_etcd_outlasts_all_of_its_pods(t):
         send(pods[0], b"first")
         wait_replicated(pods)
         for _ in range(t.rounds(1)):
-            old = list(pods)
-            for each in old:
-                pods.append(kube.create("mq"))
-                kube.wait_ready(pods[-1:])
-                kube.pre_stop(each)
-                kube.delete(each)
-                pods.remove(each)
+            since = time.monotonic()
+            pods = roll_out(kube, pods)
             wait_replicated(pods)
+            t.note(f"all three pods were replaced in {time.monotonic() - since:.1f} s")
         lose_one(t, kube, pods)
         equal(formed(kube, pods)["id"], founded)
         equal(received(pods[-1]), [b"first"])
@@ -233,6 +243,6 @@ def test_a_bare_deployment_is_three_brokers_and_the_manual_makes_one_of_it(t):
         formed(kube, pods)
         send(pods[0], b"kept")
         wait_replicated(pods)
-        lose_one(t, kube, pods)
+        lose_one(t, kube, pods, is_lost=bool(t.rounds(0)))
         equal(received(pods[-1]), [b"kept"])
     apart(t, work)

@@ -222,14 +222,14 @@ class api_server:
 
 
 class kubernetes(lan):
-    """`shortened` replaces the values of variables, for waits that are too long for a test. Pods run once `start` is called."""
+    """`shortened` replaces the values of variables, for waits that are too long for a test. Pods run once `apply` is called."""
 
     def __init__(self, t, documents, shortened=None):
         super().__init__(t)
         os.umask(0o022)
         self.documents, self.shortened, self.pods = documents, shortened or {}, []
         self.secret = {"cluster": secrets.token_hex(32), "password": secrets.token_hex(8)}
-        self.api = api_server(self)
+        self.api, self.publishing = api_server(self), threading.Lock()
         self.names.start()
 
     def all(self, *kinds):
@@ -243,15 +243,17 @@ class kubernetes(lan):
 
     def publish(self):
         """A service stands for its pods themselves. If it is headless, it has those that are ready, unless it publishes all."""
-        self.names.publish({f"{service['metadata']['name']}.{SPACE}.svc.cluster.local": [
-            each.host for each in self.behind(service) if service["spec"].get("clusterIP") != "None" or
-            service["spec"].get("publishNotReadyAddresses") or each.passes("readinessProbe")] for service in self.all("Service")})
+        with self.publishing:
+            self.names.publish({f"{service['metadata']['name']}.{SPACE}.svc.cluster.local": [
+                each.host for each in self.behind(service) if service["spec"].get("clusterIP") != "None" or
+                service["spec"].get("publishNotReadyAddresses") or each.passes("readinessProbe")] for service in self.all("Service")})
 
     def create(self, workload_name, pod_name=None):
         workload = self.find("Deployment", workload_name) or self.find("StatefulSet", workload_name)
-        self.pods.append(self.plug(pod, pod_name or f"{workload_name}-{self.t.random.getrandbits(32):08x}").take(self, workload))
+        made = self.plug(pod, pod_name or f"{workload_name}-{self.t.random.getrandbits(32):08x}").take(self, workload)
+        self.pods.append(made)
         self.publish()
-        return self.pods[-1].spawn()
+        return made.spawn()
 
     def apply(self, workload_name):
         """Starts the pods of a workload as its controller would, and returns them."""

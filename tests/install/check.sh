@@ -8,6 +8,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 status=0
 
 for name in bin/posthornd bin/posthorn etc/posthorn/posthorn.toml lib/systemd/system/posthorn.service \
+  share/posthorn/kubernetes/statefulset.yaml share/posthorn/kubernetes/deployment-etcd.yaml \
   include/posthorn/mailbox/envelope.hpp include/posthorn/mailbox/envelope.capnp.h include/posthorn/actors/queues/queue.hpp include/posthorn/posthorn/node.hpp \
   include/posthorn/posthorn/light_client.hpp; do
   if [[ ! -s $prefix/$name ]]; then
