@@ -215,6 +215,7 @@ std::vector<http::link_summary> node_cluster::own_links() const { return state_-
 std::string node_cluster::metrics() const {
   const auto now = summary();
   return peers::cluster_metrics(now, state_->report_with({})) +
+         peers::recovery_metrics(*state_->running.access()) +
          peers::standby_metrics(now, state_->part.standbys().promotion()) +
          peers::discovery_metrics(state_->part.discovered());
 }

@@ -1,5 +1,6 @@
 #include "gateway/peers/cluster_metrics.hpp"
 
+#include "access/group_record.hpp"
 #include "actors/runtime/metrics_text.hpp"
 
 namespace posthorn::peers {
@@ -76,6 +77,15 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
   out.begin("posthorn_cluster_link_round_trip_seconds", "gauge", "Time to the peer and back.");
   for (const auto& one : own.links)
     out.add_fraction(std::chrono::duration<double>{one.round_trip}.count(), {{"peer", one.peer}});
+  return out.text();
+}
+
+std::string recovery_metrics(const access_registry& access) {
+  std::size_t count = 0;
+  for (const auto& group : access.groups()) count += group->recoveries.size();
+  metrics_text out;
+  out.gauge("posthorn_cluster_recoveries_open",
+            "Recovered queues of which nodes may still have more messages.", count);
   return out.text();
 }
 

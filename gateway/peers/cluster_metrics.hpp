@@ -1,6 +1,7 @@
 // A node's metrics about its cluster. It asks nobody for them.
 #pragma once
 
+#include "access/access_registry.hpp"
 #include "cluster/settings.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "gateway/http/cluster_view.hpp"
@@ -11,6 +12,7 @@ namespace posthorn::peers {
 
 [[nodiscard]] std::string cluster_metrics(const http::cluster_summary& cluster,
                                           const http::member_report& own);
+[[nodiscard]] std::string recovery_metrics(const access_registry& access);
 // Empty: the cluster has no standby, and this process has promoted none.
 [[nodiscard]] std::string standby_metrics(const http::cluster_summary& cluster,
                                           const std::optional<cluster::promotion_figures>& promotion);

@@ -1,18 +1,24 @@
 #include "node/commands/cluster_recover.hpp"
 
+#include "mailbox/readable_text.hpp"
 #include "node/commands/answer_field.hpp"
 #include "node/commands/cluster_bring_in.hpp"
 #include "node/commands/order.hpp"
+#include "node/commands/recovery_note.hpp"
+#include "node/commands/standby.hpp"
 #include "node/commands/verb.hpp"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
+
+#include <algorithm>
 
 namespace posthorn {
 namespace {
 
 struct recovery_order {
   std::string vhost = "/", queue, from, directory;
+  bool is_forced = false;
 };
 
 result<boost::json::value> ask_about_recovery(const command_context& context, const http_order& asked) {
@@ -40,9 +46,39 @@ exit_code show_recoveries(const command_context& context) {
   return show_list(context, recovered, {{"vhost", "vhost"}, {"queue", "queue"}, {"waits for", "awaited"}});
 }
 
+// The queue could be recovered from that node, if only the cluster had a majority.
+bool needs_new_cluster(const command_context& context, const recovery_order& given) {
+  const auto now = ask_about_recovery(context, {"GET", "/api/cluster/recover"});
+  if (!now || part(*now, "majority") != false) return false;
+  const auto& standing = items_at(*now, "standing");
+  return std::any_of(standing.begin(), standing.end(), [&given](const auto& one) {
+    const auto& survivors = items_at(one, "survivors");
+    return text_at(one, "vhost") == given.vhost && text_at(one, "queue") == utf8_text(given.queue) &&
+           std::count(survivors.begin(), survivors.end(), boost::json::value(given.from)) != 0;
+  });
+}
+
+exit_code found_new_cluster(const command_context& context, const recovery_order& given) {
+  const auto held = ask_about_recovery(context, {"GET", "/api/cluster/recover/held"});
+  if (!held) return context.fail(held.error());
+  if (text_at(*held, "node") != given.from) {
+    return context.fail(refused("the node of --url is " + in_quotes(text_at(*held, "node")) +
+                                ": a new cluster is made of that one, so give the --url of " +
+                                in_quotes(given.from)));
+  }
+  if (const auto code = promote_by_force(context); code != exit_code::ok) return code;
+  if (const auto noted = recovery_note{text_at(*held, "cluster"), *held}.put(context.access); !noted)
+    context.err << "posthorn: --from-dir will double what this node had: " << noted.error().text << '\n';
+  if (!context.is_json && !context.is_quiet)
+    context.out << "If the disk of one turns up, `posthorn cluster recover --from-dir DIR` brings in what it "
+                   "still has.\n";
+  return exit_code::ok;
+}
+
 exit_code recover_a_queue(const command_context& context, const recovery_order& given) {
   if (!given.directory.empty()) return bring_in(context, given.directory, given.vhost, given.queue);
   if (given.queue.empty()) return show_recoveries(context);
+  if (given.is_forced && needs_new_cluster(context, given)) return found_new_cluster(context, given);
   boost::json::object body{{"vhost", given.vhost}, {"queue", given.queue}};
   if (!given.from.empty()) body["node"] = given.from;
   const auto done =
@@ -72,6 +108,8 @@ void add_cluster_recover(CLI::App& group, command_context& context) {
   auto* const from = verb->add_option("--from", given->from, "The node whose replica counts")
                          ->option_text("NODE")
                          ->needs(queue);
+  verb->add_flag("--force", given->is_forced, "If the cluster has no majority: make a new one of that node")
+      ->needs(from);
   verb->add_option("--from-dir", given->directory, "Brings in what a former member's data directory has")
       ->option_text("DIR")
       ->excludes(from);

@@ -96,6 +96,10 @@ exit_code promote_a_node(const command_context& context, const promotion_order& 
 
 }  // namespace
 
+exit_code promote_by_force(const command_context& context) {
+  return promote_a_node(context, {.is_forced = true});
+}
+
 void add_cluster_promote(CLI::App& group, command_context& context) {
   const auto [verb, given] =
       add_verb(group, context, "promote", "Make a standby a cluster that serves clients", promote_a_node);

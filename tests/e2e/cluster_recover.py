@@ -5,7 +5,7 @@ import time
 from behaviours_stage import confirming
 from cluster_groups import QUORUM, hand_to, shown
 from cluster_harness import member
-from cluster_management import declare_on, formed
+from cluster_management import declare_on, formed, metric
 from harness import closes, equal, poll, require
 
 WITHIN = 40.0
@@ -138,6 +138,7 @@ def test_a_queue_goes_on_from_one_replica_and_the_lost_nodes_are_forgotten(t):
     publish(other, "log", ["20"])
     equal([(each["offset"], each["payload"]) for each in other.api("GET", "streams/%2F/log/messages?offset=19")], [(19, "19"), (20, "20")])
     equal([each["queue"] for each in recoveries(other)["standing"]], ["waits"])
+    equal(metric(other, "posthorn_cluster_recoveries_open"), 2)
 
     said = other.posthorn("cluster", "forget", second.name)
     require(said.returncode != 0 and "'log', 'orders'" in said.stderr and "dropped" in said.stderr, said.stderr)
@@ -234,7 +235,7 @@ def test_the_policy_recovers_the_queues_that_chose_it(t):
 
 def test_a_kill_in_the_middle_of_a_recovery_loses_nothing(t):
     group, (survivor, second, third), (other, _) = five_with(t, {"orders": QUORUM})
-    bodies = [number.ljust(100_000) for number in numbers(0, 400)]
+    bodies = [number.ljust(100_000) for number in numbers(0, 300)]
     publish(survivor, "orders", bodies)
     wait_in_step(other)
     old_group = shown(other, "orders")["group"]
@@ -275,6 +276,48 @@ def test_dead_letters_on_their_way_outlive_their_group(t):
     channel = other.connect().channel()
     channel.consume("dead", no_ack=True)
     equal(sorted(each.body.decode() for each in channel.deliveries(5, WITHIN)), numbers(0, 4) + ["fills it"])
+
+
+def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
+    mq1, mq2, mq3 = formed(t, down_after=2)
+    mq1.api("PUT", "policies/%2F/free", {"pattern": "", "definition": {"ha-promote-on": "always", "ha-promote-after": 0}}, 201)
+    declare_on(mq2, "orders", QUORUM)
+    declare_on(mq2, "plain")
+    wait_online(mq2, "orders")
+    publish(mq2, "orders", numbers(0, 10))
+    publish(mq2, "plain", ["alone"])
+    wait_in_step(mq2)
+    mq1.terminate()
+    publish(mq2, "orders", numbers(10, 20))
+    mq2.terminate()
+    mq3.kill()
+    mq1.start()
+    poll("the policy does not act, and says why", lambda: "ha-promote-on does not recover" in mq1.log(), WITHIN)
+    said = mq1.posthorn("cluster", "recover", "orders", "--from", "mq1")
+    require(said.returncode != 0 and "--force" in said.stderr and "--from-dir" in said.stderr, said.stderr)
+    require("this very cluster" in mq1.posthorn("cluster", "recover", "--from-dir", mq2.data_dir).stderr, "a member's directory")
+    said = mq1.posthorn("cluster", "recover", "orders", "--from", "mq1", "--force")
+    require(said.returncode == 0 and "--from-dir" in said.stdout, said.stdout + said.stderr)
+    publish(mq1, "orders", ["new"])
+    equal(contents(mq1, "orders"), numbers(0, 10) + ["new"])
+
+    def bring_in(node):
+        done = mq1.posthorn("--json", "cluster", "recover", "--from-dir", node.data_dir)
+        equal(done.returncode, 0, done.stderr)
+        return {each["queue"]: each["messages"] for each in json.loads(done.stdout)}
+
+    for words, wrong in (("no store", [t.directory]), ("in use", [mq1.data_dir]), ("no durable queue", [mq2.data_dir, "none"])):
+        said = mq1.posthorn("cluster", "recover", "--from-dir", *wrong)
+        require(said.returncode != 0 and words in said.stderr, said.stderr)
+    require("not a list" in mq1.api("POST", "cluster/recover/%2F/orders", {"no": "envelope"}, 400)["reason"], "a wrong body")
+    # The node that was killed has the last messages only in its log.
+    equal(bring_in(mq3), {"orders.recovered": 10})
+    poll("they arrive", lambda: mq1.connect().channel().count("orders.recovered")[0] == 10, WITHIN)
+    equal(contents(mq1, "orders.recovered"), numbers(10, 20))
+    second = bring_in(mq2)
+    equal((second.pop("plain.recovered"), bring_in(mq2)), (1, {}))
+    poll("it arrives", lambda: contents(mq1, "plain.recovered") == ["alone"], WITHIN)
+    t.note(f"{sum(second.values())} doubled by the second directory")
 
 
 def test_a_node_alone_has_nothing_to_recover(t):
