@@ -3,6 +3,7 @@
 
 #include "cluster/links/links.hpp"
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,8 @@ struct group_definition {
   bool is_filled = false;  // it adopts what a recovery gives it: cluster/recovery/group_filler.hpp
   // An operator has chosen the nodes with these names, and their number counts instead of `size`.
   std::vector<std::string> chosen{};
+  // These nodes have not said yet what their replicas have of recovered queues, so they keep them while they run.
+  std::set<node_number> awaited{};
 
   friend bool operator==(const group_definition&, const group_definition&) = default;
 };

@@ -380,6 +380,10 @@ void group_leader::follow_roster() {
     if (heir != store_id{} && now >= rests_until_) static_cast<void>(hand_over(heir));
     return;
   }
+  for (const auto node : group_.awaited) {
+    const auto store = nodes.store_of(node);
+    if (nodes.hears(store) && is_among(raft_.replicas(), store) && !is_among(*next, store)) return;
+  }
   if (!votes_in(*next, nodes.self())) {
     if (now >= rests_until_) static_cast<void>(hand_over({}));
     return;

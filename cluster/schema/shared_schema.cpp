@@ -43,6 +43,8 @@ std::vector<group_definition> groups_in(const access_registry& access) {
     out.push_back({one->id, one->home, one->size, {}, one->adopts});
     out.back().is_filled = !one->fills.empty();
     out.back().chosen = one->chosen;
+    for (const auto& [id, open] : one->recoveries)
+      out.back().awaited.insert(open.awaited.begin(), open.awaited.end());
     for (const auto store : one->founders) out.back().founders.push_back({store});
   }
   return out;

@@ -21,10 +21,6 @@ namespace {
 
 namespace json = boost::json;
 
-bool stands_still(const group_summary& group) {
-  return !group.leader && !group.has_majority_of([](const auto& one) { return one.is_running; });
-}
-
 std::vector<std::string> survivors_of(const group_summary& group) {
   std::vector<std::string> out;
   for (const auto& one : group.replicas) {
@@ -109,7 +105,7 @@ response list_recoveries(const call& asked) {
   for (const auto& where : topologies_of(asked)) {
     where->for_each_queue([&](const queue_ptr& queue) {
       const auto* const group = queue->of_actor ? nullptr : now.find(queue->group);
-      if (group == nullptr || !stands_still(*group)) return;
+      if (group == nullptr || group->leader) return;
       standing.push_back({{"vhost", text_of(where->vhost())},
                           {"queue", text_of(queue->name)},
                           {"group", group->id.value},
@@ -185,10 +181,10 @@ void show_held_messages(const call& asked, const responder& answer) {
 }
 
 void bring_messages_in(const call& asked, const responder& answer) {
-  auto* const cluster = if_member(asked.node.cluster);
-  if (cluster == nullptr) return answer(nothing_to_recover());
   auto messages = envelopes_in(asked.request.body);
   if (!messages) return answer(error_response(400, messages.error().text));
+  auto* const cluster = if_member(asked.node.cluster);
+  if (cluster == nullptr) return answer(nothing_to_recover());
   const auto order = [vhost = asked["vhost"], name = asked["queue"], all = std::move(*messages)](
                          auto& orders, const responder& tell) {
     orders.bring_in(vhost, name, all,

@@ -34,9 +34,9 @@ exit_code show_recoveries(const command_context& context) {
   if (context.is_json) return show_json(context, *now);
   const auto &standing = items_at(*now, "standing"), &recovered = items_at(*now, "recovered");
   if (standing.empty()) {
-    context.out << "no queue lacks the majority of its replicas\n";
+    context.out << "no queue stands still\n";
   } else {
-    context.out << "these queues stand still, because the majority of their replicas is away:\n";
+    context.out << "these queues stand still, because they have no leader:\n";
     show_list(
         context, standing,
         {{"vhost", "vhost"}, {"queue", "queue"}, {"group", "group"}, {"can be recovered from", "survivors"}});

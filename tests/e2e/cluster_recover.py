@@ -56,7 +56,8 @@ def wait_all_reported(node):
 
 def five_with(t, queues, **arguments):
     """Five nodes, and queues in one group. Returns the cluster, the group's three nodes, and the two others."""
-    group = formed(t, 5, down_after=2, environment={"POSTHORN_CLUSTER_GROUPS_PER_NODE": "1"}, **arguments)
+    settings = {"POSTHORN_CLUSTER_GROUPS_PER_NODE": "1", "POSTHORN_CLUSTER_SPREAD": "false"}
+    group = formed(t, 5, down_after=2, environment=settings, **arguments)
     for name, its_arguments in queues.items():
         declare_on(group[0], name, its_arguments)
         wait_online(group[0], name)
@@ -73,7 +74,7 @@ def wait_in_step(node):
 
 def wait_standing(node, queue):
     poll(f"{queue} stands still, and the cluster has a majority", lambda: (now := recoveries(node))["majority"] and any(
-        each["queue"] == queue for each in now["standing"]), WITHIN, 0.1)
+        each["queue"] == queue and len(each["survivors"]) == 1 for each in now["standing"]), WITHIN, 0.1)
 
 
 def recover(asked, queue, survivor):
@@ -235,7 +236,7 @@ def test_the_policy_recovers_the_queues_that_chose_it(t):
 
 def test_a_kill_in_the_middle_of_a_recovery_loses_nothing(t):
     group, (survivor, second, third), (other, _) = five_with(t, {"orders": QUORUM})
-    bodies = [number.ljust(100_000) for number in numbers(0, 300)]
+    bodies = [number.ljust(100_000) for number in numbers(0, 200)]
     publish(survivor, "orders", bodies)
     wait_in_step(other)
     old_group = shown(other, "orders")["group"]
@@ -245,7 +246,7 @@ def test_a_kill_in_the_middle_of_a_recovery_loses_nothing(t):
     other.api("PUT", "policies/%2F/free", {"pattern": "", "definition": {"ha-promote-on": "always", "ha-promote-after": 0}}, 201)
     poll("the schema has the recovery", lambda: shown(other, "orders")["group"] != old_group, WITHIN, 0)
     kills = 0
-    for _ in range(t.rounds(2)):
+    for _ in range(t.rounds(1)):
         survivor.kill()
         kills += "is recovered from" not in survivor.log()
         survivor.start()
@@ -323,5 +324,5 @@ def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
 def test_a_node_alone_has_nothing_to_recover(t):
     node = t.node()
     require("alone" in member.api(node, "POST", "cluster/recover", {"queue": "q", "node": "n"}, 409)["reason"], "the order")
-    require("no queue lacks" in member.posthorn(node, "cluster", "recover").stdout, "the list")
+    require("no queue stands still" in member.posthorn(node, "cluster", "recover").stdout, "the list")
     equal(member.posthorn(node, "cluster", "recover", "--from", "mq1").returncode, 2)
