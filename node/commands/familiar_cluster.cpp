@@ -52,7 +52,7 @@ exit_code await_members(const command_context& context, const node_words& given)
     const auto nodes = members_now(context);
     if (!nodes) return nodes.error();
     const auto count = std::count_if(nodes->begin(), nodes->end(),
-                                     [](const auto& node) { return part(node, "running") == true; });
+                                     [](const auto& node) { return part(node, "running") == true && part(node, "standby") != true; });
     running = std::to_string(count) + (count == 1 ? " node runs" : " nodes run");
     if (std::cmp_greater_equal(count, given.count)) return {};
     return overloaded(running + ", and not " + std::to_string(given.count));

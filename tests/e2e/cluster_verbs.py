@@ -160,17 +160,23 @@ def test_reset_takes_a_member_out_and_its_replicated_queues_go_on(t):
     equal((mq3.connect().channel().count("work")[0], former_stores(mq3)), (20, ["former-store-1"]))
 
 
-def test_without_a_majority_only_force_reset_empties_a_member(t):
+def test_one_of_two_hands_its_replicas_over_and_without_the_other_needs_force_reset(t):
     group = cluster(t, 0, start=False)
     mq1, mq2 = founder(group), founder(group)
     typed(t, mq2, f"rabbitmqctl join_cluster {mq1.address}", 0, "has joined")
+    group.wait_formed()
+    declare("work", mq2, **{"x-queue-type": "quorum"})
+    fill(mq2.connect().channel(), "work", 20)
+    typed(t, mq2, "rabbitmqctl stop_app; rabbitmqctl reset", 0, "former-store-2")
+    equal((names(mq1, "cluster"), mq1.connect().channel().count("work")[0]), (["mq1"], 20))
+    typed(t, mq2, f"rabbitmqctl join_cluster {mq1.address}; rabbitmqctl start_app", 0, "has joined")
     group.wait_formed()
     add_administrator(mq2, "boss")
     typed(t, mq2, "rabbitmqctl stop_app")
     mq1.kill()
     typed(t, mq2, "rabbitmqctl reset", 70, "keeps its store", "force_reset")
-    equal(former_stores(mq2), ["former-store-1"])
-    typed(t, mq2, "rabbitmqctl force_reset; rabbitmqctl start_app", 0, "forget_cluster_node mq2", "former-store-2")
+    equal(former_stores(mq2), ["former-store-1", "former-store-2"])
+    typed(t, mq2, "rabbitmqctl force_reset; rabbitmqctl start_app", 0, "forget_cluster_node mq2", "former-store-3")
     equal((names(mq2, "cluster"), names(mq2, "users")), (["mq2"], ["guest"]))
 
 
