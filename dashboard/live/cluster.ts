@@ -17,8 +17,11 @@ export interface Member {
   name: string;
   number: number;
   address: string;
+  zone: string | null;
   votes: boolean;
+  keeps_queues: boolean;
   running: boolean;
+  being_drained: boolean;
   answers: boolean;
   down_since: number | null;
   alarms: string[];
@@ -29,6 +32,12 @@ export interface Member {
   connections: number | null;
   outbox: number | null;
   links: Link[];
+  standby: boolean;
+  /** Only a standby has these. Its lag in time is null while it has no whole copy. */
+  promoted?: boolean;
+  lag_seconds?: number | null;
+  lag_entries?: number | null;
+  complete_until?: number | null;
 }
 
 export interface Replica {
@@ -46,6 +55,8 @@ export interface Group {
   term: number;
   queues: number;
   replicas: Replica[];
+  /** An operator has put its replicas on these nodes. Empty: the cluster places them. */
+  chosen: string[];
 }
 
 export interface ClusterState {
@@ -54,6 +65,8 @@ export interface ClusterState {
   leader: string | null;
   term: number;
   majority: boolean;
+  spreading: boolean;
+  unreplicated_queues: number;
   nodes: Member[];
   groups: Group[];
 }
@@ -62,13 +75,52 @@ export interface ClusterState {
 export const lagOf = (member: Member, { nodes }: ClusterState): number | null =>
   member.schema_index === null ? null : Math.max(...nodes.map(one => one.schema_index ?? 0)) - member.schema_index;
 
+/** Counts what a node has of the groups. Its lag is unknown while it is down. */
+export function shareOf(
+  member: Member,
+  { groups }: ClusterState,
+): { leads: number; replicas: number; lag: number | null } {
+  const own = groups.flatMap(one => one.replicas).filter(one => one.node === member.name);
+  return {
+    leads: groups.filter(one => one.leader === member.name).length,
+    replicas: own.length,
+    lag: member.running ? own.reduce((sum, one) => sum + (one.lag ?? 0), 0) : null,
+  };
+}
+
+/** These nodes could take the lead of a group now. Those that lead the fewest come first. */
+export function heirsOf(group: Group, cluster: ClusterState): Member[] {
+  const canLead = ({ name, answers, being_drained }: Member) =>
+    answers &&
+    !being_drained &&
+    name !== group.leader &&
+    group.replicas.some(one => one.node === name && one.votes && one.running && !one.gets_copy);
+  if (group.leader === null) return [];
+  return cluster.nodes.filter(canLead).sort((a, b) => shareOf(a, cluster).leads - shareOf(b, cluster).leads);
+}
+
 export function troubleOf(member: Member): { kind: Severity; text: string } | null {
   if (!member.running) return { kind: 'bad', text: 'down' };
   if (member.alarms.length > 0) return { kind: 'bad', text: `low on ${member.alarms.join(' and ')}` };
-  return member.answers ? null : { kind: 'trying', text: 'not answering' };
+  if (!member.answers) return { kind: 'trying', text: 'not answering' };
+  return member.being_drained ? { kind: 'trying', text: 'being drained' } : null;
 }
 
-export function verdictOf({ nodes, groups, leader, majority }: ClusterState): {
+/** The node reports a standby as a problem from the same lag on. */
+const standbyLagMax = 60;
+
+export function troubleOfStandby(standby: Member): { kind: Severity; text: string } | null {
+  if (standby.promoted) return { kind: 'bad', text: 'promoted' };
+  if (!standby.running) return { kind: 'bad', text: 'down' };
+  if (typeof standby.lag_seconds !== 'number') return { kind: 'trying', text: 'without a whole copy' };
+  return standby.lag_seconds > standbyLagMax ? { kind: 'trying', text: 'far behind' } : null;
+}
+
+/** The nodes of the cluster are those of its main site: a standby counts for no majority. */
+export function verdictOf(
+  { nodes, groups, leader, majority }: ClusterState,
+  standbys: Member[],
+): {
   kind: Severity | 'calm';
   title: string;
   detail: string;
@@ -95,11 +147,20 @@ export function verdictOf({ nodes, groups, leader, majority }: ClusterState): {
       : 'The majority holds, with no node to spare.';
   const detail = `${queues}${leads} ${margin}`;
   if (down.length > 1) return { kind: 'bad', title: `${down.length} nodes are down`, detail };
-  const worst = down[0] ?? nodes.find(troubleOf);
+  const worst = down[0] ?? nodes.find(one => troubleOf({ ...one, being_drained: false }));
   const trouble = worst && troubleOf(worst);
   if (trouble) return { kind: trouble.kind, title: `${shortened(worst.name, 40)} is ${trouble.text}`, detail };
   if (leaderless.length > 0)
     return { kind: 'bad', title: `No leader for ${counted(leaderless.length, 'group')}`, detail };
+  for (const one of standbys) {
+    const its = troubleOfStandby(one);
+    if (its) return { kind: its.kind, title: `The standby ${shortened(one.name, 40)} is ${its.text}`, detail };
+  }
+  const drained = nodes.filter(one => one.being_drained);
+  if (drained[0]) {
+    const who = drained.length > 1 ? `${drained.length} nodes are` : `${shortened(drained[0].name, 40)} is`;
+    return { kind: 'trying', title: `${who} being drained`, detail };
+  }
   const title =
     nodes.length === 1 ? 'The only node runs' : nodes.length === 2 ? 'Both nodes run' : `All ${nodes.length} nodes run`;
   return { kind: leader === null ? 'trying' : 'calm', title, detail };

@@ -1,25 +1,37 @@
 // Does a majority hold, and who lags?
 
-import { apiPath, ask } from '../app/api';
+import { ask } from '../app/api';
 import { isAdministrator } from '../app/session';
 import { isNarrow } from '../app/settings';
-import { type ClusterState, type Group, lagOf, type Member, type Replica, troubleOf, verdictOf } from '../live/cluster';
+import {
+  type ClusterState,
+  type Group,
+  heirsOf,
+  lagOf,
+  type Member,
+  type Replica,
+  shareOf,
+  troubleOf,
+  verdictOf,
+} from '../live/cluster';
 import { usePath } from '../live/polled';
 import { hello } from '../live/socket';
-import { Open } from '../parts/act';
+import { Act, Open } from '../parts/act';
 import { Strip } from '../parts/figures';
 import { NodeIsDown, NoLeader } from '../parts/node';
 import { Shape } from '../parts/shapes';
-import { openSheet, Sheet } from '../parts/sheet';
+import { openSheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
-import { bytes, count, counted, duration, micros, shortened } from '../parts/words';
+import { bytes, count, duration, micros, shortened } from '../parts/words';
+import { Drain, drainPath, Forget, LeadElsewhere, Rebalance } from './cluster-sheets';
+import { Standbys } from './cluster-standbys';
 
 export function Cluster() {
   const { answer } = usePath<ClusterState>('/api/cluster');
   return (
     <>
       <h1 class="unseen">Cluster</h1>
-      <Answer of={answer.value}>{now => (now.clustered ? <Members cluster={now} /> : <Alone />)}</Answer>
+      <Answer of={answer.value}>{now => (now.clustered ? <Members all={now} /> : <Alone />)}</Answer>
     </>
   );
 }
@@ -37,8 +49,10 @@ function Alone() {
   );
 }
 
-function Members({ cluster }: { cluster: ClusterState }) {
-  const { kind, title, detail } = verdictOf(cluster);
+function Members({ all }: { all: ClusterState }) {
+  const cluster = { ...all, nodes: all.nodes.filter(one => !one.standby) };
+  const standbys = all.nodes.filter(one => one.standby);
+  const { kind, title, detail } = verdictOf(cluster, standbys);
   // A phone shows two cards at a time, so those in trouble come first there.
   const rank = (one: Member) => (isNarrow.value && troubleOf(one) ? 0 : 1);
   const shown = [...cluster.nodes].sort((a, b) => rank(a) - rank(b));
@@ -54,13 +68,19 @@ function Members({ cluster }: { cluster: ClusterState }) {
           <Card key={one.number} member={one} cluster={cluster} />
         ))}
       </ul>
-      {cluster.groups.length > 0 && <Groups groups={cluster.groups} />}
+      {standbys.length > 0 && <Standbys standbys={standbys} cluster={cluster} />}
+      {cluster.groups.length > 0 && <Groups cluster={cluster} />}
       <p class="hint">
         The cluster is called {shortened(cluster.name)}, and is in term {count(cluster.term)}. <b>Outbox</b> counts dead
         letters and other messages that wait for another node. <b>Schema lag</b> counts the changes to queues,
         exchanges, users and policies that a node has yet to follow.
-        {cluster.groups.length > 0 &&
-          ' Replicated queues and actors live in groups, which work while a majority of their replicas runs.'}
+        {cluster.groups.length > 0 && (
+          <>
+            {' '}
+            Replicated queues and actors live in groups, which work while a majority of their replicas runs.{' '}
+            <b>Log lag</b> counts the entries that a node's replicas have yet to write.
+          </>
+        )}
       </p>
     </div>
   );
@@ -69,6 +89,7 @@ function Members({ cluster }: { cluster: ClusterState }) {
 function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
   const trouble = troubleOf(member);
   const lag = lagOf(member, cluster);
+  const share = shareOf(member, cluster);
   const known = (n: number | null) => (n === null ? '–' : count(n));
   return (
     <li class={trouble?.kind} aria-label={member.name}>
@@ -76,6 +97,8 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
         <h3>{shortened(member.name, 40)}</h3>
         {member.name === cluster.leader && <span class="tag leads">leader</span>}
         {!member.votes && <span class="tag">no vote</span>}
+        {!member.keeps_queues && <span class="tag">keeps no queues</span>}
+        {member.zone && <span class="tag">zone {shortened(member.zone, 20)}</span>}
         {member.name === hello.value?.node && <span class="tag">this node</span>}
         {trouble && (
           <b>
@@ -97,10 +120,17 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
           [member.queues === 1 ? 'queue' : 'queues']: count(member.queues),
           [member.connections === 1 ? 'connection' : 'connections']: known(member.connections),
           outbox: known(member.outbox),
+          ...(cluster.groups.length > 0 && {
+            [share.leads === 1 ? 'group led' : 'groups led']: count(share.leads),
+            'log lag': known(share.lag),
+          }),
           'schema lag': known(lag),
         }}
       />
-      {member.answers && cluster.nodes.length > 1 && <Links member={member} cluster={cluster} />}
+      {member.answers && (cluster.nodes.length > 1 || member.links.length > 0) && (
+        <Links member={member} cluster={cluster} />
+      )}
+      {member.answers && isAdministrator.value && <Service member={member} cluster={cluster} />}
       {!member.running && (
         <footer>
           <p>Start it again: it joins by itself{member.queues > 0 && ', and its queues come back'}.</p>
@@ -115,8 +145,30 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
   );
 }
 
+function Service({ member, cluster }: { member: Member; cluster: ClusterState }) {
+  const resume = async () => {
+    await ask('DELETE', drainPath(member));
+    return `${shortened(member.name, 30)} is in service`;
+  };
+  return (
+    <footer>
+      {member.being_drained ? (
+        <>
+          <p>It asks load balancers to pass it by.</p>
+          <Act run={resume}>Resume</Act>
+        </>
+      ) : (
+        <Open run={() => openSheet(<Drain member={member} cluster={cluster} />)}>Drain…</Open>
+      )}
+    </footer>
+  );
+}
+
 function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
-  const row = ({ name }: Member) => {
+  // The links may also lead to standbys.
+  const peers = new Set([...cluster.nodes.map(one => one.name), ...member.links.map(one => one.peer)]);
+  peers.delete(member.name);
+  const row = (name: string) => {
     const link = member.links.find(one => one.peer === name);
     return (
       <tr key={name}>
@@ -145,43 +197,79 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
           ))}
         </tr>
       </thead>
-      <tbody>{cluster.nodes.filter(one => one !== member).map(row)}</tbody>
+      <tbody>{[...peers].map(row)}</tbody>
     </table>
   );
 }
 
-function Groups({ groups }: { groups: Group[] }) {
+function Groups({ cluster }: { cluster: ClusterState }) {
+  const mayAct = isAdministrator.value;
   return (
-    <table class="plain groups" aria-label="Groups">
-      <thead>
-        <tr>
-          <th>Group</th>
-          <th>Leader</th>
-          <th class="number">Queues</th>
-          {!isNarrow.value && <th class="number">Term</th>}
-          <th>Replicas</th>
-        </tr>
-      </thead>
-      <tbody>
-        {groups.map(one => (
-          <tr key={one.id}>
-            <td>{one.id}</td>
-            <td>{one.leader === null ? <NoLeader /> : shortened(one.leader, 30)}</td>
-            <td class="number">{count(one.queues)}</td>
-            {!isNarrow.value && <td class="number">{count(one.term)}</td>}
-            <td>
-              <ul>
-                {one.replicas.map((replica, index) => (
-                  <li key={index}>
-                    <ReplicaState replica={replica} />
-                  </li>
-                ))}
-              </ul>
-            </td>
+    <section>
+      <div class="bar">
+        <h3>Groups</h3>
+        {cluster.spreading && (
+          <span class="muted">
+            <Shape kind="starting" word="" /> leads and replicas may yet move
+          </span>
+        )}
+        {mayAct && cluster.majority && cluster.nodes.length > 1 && (
+          <div class="end">
+            <Open run={() => openSheet(<Rebalance cluster={cluster} />)}>Rebalance…</Open>
+          </div>
+        )}
+      </div>
+      <table class="plain groups" aria-label="Groups">
+        <thead>
+          <tr>
+            <th>Group</th>
+            <th>Leader</th>
+            <th class="number">Queues</th>
+            {!isNarrow.value && <th class="number">Term</th>}
+            <th class="replicas">Replicas</th>
+            {mayAct && !isNarrow.value && (
+              <th>
+                <span class="unseen">Actions</span>
+              </th>
+            )}
           </tr>
-        ))}
-      </tbody>
-    </table>
+        </thead>
+        <tbody>
+          {cluster.groups.map(one => (
+            <GroupRow key={one.id} group={one} cluster={cluster} />
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
+function GroupRow({ group, cluster }: { group: Group; cluster: ClusterState }) {
+  const mayAct = isAdministrator.value;
+  const act = mayAct && heirsOf(group, cluster).length > 0 && (
+    <Open kind="link" run={() => openSheet(<LeadElsewhere group={group} cluster={cluster} />)}>
+      Lead elsewhere…
+    </Open>
+  );
+  return (
+    <tr>
+      <td>{group.id}</td>
+      <td>{group.leader === null ? <NoLeader /> : shortened(group.leader, 30)}</td>
+      <td class="number">{count(group.queues)}</td>
+      {!isNarrow.value && <td class="number">{count(group.term)}</td>}
+      <td>
+        <ul>
+          {group.replicas.map((replica, index) => (
+            <li key={index}>
+              <ReplicaState replica={replica} />
+            </li>
+          ))}
+        </ul>
+        {group.chosen.length > 0 && <p class="muted">placed by hand</p>}
+        {isNarrow.value && act}
+      </td>
+      {mayAct && !isNarrow.value && <td class="number">{act}</td>}
+    </tr>
   );
 }
 
@@ -197,42 +285,9 @@ function ReplicaState({ replica }: { replica: Replica }) {
         : '';
   return (
     <>
+      <Shape kind={replica.gets_copy || !replica.votes ? 'starting' : 'running'} word="" />{' '}
       {shortened(replica.node, 30)}
       {note && <span class="tag">{note}</span>}
     </>
-  );
-}
-
-const namedMax = 10;
-
-function Forget({ member }: { member: Member }) {
-  const path = '/api/queues?page=1&page_size=500&sort=state&columns=name,vhost,node,type';
-  const { value } = usePath<{ items: Record<'name' | 'vhost' | 'node' | 'type', string>[] }>(path, 10_000).answer.value;
-  const named = (value?.items ?? [])
-    .filter(one => one.node === member.name && one.type !== 'actor')
-    .slice(0, namedMax)
-    .map(one => shortened(one.name, 40) + (one.vhost === '/' ? '' : ` in ${shortened(one.vhost, 20)}`));
-  const name = shortened(member.name, 30);
-  const queues = counted(member.queues, 'queue');
-  return (
-    <Sheet
-      title={`Forget ${name}`}
-      verb={member.queues > 0 ? `Forget, delete ${queues}` : 'Forget it'}
-      isDangerous
-      typed={member.name}
-      run={async () => {
-        await ask('DELETE', `${apiPath('cluster', 'nodes', member.name)}?force=${member.queues > 0}`);
-        return `${name} is forgotten`;
-      }}
-    >
-      <p>This is for a node that is gone for good: it can come back only with an empty data directory.</p>
-      <p class="name">
-        {member.queues > 0 ? <b>{queues} will be lost with all messages</b> : 'No queue lives on it'}
-        {named.length > 0 && `: ${named.join(', ')}`}
-        {named.length > 0 && member.queues > named.length && ` and ${count(member.queues - named.length)} more`}.
-        Durable actors and delayed messages that only it keeps are lost. Replicated queues go on with their other
-        replicas.
-      </p>
-    </Sheet>
   );
 }

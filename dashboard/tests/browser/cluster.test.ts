@@ -75,3 +75,61 @@ test('a replicated queue shows its leader and replicas, and the page Cluster its
   await page.getByText('a majority of its replicas runs: mq1, mq2 (down), mq3 (down)').waitFor();
   await closePages();
 });
+
+test('an administrator moves a lead, drains and resumes a node, and rebalances; a monitor only looks', async t => {
+  const nodes = await TestNode.startCluster(3, index => ['--cluster-zone', index === 2 ? 'west' : 'east']);
+  t.after(() => Promise.all(nodes.map(one => one.end())));
+  const [mq1, , mq3] = nodes as [TestNode, TestNode, TestNode];
+  const orders = () => mq1.ask<{ online: string[]; leader: string; group: number }>('GET', 'queues/%2F/orders');
+  const isInService = async () => (await fetch(`${mq3.address}/api/health/checks/is-in-service`)).ok;
+  await mq1.declare('orders', { 'x-queue-type': 'quorum' });
+  await mq1.ask('PUT', 'users/watcher', { password: 'word', tags: 'monitoring' });
+  await until(async () => (await orders()).online.length === 3);
+  const { group } = await orders();
+  await until(() => mq1.ask('POST', 'cluster/transfer', { group, to: 'mq1' }).then(() => true));
+
+  const { page } = await look(mq1, '/cluster');
+  const card = page.getByRole('listitem', { name: 'mq3' });
+  const sheet = page.getByRole('dialog');
+  await card.getByText('zone west').waitFor();
+  await page
+    .getByRole('row', { name: new RegExp(`^${group} mq1 1 `) })
+    .getByRole('button', { name: 'Lead elsewhere…' })
+    .click();
+  assert.equal(await sheet.getByRole('radio').count(), 2);
+  await sheet.getByRole('radio', { name: /mq3/ }).check();
+  await checkFitness(page);
+  await sheet.getByRole('button', { name: 'Let mq3 lead' }).click();
+  await page.getByText(`mq3 leads group ${group}`).waitFor();
+  await until(async () => (await orders()).leader === 'mq3');
+  await until(async () => /1\s+group led/.test(await card.innerText()));
+
+  await card.getByRole('button', { name: 'Drain…' }).click();
+  await sheet.getByRole('button', { name: 'Drain, hand over 1 group' }).click();
+  await page.getByRole('heading', { name: 'mq3 is being drained' }).waitFor();
+  await until(async () => /0\s+groups led/.test(await card.innerText()));
+  assert.equal(await isInService(), false);
+  await page.getByRole('button', { name: 'Lead elsewhere…' }).first().click();
+  assert.equal(await sheet.getByRole('radio').count(), 1);
+  await page.keyboard.press('Escape');
+  await checkFitness(page);
+
+  const watcher = (await look(mq1, '/cluster', { user: 'watcher', password: 'word' })).page;
+  await watcher.getByRole('heading', { name: 'mq3 is being drained' }).waitFor();
+  assert.equal(await watcher.locator('.cluster').getByRole('button').count(), 0);
+
+  await card.getByRole('button', { name: 'Resume' }).click();
+  await page.getByRole('heading', { name: 'All 3 nodes run' }).waitFor();
+  assert.equal(await isInService(), true);
+
+  await mq1.ask('DELETE', 'queues/quorum/%2F/orders/replicas/delete', { node: 'mq2' });
+  await page.getByText('placed by hand').waitFor();
+  await until(async () => (await orders()).online.length === 2);
+  await page.getByRole('button', { name: 'Rebalance…' }).click();
+  await sheet.getByRole('checkbox', { name: /placed by hand, in 1 group/ }).check();
+  await checkFitness(page);
+  await sheet.getByRole('button', { name: /^Spread \d+ group/ }).click();
+  await page.getByText('The groups are being spread').waitFor();
+  await until(async () => (await orders()).online.length === 3);
+  await closePages();
+});

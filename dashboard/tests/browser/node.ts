@@ -79,7 +79,7 @@ export class TestNode {
   }
 
   /** Starts mq1, mq2, … at once, and waits until each sees all. */
-  static async startCluster(count: number): Promise<TestNode[]> {
+  static async startCluster(count: number, optionsOf = (_index: number): string[] => []): Promise<TestNode[]> {
     const addresses: string[] = [];
     while (addresses.length < count) addresses.push(`127.0.0.1:${await freePort()}`);
     const secret = randomUUID();
@@ -89,7 +89,7 @@ export class TestNode {
       const file = join(folder, 'secret');
       await writeFile(file, secret, { mode: 0o600 });
       const options = ['--node-name', `mq${nodes.length + 1}`, '--cluster', address];
-      options.push('--cluster-nodes', addresses.join(), '--cluster-secret-file', file);
+      options.push('--cluster-nodes', addresses.join(), '--cluster-secret-file', file, ...optionsOf(nodes.length));
       nodes.push(new TestNode(folder, await freePort(), await freePort(), installed('posthornd'), options));
     }
     try {
@@ -105,6 +105,20 @@ export class TestNode {
       throw error;
     }
     return nodes;
+  }
+
+  /** Starts a node that follows this one's cluster as a standby. */
+  async startStandby(name: string): Promise<TestNode> {
+    const own = (option: string) => [option, this.options[this.options.indexOf(option) + 1]!];
+    const options = ['--node-name', name, '--cluster', `127.0.0.1:${await freePort()}`, '--cluster-standby', 'true'];
+    options.push(...own('--cluster-nodes'), ...own('--cluster-secret-file'));
+    const folder = await mkdtemp(join(tmpdir(), 'posthorn-dashboard.'));
+    const node = new TestNode(folder, await freePort(), await freePort(), this.program, options);
+    await node.run().catch(async error => {
+      await node.end();
+      throw error;
+    });
+    return node;
   }
 
   get address(): string {

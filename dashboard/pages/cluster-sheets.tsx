@@ -1,0 +1,153 @@
+// The sheets of the page Cluster. Each tells of the cluster as it was when the sheet opened.
+
+import { useState } from 'preact/hooks';
+import { apiPath, ask } from '../app/api';
+import { type ClusterState, type Group, heirsOf, type Member, shareOf } from '../live/cluster';
+import { usePath } from '../live/polled';
+import { Sheet } from '../parts/sheet';
+import { count, counted, shortened } from '../parts/words';
+
+export const drainPath = (member: Member): string => apiPath('cluster', 'nodes', member.name, 'drain');
+
+export function LeadElsewhere({ group, cluster }: { group: Group; cluster: ClusterState }) {
+  const heirs = heirsOf(group, cluster);
+  const [to, setTo] = useState(heirs[0]?.name ?? '');
+  return (
+    <Sheet
+      title={`Lead group ${group.id} elsewhere`}
+      verb={`Let ${shortened(to, 30)} lead`}
+      run={async () => {
+        await ask('POST', '/api/cluster/transfer', { group: group.id, to });
+        return `${shortened(to, 30)} leads group ${group.id}`;
+      }}
+    >
+      <p class="name">
+        {shortened(group.leader ?? '', 30)} hands over {counted(group.queues, 'queue')}. Clients notice a short pause,
+        and lose nothing.
+      </p>
+      <fieldset class="options heirs">
+        <legend>New leader</legend>
+        {heirs.map(one => (
+          <label key={one.name}>
+            <input type="radio" name="to" checked={to === one.name} onChange={() => setTo(one.name)} />
+            <b class="name">{shortened(one.name, 30)}</b>
+            <span>
+              leads {counted(shareOf(one, cluster).leads, 'group')}
+              {one.zone && `, in zone ${shortened(one.zone, 20)}`}
+            </span>
+          </label>
+        ))}
+      </fieldset>
+    </Sheet>
+  );
+}
+
+export function Drain({ member, cluster }: { member: Member; cluster: ClusterState }) {
+  const name = shortened(member.name, 30);
+  const led = cluster.groups.filter(one => one.leader === member.name);
+  const kept = led.filter(one => heirsOf(one, cluster).length === 0).length;
+  const groups = counted(led.length - kept, 'group');
+  const unreplicated = member.queues - led.reduce((sum, one) => sum + one.queues, 0);
+  return (
+    <Sheet
+      title={`Drain ${name}`}
+      verb={led.length > kept ? `Drain, hand over ${groups}` : 'Drain it'}
+      isCareful
+      run={async fields => {
+        await ask('POST', `${drainPath(member)}?close=${fields.has('close')}`);
+        return `${name} is being drained`;
+      }}
+    >
+      <p class="name">
+        {led.length > kept ? `Other nodes take the lead of ${groups}. ` : ''}
+        The health checks of {name} tell load balancers to send clients elsewhere, until it is resumed or starts anew.
+      </p>
+      {kept > 0 && <p class="why">It keeps the lead of {counted(kept, 'group')} that no other node can take.</p>}
+      {unreplicated > 0 && (
+        <p class="why">It keeps {counted(unreplicated, 'queue')} with one replica, which nobody can use if it stops.</p>
+      )}
+      <label class="check">
+        <input type="checkbox" name="close" />
+        Close its {counted(member.connections ?? 0, 'connection')}, and take no new ones
+      </label>
+    </Sheet>
+  );
+}
+
+export function Rebalance({ cluster }: { cluster: ClusterState }) {
+  const chosen = cluster.groups.filter(one => one.chosen.length > 0).length;
+  return (
+    <Sheet
+      title="Rebalance"
+      verb={`Spread ${counted(cluster.groups.length, 'group')}`}
+      isCareful
+      run={async fields => {
+        await ask('POST', `/api/cluster/rebalance?reset=${fields.has('reset')}`);
+        return 'The groups are being spread';
+      }}
+    >
+      <p>
+        Leads and replicas move until the nodes in service have equal shares. A lead that moves is a short pause; a
+        replica that moves is copied while clients go on.
+      </p>
+      <table class="plain" aria-label="Shares now">
+        <thead>
+          <tr>
+            <th>Node</th>
+            <th class="number">Leads now</th>
+            <th class="number">Replicas now</th>
+          </tr>
+        </thead>
+        <tbody>
+          {cluster.nodes.map(one => (
+            <tr key={one.number}>
+              <td>{shortened(one.name, 30)}</td>
+              <td class="number">{count(shareOf(one, cluster).leads)}</td>
+              <td class="number">{count(shareOf(one, cluster).replicas)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {chosen > 0 && (
+        <label class="check">
+          <input type="checkbox" name="reset" />
+          Also move the replicas that were placed by hand, in {counted(chosen, 'group')}
+        </label>
+      )}
+    </Sheet>
+  );
+}
+
+const namedMax = 10;
+
+export function Forget({ member }: { member: Member }) {
+  const path = '/api/queues?page=1&page_size=500&sort=state&columns=name,vhost,node,type';
+  const { value } = usePath<{ items: Record<'name' | 'vhost' | 'node' | 'type', string>[] }>(path, 10_000).answer.value;
+  const named = (value?.items ?? [])
+    .filter(one => one.node === member.name && one.type !== 'actor')
+    .slice(0, namedMax)
+    .map(one => shortened(one.name, 40) + (one.vhost === '/' ? '' : ` in ${shortened(one.vhost, 20)}`));
+  const name = shortened(member.name, 30);
+  const queues = counted(member.queues, 'queue');
+  return (
+    <Sheet
+      title={`Forget ${name}`}
+      verb={member.queues > 0 ? `Forget, delete ${queues}` : 'Forget it'}
+      isDangerous
+      typed={member.name}
+      run={async () => {
+        await ask('DELETE', `${apiPath('cluster', 'nodes', member.name)}?force=${member.queues > 0}`);
+        return `${name} is forgotten`;
+      }}
+    >
+      <p>This is for a node that is gone for good: it can come back only with an empty data directory.</p>
+      <p class="name">
+        {member.queues > 0 ? <b>{queues} will be lost with all messages</b> : 'No queue lives on it'}
+        {named.length > 0 && `: ${named.join(', ')}`}
+        {named.length > 0 && member.queues > named.length && ` and ${count(member.queues - named.length)} more`}.
+        Durable actors and delayed messages that only it keeps are lost. Replicated queues go on with their other
+        replicas.
+      </p>
+    </Sheet>
+  );
+}
