@@ -133,3 +133,29 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   await until(async () => (await orders()).online.length === 3);
   await closePages();
 });
+
+test('a standby shows its lag apart from the members, and counts for no majority', async t => {
+  const [mq1] = (await TestNode.startCluster(1)) as [TestNode];
+  t.after(() => mq1.end());
+  const far = await mq1.startStandby('far1');
+  t.after(() => far.end());
+  await mq1.declare('orders', { 'x-queue-type': 'quorum' });
+  await mq1.declare('plain');
+  await mq1.publish('orders', ['one', 'two']);
+
+  const { page } = await look(mq1, '/cluster');
+  const card = page.getByRole('listitem', { name: 'far1' });
+  await page.getByRole('heading', { name: 'The only node runs' }).waitFor();
+  await page.getByText('It has no messages of 1 queue with one replica').waitFor();
+  await until(async () => /has all until[\s\S]*\d m?s\s+lag\s+0\s+entries behind/.test(await card.innerText()));
+  assert.equal(await card.getByRole('button').count(), 0);
+  await checkFitness(page);
+
+  await far.stop();
+  await page.getByRole('heading', { name: 'The standby far1 is down' }).waitFor();
+  await card.getByRole('button', { name: 'Forget…' }).click();
+  await page.getByRole('dialog').getByRole('textbox').fill('far1');
+  await page.getByRole('button', { name: 'Forget it' }).click();
+  await card.waitFor({ state: 'detached' });
+  await closePages();
+});
