@@ -12,11 +12,6 @@
 namespace posthorn {
 namespace {
 
-struct rebalance_order {
-  bool resets = false;
-  unsigned seconds = 600;
-};
-
 result<std::string> name_of_node(const command_context& context, const drain_order& given) {
   if (!given.node.empty()) return given.node;
   const auto overview = http_get_json(context.access, "/api/overview");
@@ -59,6 +54,8 @@ std::string shares_in_words(const boost::json::value& cluster) {
   return out;
 }
 
+}  // namespace
+
 exit_code rebalance_the_cluster(const command_context& context, const rebalance_order& given) {
   const auto taken = http_order_ok(context.access, {"POST", given.resets ? "/api/cluster/rebalance?reset=true"
                                                                          : "/api/cluster/rebalance"});
@@ -77,8 +74,6 @@ exit_code rebalance_the_cluster(const command_context& context, const rebalance_
                                                      : shares_in_words(*all));
   return exit_code::ok;
 }
-
-}  // namespace
 
 exit_code drain_a_node(const command_context& context, const drain_order& given) {
   const auto name = name_of_node(context, given);

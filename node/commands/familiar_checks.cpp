@@ -149,7 +149,7 @@ struct familiar_check {
   const char *name, *word;  // which word it needs; null: none
   exit_code (*run)(const command_context&, const given_words&);
 };
-constexpr std::array<familiar_check, 17> checks = {
+constexpr std::array<familiar_check, 16> checks = {
     {{"check_port_listener", "PORT",
       [](const command_context& c, const given_words& g) {
         return check(c, "port-listener/" + percent_encoded(g.word));
@@ -176,10 +176,6 @@ constexpr std::array<familiar_check, 17> checks = {
      {"listeners", nullptr, listeners},
      {"memory_breakdown", nullptr, memory_breakdown},
      {"quorum_status", "QUEUE", quorum_status},
-     {"rebalance", "TYPE",
-      [](const command_context& c, const given_words&) {
-        return order(c, "POST", "/api/rebalance/queues", std::nullopt, "the leaders of queues are spread");
-      }},
      // By RabbitMQ's names, a program is asked for the version whose ways it knows.
      {"familiar_version", nullptr,
       [](const command_context& c, const given_words&) {

@@ -83,7 +83,6 @@ constexpr auto by_their_names =
                                 {"list_parameters", "list_parameters --json-in-text"},
                                 {"list_global_parameters", "list_global_parameters --json-in-text"}});
 
-constexpr std::string_view no_replicas = "every queue has one replica, which stays on its node";
 constexpr std::string_view no_stream_protocol =
     "streams are read and written over AMQP: list_connections, list_consumers";
 constexpr std::string_view no_plugins = "there are no plugins: a version has all that it can do";
@@ -97,14 +96,6 @@ constexpr auto advices = std::to_array<translation>(
      {"set_vm_memory_high_watermark",
       "the setting memory.high_watermark says it: posthornd --memory-high-watermark"},
      {"set_disk_free_limit", "the setting store.disk_free_min says it: posthornd --store-disk-free-min"},
-     {"grow", no_replicas},
-     {"shrink", no_replicas},
-     {"add_member", no_replicas},
-     {"delete_member", no_replicas},
-     {"add_replica", no_replicas},
-     {"delete_replica", no_replicas},
-     {"drain", no_replicas},
-     {"revive", no_replicas},
      {"list_stream_connections", no_stream_protocol},
      {"list_stream_consumers", no_stream_protocol},
      {"list_stream_publishers", no_stream_protocol},
@@ -131,7 +122,8 @@ constexpr auto advices = std::to_array<translation>(
 // These read themselves which node is meant, and how long they may wait: familiar_nodes.hpp.
 constexpr auto node_verbs = std::to_array<std::string_view>(
     {"stop_app", "start_app", "reset", "force_reset", "join_cluster", "forget_cluster_node",
-     "await_online_nodes", "await_online_quorum_plus_one", "transfer_leadership"});
+     "await_online_nodes", "await_online_quorum_plus_one", "transfer_leadership", "grow", "shrink",
+     "add_member", "delete_member", "add_replica", "delete_replica", "rebalance", "drain", "revive"});
 
 // Global options with a value, which may stand before the command.
 constexpr std::array<std::string_view, 12> with_value = {

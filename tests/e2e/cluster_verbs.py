@@ -219,3 +219,46 @@ def test_a_lead_is_transferred_and_nodes_are_awaited(t):
     typed(t, mq1, "rabbitmqctl --timeout 1 await_online_nodes 3", 69, "2 nodes run, and not 3")
     mq3.api("POST", "app/start", status=202)
     typed(t, mq1, "rabbitmqctl await_online_nodes 3", 0, "3 nodes run")
+
+
+def test_replicas_grow_shrink_and_are_spread(t):
+    group = formed(t)
+    mq1 = group[0]
+    replicated_on(mq1, "work")
+    fill(mq1.connect().channel(), "work", 20)
+    mq4 = group.add()
+    group.start()
+
+    def members():
+        return sorted(each["Node Name"] for each in mq1.api("GET", "queues/quorum/%2F/work/status"))
+
+    typed(t, mq1, "rabbitmq-queues grow rabbit@mq4 even; rabbitmq-queues grow mq4 all --queue-pattern '^other'", 0, "replicas of 0 of")
+    equal(members(), NAMES)
+    typed(t, mq1, "rabbitmq-queues grow rabbit@mq4 all --vhost-pattern / --queue-pattern ^wo", 0, "mq4 has replicas of 1 of")
+    equal(members(), [*NAMES, "mq4"])
+    typed(t, mq4, "rabbitmq-queues shrink rabbit@mq1 --errors-only", 0, "mq1 has replicas of 0 of")
+    equal(members(), ["mq2", "mq3", "mq4"])
+    typed(t, mq4, "rabbitmq-queues add_member -p / work rabbit@mq1; rabbitmq-queues delete_member --vhost / work rabbit@mq2")
+    equal((members(), mq4.connect().channel().count("work")[0]), (["mq1", "mq3", "mq4"], 20))
+    typed(t, mq1, "rabbitmq-queues grow mq2 odd", 64, "all")
+    typed(t, mq1, "rabbitmq-queues delete_member '' mq3", 64, "the name is empty")
+    typed(t, mq1, "rabbitmq-queues add_member none mq2", 65, "no queue 'none'")
+    typed(t, mq1, "rabbitmq-queues grow mq2 all --queue-pattern '('", 70, "queue_pattern is wrong")
+    typed(t, mq1, "rabbitmq-queues rebalance all; rabbitmq-queues rebalance quorum --queue-pattern ^w", 0, "mq4 leads", "patterns are ignored")
+
+
+def test_drain_closes_the_clients_and_moves_the_leads_until_revive(t):
+    mq1, mq2, _ = formed(t)
+    replicated_on(mq1, "work")
+
+    def maintenance():
+        return json.loads(typed(t, mq2, "rabbitmqctl cluster_status --formatter json"))["maintenance_status"]
+
+    client = mq1.connect()
+    typed(t, mq1, "rabbitmq-upgrade drain", 0, "mq1 is drained")
+    equal((close_of(client).code, mq1.http_get("/api/health/checks/is-in-service")[0]), (320, 503))
+    poll("another node leads", lambda: shown(mq2, "work")["leader"] in ("mq2", "mq3"))
+    equal(maintenance(), {"mq1": "under maintenance", "mq2": "not under maintenance", "mq3": "not under maintenance"})
+    typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq9 revive", 70, "no member is called")
+    typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq1 revive", 0, "mq1 is in service")
+    equal((maintenance()["mq1"], mq1.connect().channel().count("work")[0]), ("not under maintenance", 0))

@@ -158,7 +158,7 @@ rabbitmqadmin permissions declare --user anna --configure a --write b --read c |
 rabbitmqadmin -u anna -p secret queues list | 0 | test
 rabbitmqadmin export all.json | 0 | wrote all.json
 rabbitmqadmin definitions import --file all.json | 0 | imported
-rabbitmqadmin rebalance queues | 0 | leaders
+rabbitmqadmin rebalance queues | 0 | nothing to spread
 rabbitmqadmin show memory_breakdown_in_bytes --node x | 0 | bytes (
 rabbitmqctl import_definitions all.json --skip-if-unchanged | 0 | imported
 rabbitmqctl add_user ben HASH --pre-hashed-password | 0 | ben
@@ -177,7 +177,7 @@ rabbitmq-diagnostics check_if_any_deprecated_features_are_used | 0 | ok
 rabbitmq-diagnostics check_for_quorum_queues_without_an_elected_leader --across-all-vhosts .* | 0 | ok
 rabbitmq-diagnostics log_tail -N 5 | 64 | journalctl
 rabbitmq-queues peek bills 1 | 64 | posthorn messages list
-rabbitmq-queues grow rabbit@b all | 64 | every queue has one replica
+rabbitmq-queues grow rabbit@b all | 70 | no member is called 'rabbit@b'
 rabbitmqadmin health_check local_alarms | 0 | ok
 rabbitmqadmin alarms raise disk | 0 |
 rabbitmq-diagnostics -q check_alarms | 69 | alarm
