@@ -73,20 +73,27 @@ class driver(piped):
         return [each[5:] for each in self.heard if each.startswith("took ")]
 
 
-def test_the_sample_survives_the_kill_of_its_node(t):
+def test_the_sample_survives_a_drain_and_the_kill_of_its_node(t):
     group = cluster(t, 3)
     declare(group, "steady", group[0])
-    sample = piped(t, built(t, "failover", "steady"), "--pause", "2", "1500", *(f"127.0.0.1:{each.port}" for each in group))
-    equal(sample.line(), f"connected to 127.0.0.1:{group[0].port}")
-    poll("messages flow", lambda: "\nposthorn_messages_acknowledged_total 0" not in group[0].http_get("/metrics", 30)[1], WITHIN)
-    since = time.monotonic()
-    group[0].kill()
-    require(sample.line().startswith(f"lost 127.0.0.1:{group[0].port}: "), "the sample says that its node is lost")
-    equal(sample.line(), f"connected to 127.0.0.1:{group[1].port}")
-    moved, last = time.monotonic() - since, sample.line()
-    require(last.startswith("confirmed 1500 received 1500 twice "), last)
+    addresses = [f"127.0.0.1:{each.port}" for each in group]
+    sample = piped(t, built(t, "failover", "steady"), "--pause", "2", "2000", *addresses)
+    equal(sample.line(), f"connected to {addresses[0]}")
+
+    def goes_on_after(failure, number):
+        poll("messages flow", lambda: any(each.get("message_stats", {}).get("ack") for each in group[number].api("GET", "channels")
+                                          if each["node"] == group[number].name), WITHIN)
+        since = time.monotonic()
+        failure()
+        lost = sample.line()
+        require(lost.startswith(f"lost {addresses[number]}: "), lost)
+        equal(sample.line(), f"connected to {addresses[number + 1]}")
+        return time.monotonic() - since
+    goes_on_after(lambda: group[0].api("POST", "cluster/nodes/mq1/drain?close=true"), 0)
+    moved, last = goes_on_after(group[1].kill, 1), sample.line()
+    require(last.startswith("confirmed 2000 received 2000 twice "), last)
     equal(sample.line(), "it ended with 0")
-    t.note(f"at the next node after {moved:.2f} s; {last}")
+    t.note(f"at the next node {moved:.2f} s after the kill; {last}")
 
 
 def test_an_actor_takes_once_what_a_frozen_node_delivers_late(t):
