@@ -21,6 +21,7 @@ if is_product
     install_dir: get_option('datadir') / 'posthorn/monitoring')
   install_data('kubernetes/deployment-etcd.yaml', 'kubernetes/statefulset.yaml', install_tag: 'node',
     install_dir: get_option('datadir') / 'posthorn/kubernetes')
+  install_subdir('front', install_tag: 'node', install_dir: get_option('datadir') / 'posthorn')
   install_symlink('posthornd', pointing_to: 'posthorn', install_tag: 'node',
     install_dir: get_option('datadir') / 'bash-completion/completions')
   # For whoever wants to call it by the names of the tools whose words it understands: a folder to put on the PATH.

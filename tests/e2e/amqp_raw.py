@@ -308,8 +308,8 @@ def publish_frames(exchange, routing_key, body, properties=None, channel_id=1, f
 
 
 class connection:
-    def __init__(self, port, host="127.0.0.1", timeout=DEADLINE):
-        self.sock = socket.create_connection((host, port), timeout)
+    def __init__(self, port, host="127.0.0.1", timeout=DEADLINE, source=None):
+        self.sock = socket.create_connection((host, port), timeout, source and (source, 0))
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = bytearray()
         self.inbox = collections.defaultdict(collections.deque)
