@@ -70,7 +70,7 @@ TEST_CASE("nodes whose lists are partial have exactly one founder", "[discovery]
 
 TEST_CASE("more nodes than are expected can have two founders", "[discovery]") {
   unsigned seed = 0;
-  while (seed < 100 && newcomers{6, 2, seed}.founder_count() < 2) ++seed;
+  while (seed < 100 && newcomers{2, 1, seed}.founder_count() < 2) ++seed;
   CHECK(seed < 100);
 }
 

@@ -223,7 +223,7 @@ def test_the_deployment_with_etcd_outlasts_all_of_its_pods(t):
             pods = roll_out(kube, pods)
             wait_replicated(pods)
             t.note(f"all three pods were replaced in {time.monotonic() - since:.1f} s")
-        lose_one(t, kube, pods)
+        lose_one(t, kube, pods, is_lost=bool(t.rounds(0)))  # The lease of a killed pod lasts 10 s.
         equal(formed(kube, pods)["id"], founded)
         equal(received(pods[-1]), [b"first"])
     apart(t, work)
@@ -243,6 +243,6 @@ def test_a_bare_deployment_is_three_brokers_and_the_manual_makes_one_of_it(t):
         formed(kube, pods)
         send(pods[0], b"kept")
         wait_replicated(pods)
-        lose_one(t, kube, pods, is_lost=bool(t.rounds(0)))
+        lose_one(t, kube, pods)
         equal(received(pods[-1]), [b"kept"])
     apart(t, work)
