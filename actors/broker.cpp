@@ -21,7 +21,6 @@
 #include "actors/runtime/processors.hpp"
 #include "actors/runtime/simulation.hpp"
 #include "actors/runtime/supervisor.hpp"
-#include "mailbox/outbox_ids.hpp"
 #include "mailbox/readable_text.hpp"
 #include "persist/file_system.hpp"
 #include "persist/replica_writer.hpp"
@@ -75,17 +74,6 @@ struct node_config : caf::actor_system_config {
     set("caf.logger.file.verbosity", "quiet");
   }
 };
-
-// The copy of a member runs alone, and cannot tell which of these messages their receivers have taken.
-void warn_of_outboxes(const node_context& node, const recovered_store& recovered) {
-  std::uint64_t count = 0;
-  for (const auto& [id, content] : recovered.mailboxes) count += is_between_journals(id) ? content.count : 0;
-  if (count == 0) return;
-  node.log(node_context::severity::warning,
-           "messages that were on their way from or to replicated queues when this copy was made are not "
-           "delivered: " +
-               std::to_string(count) + ". A copy has none if 'posthorn cluster status' shows empty outboxes");
-}
 
 }  // namespace
 
@@ -169,10 +157,17 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (!recovered) return recovered.error();
   if (std::error_code unknown;
       !std::filesystem::exists(made->data_directory() / member_file, unknown) && !unknown) {
-    if (auto forgotten = forget_groups(*made->store_, *recovered); !forgotten) return forgotten.error();
+    const auto has_moved = leave_cluster_behind(*made->store_, *recovered, made->settings_.others != nullptr,
+                                                made->settings_.log);
+    if (!has_moved) return has_moved.error();
+    if (*has_moved) {
+      made->store_.reset();
+      if (auto opened = made->open_store(); !opened) return opened.error();
+      recovered = made->store_->recover();
+      if (!recovered) return recovered.error();
+    }
   }
   if (auto ready = made->prepare(*recovered); !ready) return ready.error();
-  if (!made->settings_.others) warn_of_outboxes(made->context(), *recovered);
   if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
   keep_start(made->context(), made->data_directory());
   made->runtime_->unread.start();

@@ -64,11 +64,6 @@ public:
     };
     std::error_code unknown;
     was_member_ = std::filesystem::exists(directory_ / member_file, unknown);
-    if (!was_member_ && recovered.last_mailbox.value > mailbox_count_max) {
-      return refused("the store in " + directory_.string() +
-                     " is a copy from a cluster, and can only run alone: leave out the cluster settings, or "
-                     "begin with an empty directory and import its definitions");
-    }
     if (auto made = make_parts(node, recovered); !made) return made;
     if (auto started = start_discovery(); !started) return started;
     if (on_waiting) on_waiting();

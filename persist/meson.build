@@ -18,6 +18,7 @@ persist = static_library('persist',
   'backup_gate.cpp', 'decoded_change.cpp', 'group_change.cpp', 'replica_adoption.cpp', 'replica_copy.cpp', 'replica_tables.cpp',
   'replica_transaction.cpp', 'replica_view.cpp', 'replica_writer.cpp', 'replicas.cpp', 'mailbox_remains.cpp', 'unwritten_group.cpp', 'message_outlines.cpp',
   'shared_bodies.cpp', 'unread_mailbox.cpp',
+  'renumbering.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
 persist_dep = declare_dependency(link_with: persist, include_directories: root_inc,

@@ -51,6 +51,7 @@ result<void> replica_transaction::dissolve() {
   if (!stale) return stale.error();
   const auto move_counts = [&](std::string_view key, auto) -> result<bool> {
     const mailbox_id mailbox{id_key::read(as_key(key))};
+    if (auto r = keep_receipts(mailbox); !r) return r.error();
     auto counts = read().counts(mailbox, {{0}, sequence_end});
     if (!counts) return counts.error();
     if (counts->empty() && !stale->contains(mailbox)) return true;
@@ -65,6 +66,17 @@ result<void> replica_transaction::dissolve() {
     if (auto r = check_lmdb(mdb_drop(txn_.handle(), table, 0), "clearing a table"); !r) return r;
   }
   return dissolve_definitions();
+}
+
+// They say which messages of the store's outboxes have arrived.
+result<void> replica_transaction::keep_receipts(mailbox_id mailbox) {
+  const auto records = read().records(mailbox);
+  if (!records) return records.error();
+  for (const auto& [key, value] : *records) {
+    const auto kept = receipt_in_record(key, value);
+    if (auto r = kept ? tables_.receipts.write(txn_, {&*kept, 1}) : result<void>{}; !r) return r;
+  }
+  return {};
 }
 
 result<void> replica_transaction::dissolve_definitions() {

@@ -54,6 +54,13 @@ result<void> put_group_index(write_transaction& txn, const store_tables& tables,
   return put_replica_record(txn, tables.groups, as_text(id_key{group.value}), as_text(id_key{index}));
 }
 
+std::optional<receipt> receipt_in_record(std::string_view key, std::string_view value) {
+  if (key.size() != 17 || key.front() != 'r') return std::nullopt;
+  auto read =
+      receipt_in({id_key::read(as_key(key.substr(1)))}, {id_key::read(as_key(key.substr(9)))}, as_key(value));
+  return read ? std::optional{std::move(*read)} : std::nullopt;
+}
+
 result<void> replica_tables::each(std::string_view name, table_id table, const std::string& prefix,
                                   std::string_view from, const visitor& visit) const {
   auto c = cursor::open(txn_, table);

@@ -44,6 +44,9 @@ struct replica_standing {
 [[nodiscard]] result<void> put_group_index(write_transaction& txn, const store_tables& tables, group_id group,
                                            std::uint64_t index);
 
+// Nothing: this record of a replicated mailbox is no receipt.
+[[nodiscard]] std::optional<receipt> receipt_in_record(std::string_view key, std::string_view value);
+
 class replica_tables {
 public:
   // A visit gets the key without its prefix, and the record's content. It answers whether to go on.

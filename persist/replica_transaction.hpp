@@ -45,6 +45,7 @@ private:
   result<void> erase_range(mailbox_id mailbox, sequence_range range);
   result<void> erase_notes(const std::string& first, std::string_view last);
   result<void> adopt_one(group_id group, mailbox_id mailbox, const past_deliveries& known);
+  result<void> keep_receipts(mailbox_id mailbox);
   result<void> dissolve_definitions();
 
   write_transaction& txn_;

@@ -257,9 +257,19 @@ result<void> replica_writer::erase(group_id group) {
 }
 
 result<void> replica_writer::dissolve() {
-  if (!is_used()) return {};
+  if (!is_used()) return renumber(std::nullopt);
   if (auto r = write([](replica_transaction& txn) { return txn.dissolve(); }); !r) return r;
   return open();
+}
+
+result<void> replica_writer::forget_receipts() {
+  return store_.write([](write_transaction& txn) -> result<void> {
+    table_id table = 0;
+    if (auto r = check_lmdb(mdb_dbi_open(txn.handle(), "receipts", 0, &table), "opening a table"); !r)
+      return r;
+    if (size_of_table(txn.handle(), table) == 0) return {};
+    return check_lmdb(mdb_drop(txn.handle(), table, 0), "clearing a table");
+  });
 }
 
 }  // namespace posthorn

@@ -71,6 +71,11 @@ public:
   result<void> erase(group_id group);
   // Makes ordinary queues and actors of all replicas, for a node that runs alone. It comes before `store::recover`.
   result<void> dissolve();
+  // For such a node, once its outboxes are empty: the outboxes of its next cluster may use the same sequences again.
+  result<void> forget_receipts();
+  // Gives the ids behind `last_own` to all mailboxes that a cluster has counted, in a store without replicas, pending erasures and
+  // commits in its log. Without `last_own`, it only ends the move of a mailbox that was cut off. The store is opened anew afterwards.
+  result<void> renumber(std::optional<mailbox_id> last_own);
 
 private:
   using filler = std::function<result<void>(replica_transaction&)>;

@@ -1,12 +1,11 @@
 """A store of each released format starts alone, then founds a cluster of three, and is whole through another node."""
 import json
 import shutil
-import subprocess
 
 from behaviours_stage import bodies, got, open_channel, publish
 from cluster_harness import cluster
 from flow import declare
-from harness import equal, require
+from harness import equal
 from stored import content, each_store
 
 
@@ -53,16 +52,15 @@ def test_what_a_killed_node_had_in_its_log_is_there_in_the_cluster(t):
         content.check_log(group[1])
 
 
-def test_the_backup_of_a_member_starts_alone_and_in_no_cluster(t):
+def test_the_backup_of_a_member_starts_alone_and_founds_a_cluster(t):
     one, two = cluster(t, 2)
     for node in (one, two):
         publish(open_channel(t, one), declare(node.name, node), b"kept", delivery_mode=2)
     copy = cluster(t, 1, start=False, label="copy")[0]
     made = t.posthorn("backup", two.data_dir, copy.data_dir)
     equal(made.returncode, 0, made.stderr)
-    refused = subprocess.run(copy.command(), capture_output=True, text=True, timeout=30, check=False)
-    require(refused.returncode != 0 and "is a copy from a cluster" in refused.stderr, refused.stderr)
-    copy.is_clustered = False
-    copy.start()
-    channel = open_channel(t, copy)
+    for copy.is_clustered in (False, True):
+        copy.restart()
+        channel = open_channel(t, copy)
+        equal([channel.count(node.name)[0] for node in (one, two)], [0, 1])
     equal([bodies(got(channel, node.name)) for node in (one, two)], [[], [b"kept"]])
