@@ -156,7 +156,11 @@ void put_change(wire::SharedChange::Builder root, const vhost_change& change) {
 }
 
 void put_change(wire::SharedChange::Builder root, const replication_change& change) {
-  put_each(root.initReplication(length_of(change.stores)), change.stores, [](auto one, const auto& node) {
+  const auto count = length_of(change.stores);
+  if (change.group_count != 1) root.initSpreadReplication().setGroupCount(change.group_count);
+  auto stores =
+      change.group_count != 1 ? root.getSpreadReplication().initStores(count) : root.initReplication(count);
+  put_each(stores, change.stores, [](auto one, const auto& node) {
     one.setNumber(node.first.value);
     one.setStore(node.second);
   });
@@ -322,9 +326,11 @@ schema_change change_in(wire::SharedChange::Reader root) {
   if (root.isRecovery()) return recovery_in(root.getRecovery());
   if (root.isFounding()) return image_in(root.getFounding());
   if (root.isDeparture()) return departure_change{};
-  if (root.isReplication()) {
+  if (const bool is_spread = root.isSpreadReplication(); is_spread || root.isReplication()) {
     replication_change out;
-    for (const auto one : root.getReplication()) out.stores[{one.getNumber()}] = one.getStore();
+    if (is_spread) out.group_count = std::max(1U, root.getSpreadReplication().getGroupCount());
+    for (const auto one : is_spread ? root.getSpreadReplication().getStores() : root.getReplication())
+      out.stores[{one.getNumber()}] = one.getStore();
     return out;
   }
   if (root.isAccess()) {

@@ -151,9 +151,10 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
     keep_group(made, out);
     return made.id;
   };
-  std::map<unsigned, group_id> by_size;
+  std::map<unsigned, unsigned> counts;  // by size
+  std::map<std::pair<unsigned, unsigned>, group_id> adopting;
   for (const auto& [vhost, queue, size] : adoptees_of(from)) {
-    auto& group = by_size[size];
+    auto& group = adopting[{size, counts[size]++ % asked.group_count}];
     if (group == group_id{}) group = adopting_group(size, {});
     image_.vhosts.at(vhost).where.follow(in_group(*queue, group), out.topologies[vhost]);
     ++group_loads_[group];

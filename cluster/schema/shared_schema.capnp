@@ -96,6 +96,7 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     replication @3 :List(SharedImage.Member);  # only numbers and stores; needs protocol 2
     departure @4 :Void;                        # needs protocol 2
     recovery @5 :Recovery;                     # needs protocol 3
+    spreadReplication @6 :SpreadReplication;   # needs protocol 3
   }
 
   struct Recovery {
@@ -111,6 +112,10 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
       taken @4 :List(UInt64);  # the first and the last sequence of each range
       takenIndex @5 :UInt64;
     }
+  }
+  struct SpreadReplication {
+    stores @0 :List(SharedImage.Member);
+    groupCount @1 :UInt32;
   }
   struct Access {
     records @0 :List(SharedRecord);

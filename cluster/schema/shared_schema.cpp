@@ -36,6 +36,9 @@ constexpr std::uint16_t recovering_protocol = 3;
 constexpr std::uint16_t choosing_protocol = 3;
 // Such a choice is proposed so often, if other changes of the records come between.
 constexpr unsigned choice_attempts_max = 10;
+// From this one on, they know that a founder spreads its queues over as many groups as three nodes would have made.
+constexpr std::uint16_t spreading_protocol = 3;
+constexpr unsigned spread_node_count = 3;
 
 std::vector<group_definition> groups_in(const access_registry& access) {
   std::vector<group_definition> out;
@@ -421,6 +424,10 @@ private:
       }
       change.stores[one.number] = one.store.value;
     }
+    const auto knows_spreading = [](const member& one) { return one.protocol >= spreading_protocol; };
+    if (!truth_.image().replicates && truth_.queue_count(all->self) > 1 &&
+        std::all_of(all->members.begin(), all->members.end(), knows_spreading))
+      change.group_count = spread_node_count * groups_per_node_;
     if (truth_.has_to_replicate(all->self)) replication_ticket_ = group_->propose(encode_change(change));
   }
 
