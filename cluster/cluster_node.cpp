@@ -142,6 +142,7 @@ public:
   [[nodiscard]] std::optional<discovery_figures> discovered() const noexcept override {
     return discovery_ ? std::optional{discovery_->figures()} : std::nullopt;
   }
+  void hold_outboxes(bool is_held) noexcept override { queues_->outboxes().is_held = is_held; }
 
   [[nodiscard]] std::string name_of(node_number node) const override {
     const auto all = group_->members();

@@ -74,6 +74,8 @@ public:
   [[nodiscard]] virtual std::uint64_t outbox_count() const noexcept = 0;
   // Nothing: the node has no source of discovery.
   [[nodiscard]] virtual std::optional<discovery_figures> discovered() const noexcept = 0;
+  // While they are held, they neither send nor hear that anything has arrived, and this node takes nothing from those of others.
+  virtual void hold_outboxes(bool is_held) noexcept = 0;
   // A program reaches the actors of other nodes by this, after `serve`.
   [[nodiscard]] virtual remote_actors& actors() noexcept = 0;
 };

@@ -5,9 +5,11 @@
 #include "cluster/groups/journal_groups.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/http/json_answer.hpp"
+#include "gateway/peers/backup_source.hpp"
 #include "gateway/peers/cluster_metrics.hpp"
 #include "gateway/peers/surveys.hpp"
 #include "gateway/peers/wire_values.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <map>
 #include <utility>
@@ -32,6 +34,8 @@ struct node_cluster::state {
   void listen();
   void tick();
   void on_question(wire::Management::Reader asked, const peers::questions::reply& reply);
+  void on_backup_step(wire::Management::BackupStep::Reader asked, const peers::questions::reply& reply);
+  peers::backup_source& source_of_backups();
   void on_doors_changed();
   void end_questions();
   // Runs `work` on the cluster's thread, and gives its outcome to `done` unless the door closes first.
@@ -51,6 +55,7 @@ struct node_cluster::state {
                              }};
   peers::surveys surveys{running, questions, members};
   std::vector<door> doors;
+  std::unique_ptr<peers::backup_source> backups;  // null until the first one
   std::multimap<node_number, std::function<void(const result<void>&)>> forgetting;
   std::map<group_id, std::function<void(const result<void>&)>> handing_over;
   std::map<std::uint64_t, http::responder> recovering;  // by the numbers of the orders
@@ -105,6 +110,7 @@ void node_cluster::state::on_question(wire::Management::Reader asked, const peer
     reply([why](auto root) { root.setFailure(cluster::as_data(why)); });
   };
   if (doors.empty()) return fail("is starting");
+  if (asked.isBackupStep()) return on_backup_step(asked.getBackupStep(), reply);
   const auto& own = doors.back();
   if (asked.isSurveySince())
     return surveys.answer(report_with(own.status->overview(nullptr)), asked.getSurveySince(), reply);
@@ -122,6 +128,24 @@ void node_cluster::state::on_question(wire::Management::Reader asked, const peer
   };
   if (own.amqp == nullptr) return tell({});
   own.amqp->describe_clients(tell);
+}
+
+peers::backup_source& node_cluster::state::source_of_backups() {
+  if (!backups) backups = std::make_unique<peers::backup_source>(running.context(), part);
+  return *backups;
+}
+
+void node_cluster::state::on_backup_step(wire::Management::BackupStep::Reader asked,
+                                         const peers::questions::reply& reply) {
+  http::backup_step step{static_cast<http::backup_step::action>(asked.getAction()), asked.getBackup(),
+                         cluster::text_of(asked.getPart()), cluster::text_of(asked.getPlace()),
+                         asked.getOffset()};
+  source_of_backups().on(std::move(step), [reply](result<std::string> outcome) {
+    reply([told = std::move(outcome)](auto root) {
+      if (!told) return root.setFailure(cluster::as_data(told.error().text));
+      root.setBackupAnswer(cluster::as_data(*told));
+    });
+  });
 }
 
 void node_cluster::state::on_doors_changed() {
@@ -206,6 +230,7 @@ void node_cluster::close(const http::broker_view& status) {
 void node_cluster::detach() {
   if (!is_member_) return;
   state_->desk->stop();
+  state_->backups.reset();
   state_->end_questions();
 }
 
@@ -256,6 +281,31 @@ void node_cluster::pass(node_number to, http::passed_call what, std::chrono::mil
     };
     state_->questions.ask({to, within, [&what](auto root) { peers::put(root.initCall(), what); },
                            wire::Management::RESPONSE, take, answer});
+  });
+}
+
+void node_cluster::back_up(node_number at, http::backup_step step,
+                           std::function<void(result<std::string>)> answer) {
+  state_->desk->post([this, at, step = std::move(step), answer = std::move(answer)] {
+    if (at == self()) {
+      return state_->source_of_backups().on(
+          step, [answer, name = state_->running.node_name()](result<std::string> told) {
+            if (told) return answer(std::move(told));
+            answer(error{told.error().code, "the node " + in_quotes(name) + ' ' + told.error().text});
+          });
+    }
+    const auto fill = [&step](wire::Management::Builder root) {
+      auto asked = root.initBackupStep();
+      asked.setAction(static_cast<std::uint8_t>(step.what));
+      asked.setBackup(step.backup);
+      asked.setPart(cluster::as_data(step.part));
+      asked.setPlace(cluster::as_data(step.place));
+      asked.setOffset(step.offset);
+    };
+    const auto take = [answer](wire::Management::Reader root) {
+      answer(cluster::text_of(root.getBackupAnswer()));
+    };
+    state_->questions.ask({at, order_time, fill, wire::Management::BACKUP_ANSWER, take, answer});
   });
 }
 

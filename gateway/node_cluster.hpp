@@ -57,6 +57,8 @@ public:
   bool keep_fresh() override;
   void pass(node_number to, http::passed_call what, std::chrono::milliseconds within,
             std::function<void(result<http::response>)> answer) override;
+  void back_up(node_number at, http::backup_step step,
+               std::function<void(result<std::string>)> answer) override;
   void add_clients(std::vector<client_report> own,
                    std::function<void(std::vector<client_report>)> answer) override;
   void forget(node_number who, std::function<void(const result<void>&)> done) override;

@@ -199,7 +199,8 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
     return to_int(exit_code::wrong_usage);
   }
   const auto asked = app.get_subcommands().front()->get_name();
-  const bool asks_node = std::find(alone.begin(), alone.end(), asked) == alone.end();
+  const bool asks_node = std::find(alone.begin(), alone.end(), asked) == alone.end() ||
+                         app.get_subcommand("backup")->count("--cluster") != 0;
   if (const auto known = asks_node ? find_password(app, context, password_file) : result<void>{}; !known) {
     err << "posthorn: " << known.error().text << '\n';
     return to_int(exit_code::wrong_usage);

@@ -22,6 +22,7 @@ node_base = static_library('node_base',
   'commands/durable.cpp', 'commands/cluster_status.cpp', 'commands/streams.cpp', 'commands/trace.cpp',
   'commands/cluster_bring_in.cpp', 'commands/cluster_recover.cpp', 'commands/former_node.cpp', 'commands/recovery_note.cpp',
   'commands/standby.cpp', 'commands/admin_words.cpp', 'commands/definitions_upload.cpp',
+  'commands/backup_plan.cpp', 'commands/cluster_backup.cpp',
   include_directories: root_inc, cpp_args: node_args,
   dependencies: [persist_dep, cluster_consensus_dep, cluster_links_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
   cpp_pch: command_pch)

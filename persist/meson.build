@@ -18,7 +18,7 @@ persist = static_library('persist',
   'backup_gate.cpp', 'decoded_change.cpp', 'group_change.cpp', 'replica_adoption.cpp', 'replica_copy.cpp', 'replica_tables.cpp',
   'replica_transaction.cpp', 'replica_view.cpp', 'replica_writer.cpp', 'replicas.cpp', 'mailbox_remains.cpp', 'unwritten_group.cpp', 'message_outlines.cpp',
   'shared_bodies.cpp', 'unread_mailbox.cpp',
-  'renumbering.cpp',
+  'renumbering.cpp', 'backup_pieces.cpp', 'merged_store.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
 persist_dep = declare_dependency(link_with: persist, include_directories: root_inc,
@@ -31,4 +31,5 @@ persist_headers = files('access_table.hpp', 'actor_records.hpp', 'actor_tables.h
   'recovery.hpp', 'seen_table.hpp', 'store.hpp', 'store_copy.hpp', 'store_file.hpp', 'store_room.hpp', 'store_tables.hpp',
   'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp', 'compaction.hpp', 'group_change.hpp', 'replicas.hpp',
   'backup_gate.hpp', 'decoded_change.hpp', 'replica_copy.hpp', 'replica_tables.hpp', 'replica_transaction.hpp', 'replica_view.hpp',
-  'replica_writer.hpp', 'unwritten_group.hpp', 'message_outlines.hpp', 'shared_bodies.hpp', 'unread_mailbox.hpp')
+  'replica_writer.hpp', 'unwritten_group.hpp', 'message_outlines.hpp', 'shared_bodies.hpp', 'unread_mailbox.hpp',
+  'backup_pieces.hpp', 'merged_store.hpp')

@@ -1,6 +1,7 @@
 #include "persist/replica_copy.hpp"
 
 #include "persist/record.hpp"
+#include "persist/shared_bodies.hpp"
 
 #include <deque>
 #include <tuple>
@@ -39,6 +40,57 @@ result<copy_place> copy_place_of(std::string_view name) {
   return refused("a slice of a copy names no place");
 }
 
+result<bool> is_in_group(const store_snapshot& from, mailbox_id mailbox) {
+  const auto standing = from.read().standing(mailbox);
+  if (!standing) return standing.error();
+  return standing->group != group_id{};
+}
+
+// Visits those that have messages.
+result<void> each_own_mailbox(const store_snapshot& from, std::string_view first,
+                              const replica_tables::visitor& visit) {
+  auto c = cursor::open(from.txn.handle(), from.tables.messages);
+  if (!c) return c.error();
+  auto item = first.empty() ? c->first() : c->seek(as_key(first));
+  while (item && *item) {
+    if ((*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
+    const auto mailbox = message_key::mailbox_of((*item)->key);
+    const auto is_passed = holds_shared(mailbox) ? result<bool>{true} : is_in_group(from, mailbox);
+    if (!is_passed) return is_passed.error();
+    const auto goes_on = *is_passed ? result<bool>{true} : visit(as_text(id_key{mailbox.value}), {});
+    if (!goes_on) return goes_on.error();
+    if (!*goes_on) return {};
+    item = c->seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
+  }
+  if (!item) return item.error();
+  return {};
+}
+
+// A group has all actors of a kind or none, so one look passes over a replicated kind.
+result<void> each_own_actor(const store_snapshot& from, std::string_view first,
+                            const replica_tables::visitor& visit) {
+  const auto& actors = from.tables.actors;
+  for (std::string path{first};;) {
+    auto after = path;
+    const auto state = path.empty() ? result<std::optional<actor_state>>{std::nullopt}
+                                    : actors.state_of(from.txn.handle(), path);
+    if (!state) return state.error();
+    if (*state) {
+      const auto is_passed = is_in_group(from, (*state)->mailbox);
+      if (!is_passed) return is_passed.error();
+      const auto goes_on = *is_passed ? result<bool>{true} : visit(path, {});
+      if (!goes_on) return goes_on.error();
+      if (!*goes_on) return {};
+      // '0' is the character behind '/'.
+      if (*is_passed) after = std::max(path, path.substr(0, path.rfind('/')) + '0');
+    }
+    auto next = actors.paths(from.txn.handle(), {}, after.empty() ? std::string_view{"\1"} : after, 1);
+    if (!next) return next.error();
+    if (next->empty()) return {};
+    path = std::move(next->front());
+  }
+}
+
 class slice_reader {
 public:
   slice_reader(const store_snapshot& from, std::size_t size_max) : from_{from}, size_max_{size_max} {}
@@ -47,6 +99,11 @@ public:
   result<std::string> read(group_id group, std::string_view name) {
     const auto begin = copy_place_of(name);
     if (!begin) return begin.error();
+    if (group == group_id{}) {
+      auto known = from_.tables.deliveries.read(from_.txn.handle());
+      if (!known) return known.error();
+      own_deliveries_ = std::move(*known);
+    }
     for (const auto kind : {replica_key::mailbox, replica_key::path}) {
       if (kind < begin->kind) continue;
       const auto take = [&](std::string_view member, auto) -> result<bool> {
@@ -55,8 +112,11 @@ public:
         if (auto r = kind == replica_key::mailbox ? read_mailbox() : read_actor(); !r) return r.error();
         return !has_ended_;
       };
-      if (auto r = from_.read().each_member(group, kind, begin->first_member(kind), take); !r)
-        return r.error();
+      const auto first = begin->first_member(kind);
+      const auto listed = group != group_id{}            ? from_.read().each_member(group, kind, first, take)
+                          : kind == replica_key::mailbox ? each_own_mailbox(from_, first, take)
+                                                         : each_own_actor(from_, first, take);
+      if (!listed) return listed.error();
       if (has_ended_) return at_.name();
     }
     return std::string{};
@@ -98,12 +158,16 @@ private:
     auto read = view.each_message({first, sequence_end}, [&](sequence at, message_record& one) {
       if (ends_before(at.value)) return false;
       size_ += item_size + one.message->bytes().size();
-      batch.appends.push_back({at, std::move(one.message), false, one.expires_at});
+      if (!one.transient || !own_deliveries_)
+        batch.appends.push_back({at, std::move(one.message), false, one.expires_at});
       return true;
     });
     if (!read) return read;
-    const auto counts = view.counts({first, batch.appends.empty() ? first : batch.appends.back().at});
+    auto counts = view.counts({first, batch.appends.empty() ? first : batch.appends.back().at});
     if (!counts) return counts.error();
+    if (own_deliveries_) {
+      for (const auto& one : (*own_deliveries_)[none.id].returned) counts->emplace(one.at, one);
+    }
     for (const auto& one : batch.appends) {
       if (const auto found = counts->find(one.at); found != counts->end())
         batch.counts.push_back(found->second);
@@ -165,6 +229,7 @@ private:
 
   const store_snapshot& from_;
   const std::size_t size_max_;
+  std::optional<past_deliveries_table::content> own_deliveries_;  // nothing: it reads a group
   copy_place at_;
   bool has_ended_ = false;
   std::size_t size_ = 0;

@@ -17,6 +17,7 @@ struct group_slice {
 };
 
 // The slice ends with the message, state or event by which it reaches `size_max` octets. The first has the empty name.
+// Group 0 stands for all mailboxes and actors of no group, without the messages that do not survive a restart.
 [[nodiscard]] result<group_slice> read_group_slice(const store_snapshot& from, group_id group,
                                                    std::string_view name, std::size_t size_max,
                                                    std::int64_t clock_ahead);

@@ -67,7 +67,7 @@ std::shared_ptr<const courier::errand> courier::carry(const destination& where, 
   way_.network.post([this, to = *where.node, group = where.group, made, sent = std::move(what)]() mutable {
     const bool has_way =
         to == way_.node.number || (way_.network.is_up(to) && way_.network.has_room(to, topic::queues));
-    if (!has_way) return end_errand(*made, std::nullopt);
+    if (!has_way || is_held) return end_errand(*made, std::nullopt);
     const route way{to, sent.sender()};
     // The outbox of an ended lead may send after its successor has.
     if (const auto other = std::exchange(under_way_[way], made)) end_errand(*other, std::nullopt);
@@ -88,7 +88,8 @@ void courier::watch(const route& way, group_id group, const std::weak_ptr<errand
 }
 
 void courier::on(node_number from, const receipt& last) {
-  if (const auto one = under_way_.extract({from, last.outbox})) end_errand(*one.mapped(), last);
+  if (const auto one = under_way_.extract({from, last.outbox}))
+    end_errand(*one.mapped(), is_held ? std::nullopt : std::optional{last});
 }
 
 void courier::on_down(node_number node) {
@@ -116,7 +117,7 @@ void courier::on(node_number from, const parcel& come) {
   const auto last = last_receipt(key, in);
   auto taken = std::make_shared<outgoing>();
   std::size_t count = 0;
-  if (last.number == come.after && !node.disk_low) {
+  if (last.number == come.after && !node.disk_low && !is_held) {
     count = is_outbox_for_actors(come.to.id) ? take_for_actors(come, in, *taken)
                                              : take_for_queue(come, in, *taken);
   }

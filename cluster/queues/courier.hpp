@@ -47,6 +47,8 @@ public:
 
   // The outboxes count their messages here. Any thread.
   std::atomic<std::uint64_t> waiting{0};
+  // While a backup sets this, no parcel is sent or taken, and no receipt reaches its outbox. Any thread.
+  std::atomic<bool> is_held{false};
 
 private:
   using route = std::pair<node_number, mailbox_id>;

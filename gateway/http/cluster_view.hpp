@@ -30,6 +30,8 @@ class recovery_orders;
 
 namespace posthorn::http {
 
+struct backup_step;
+
 struct link_summary {
   std::string peer, address;
   bool is_connected = false;
@@ -152,6 +154,8 @@ public:
   // An error names the node, and says why it has not answered.
   virtual void pass(node_number to, passed_call what, std::chrono::milliseconds within,
                     std::function<void(result<response>)> answer) = 0;
+  // That node, which may be this one, does the step. An error names it.
+  virtual void back_up(node_number at, backup_step step, std::function<void(result<std::string>)> answer) = 0;
   // Adds the clients of the other nodes to this node's.
   virtual void add_clients(std::vector<client_report> own,
                            std::function<void(std::vector<client_report>)> answer) = 0;

@@ -46,6 +46,13 @@ response check_ready(const call& asked);
 // groups.cpp
 void transfer_lead(const call& asked, const responder& answer);
 
+// backups.cpp
+void hold_for_backup(const call& asked, const responder& answer);
+void snapshot_for_backup(const call& asked, const responder& answer);
+void release_for_backup(const call& asked, const responder& answer);
+void read_for_backup(const call& asked, const responder& answer);
+void close_backup(const call& asked, const responder& answer);
+
 // cluster_checks.cpp
 response check_quorum(const call& asked);
 response check_cluster_size(const call& asked);

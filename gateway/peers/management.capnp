@@ -33,6 +33,16 @@ struct Management {  # topic management: a question, or the answer with its id
     report @7 :Report;
     listClients @8 :Void;
     clients @9 :List(Client);
+    backupStep @10 :BackupStep;
+    backupAnswer @11 :Data;
+  }
+
+  struct BackupStep {  # gateway/http/backup_step.hpp
+    action @0 :UInt8;
+    backup @1 :UInt64;
+    part @2 :Data;
+    place @3 :Data;
+    offset @4 :UInt64;
   }
 
   struct Call {
