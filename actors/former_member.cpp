@@ -82,8 +82,7 @@ result<void> finish_erasures(store& in) {
 result<bool> leave_cluster_behind(
     store& in, recovered_store& recovered, bool is_to_found,
     const std::function<void(node_context::severity, const std::string&)>& log) {
-  if (auto r = forget_groups(in, recovered); !r) return r.error();
-  if (auto r = forget_homes_of_kinds(in, recovered); !r) return r.error();
+  // The records of groups still say which mailbox a recovered queue has now.
   const bool has_letters = has_stranded_letters(recovered);
   if (has_letters) {
     const auto access = registry_in(recovered);
@@ -97,6 +96,8 @@ result<bool> leave_cluster_behind(
             " had arrived, and " + std::to_string(done->for_nobody) +
             " were for deleted queues or for clients");
   }
+  if (auto r = forget_groups(in, recovered); !r) return r.error();
+  if (auto r = forget_homes_of_kinds(in, recovered); !r) return r.error();
   auto& writer = in.replicas().writer();
   if (auto r = writer.forget_receipts(); !r) return r.error();
   if (!is_to_found || recovered.last_mailbox.value <= mailbox_count_max) return has_letters;

@@ -1,5 +1,6 @@
 #include "actors/stranded_letters.hpp"
 
+#include "access/group_record.hpp"
 #include "access/policy.hpp"
 #include "actors/durable/actor_homes.hpp"
 #include "actors/durable/actor_registry.hpp"
@@ -25,7 +26,7 @@ bool is_filled_outbox(const std::pair<const mailbox_id, recovered_mailbox>& one)
 class stranded_post {
 public:
   stranded_post(store& in, recovered_store& recovered, const access_registry& access, std::int64_t now)
-      : store_{in}, recovered_{recovered}, now_{now} {
+      : store_{in}, recovered_{recovered}, access_{access}, now_{now} {
     for (const auto& [name, vhost] : recovered.vhosts) {
       const auto rules = access.find_vhost(name);
       for (const auto& queue : vhost.queues) {
@@ -68,9 +69,9 @@ private:
     const bool is_for_actor = is_outbox_for_actors(outbox);
     if (!is_for_actor && letter->to.size() < sizeof(mailbox_id))
       return corrupted("a message does not say which queue it is for");
-    const auto queue = is_for_actor ? mailbox_id{} : mailbox_id{id_key::read(as_key(letter->to))};
     if (!last_receipt_) {
-      const auto last = store_.read_receipt(is_for_actor ? outbox : queue, {outbox.value});
+      receiver_ = is_for_actor ? outbox : latest_mailbox(access_, {id_key::read(as_key(letter->to))});
+      const auto last = store_.read_receipt(receiver_, {outbox.value});
       if (!last) return last.error();
       last_receipt_.emplace();
       for (const auto& range : last->taken) last_receipt_->add(range);
@@ -79,7 +80,7 @@ private:
       ++counts.had_arrived;
       return {};
     }
-    const auto to = is_for_actor ? mailbox_of_actor(letter->to) : result<mailbox_id>{if_there(queue)};
+    const auto to = is_for_actor ? mailbox_of_actor(letter->to) : result<mailbox_id>{if_there(receiver_)};
     if (!to) return to.error();
     if (*to == mailbox_id{}) {
       ++counts.for_nobody;
@@ -135,11 +136,14 @@ private:
 
   store& store_;
   recovered_store& recovered_;
+  const access_registry& access_;
   const std::int64_t now_;
   std::map<mailbox_id, mailbox_rules> rules_;  // of the queues
   std::map<mailbox_id, sequence> last_sequences_;
 
-  std::optional<sequence_set> last_receipt_;  // of the outbox that is being emptied
+  // These belong to the outbox that is being emptied. One for actors stands for its receivers itself.
+  mailbox_id receiver_{};
+  std::optional<sequence_set> last_receipt_;
   // These belong to the next commit.
   atomic_writes writes_;
   std::map<std::string, mailbox_id> actors_;

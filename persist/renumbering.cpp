@@ -42,6 +42,9 @@ public:
   }
 
   result<void> take_stock(MDB_txn* txn) {
+    MDB_stat stat{};
+    if (auto r = check_lmdb(mdb_stat(txn, tables_.messages, &stat), "counting messages"); !r) return r;
+    progress.total = stat.ms_entries;
     if (auto r = each_definition(txn, tables_.queues, true); !r) return r;
     if (auto r = each_definition(txn, tables_.exchanges, false); !r) return r;
     const auto bin = tables_.bin.read(txn);
@@ -73,6 +76,8 @@ public:
     }
     return true;
   }
+
+  recovery_progress progress;
 
 private:
   result<void> each_definition(MDB_txn* txn, table_id table, bool is_of_queues) {
@@ -118,6 +123,7 @@ private:
       if (part == 0 && moved_ >= moved_at_once_max) return false;
       value.assign((*item)->value.begin(), (*item)->value.end());
       moved_ += value.size();
+      ++progress.read;
       const auto content = read_record(value, seed_of(ids.from, at, part));
       if (!content) {
         return corrupted("message " + std::to_string(at.value) + " of mailbox " +
@@ -220,7 +226,6 @@ result<void> replica_writer::renumber(std::optional<mailbox_id> last_own) {
     if (!*cut_off && !last_own) return {};
     if (auto r = work.take_stock(txn->handle()); !r) return r;
   }
-  recovery_progress done;
   for (bool has_more = true; has_more;) {
     auto written = store_.write([&](write_transaction& txn) -> result<void> {
       const auto went_on = work.go_on(txn, last_own.has_value());
@@ -230,8 +235,7 @@ result<void> replica_writer::renumber(std::optional<mailbox_id> last_own) {
     });
     if (!written) return written;
     // Whoever waits for the start hears that it gets on.
-    done.total = ++done.read + 1;
-    if (has_more && store_.settings_.on_progress) store_.settings_.on_progress(done);
+    if (has_more && store_.settings_.on_progress) store_.settings_.on_progress(work.progress);
   }
   return {};
 }

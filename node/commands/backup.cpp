@@ -164,6 +164,10 @@ result<cluster_copy> fetch_cluster(const command_context& context, const backup_
   };
   auto copy = back_up_cluster({context.access, directory, options.rate_mib << 20, options.takes_gaps, note},
                               on_progress);
+  if (!copy && copy.error().code == errc::overloaded) {
+    copy = overloaded("there is no room for the backup in " + directory.string() +
+                      ": free some space, or choose another disk (" + copy.error().text + ')');
+  }
   if (copy && is_file) {
     const auto written = write_to_file({directory, options.to, options.rate_mib, false, note_of(*copy)}, {});
     if (!written) copy = written.error();

@@ -92,7 +92,7 @@ result<backup_plan> plan_backup(const std::vector<backup_member>& members,
       ++out.group_count;
     }
     if (names.empty() || (source && members[*source].replicas.at(group).leads)) continue;
-    out.waits_for_leader = true;
+    out.leaderless.push_back(group);
     out.gaps.push_back(
         "group " + std::to_string(group.value) + " has no leader, and " +
         (source ? "its replica on " + in_quotes(members[*source].name) + " may lack the newest content of "

@@ -31,7 +31,7 @@ struct backup_plan {
   std::size_t group_count = 0;
   std::vector<std::string>
       gaps;  // one sentence for each node or group that is out of reach, and has anything
-  bool waits_for_leader = false;  // an election may close a gap
+  std::vector<group_id> leaderless;  // an election would close the gaps of these
 };
 
 // `corrupted`: a record of the access registry is none.

@@ -131,6 +131,20 @@ result<copied_definitions> newest_definitions(const node_access& access,
   return out;
 }
 
+// False: the answer of /api/cluster says that most of the group's voters are down.
+bool may_elect(const boost::json::value& cluster, group_id group) {
+  int balance = 0, voters = 0;
+  for (const auto& one : items_at(cluster, "groups")) {
+    if (number_at(one, "id") != group.value) continue;
+    for (const auto& replica : items_at(one, "replicas")) {
+      if (part(replica, "votes") != true) continue;
+      ++voters;
+      balance += part(replica, "running") == true ? 1 : -1;
+    }
+  }
+  return voters == 0 || balance > 0;
+}
+
 // No parcel passes between nodes or groups from before the first snapshot until after the last. So a receiver has nothing that its
 // sender has not sent yet, and a sender has forgotten nothing that its receiver lacks.
 result<cluster_moment> take_moment(const node_access& access) {
@@ -139,6 +153,8 @@ result<cluster_moment> take_moment(const node_access& access) {
   std::vector<backup_member> members;
   bool is_any_slow = false;
   for (const auto& one : items_at(*cluster, "nodes")) {
+    // A standby leads no group, and is the home of nothing.
+    if (part(one, "standby") == true) continue;
     members.push_back({text_at(one, "name"), {number_at(one, "number")}, part(one, "answers") == true});
     is_any_slow = is_any_slow || part(one, "running") != part(one, "answers");
   }
@@ -158,7 +174,10 @@ result<cluster_moment> take_moment(const node_access& access) {
   if (part(*cluster, "majority") != true)
     out.plan.gaps.emplace_back(
         "the node that was asked reaches no majority, and may lack the newest definitions");
-  out.may_get_better = !out.plan.gaps.empty() && (out.plan.waits_for_leader || is_any_slow);
+  const auto& leaderless = out.plan.leaderless;
+  out.may_get_better = (is_any_slow && !out.plan.gaps.empty()) ||
+                       std::any_of(leaderless.begin(), leaderless.end(),
+                                   [&](group_id group) { return may_elect(*cluster, group); });
   return out;
 }
 
@@ -179,6 +198,12 @@ result<void> check_asker(const node_access& access) {
     return refused("a backup has all messages and users, so it takes an administrator: give --user");
   const auto cluster = http_get_json(access, "/api/cluster");
   if (!cluster) return cluster.error();
+  const auto overview = http_get_json(access, "/api/overview");
+  if (!overview) return overview.error();
+  for (const auto& one : items_at(*cluster, "nodes")) {
+    if (part(one, "standby") == true && text_at(one, "name") == text_at(*overview, "node"))
+      return refused("the node at " + access.url + " is a standby: give --url of a node of the main site");
+  }
   if (part(*cluster, "clustered") == true) return {};
   return refused("the node at " + access.url +
                  " is alone: copy it on its machine with `posthorn backup DATA_DIR TARGET`");

@@ -11,6 +11,7 @@ import time
 from behaviours_stage import bodies, confirming, got, open_channel, publish
 from cluster_harness import cluster
 from cluster_outbox import post
+from cluster_standby import add_standbys, start_following
 from cluster_turns import ledger_nodes, runner_of
 from disk import mount
 from flow import declare
@@ -186,7 +187,10 @@ def move(t, count_before, count_after, name="backup"):
 def test_five_nodes_are_restored_on_three(t):
     """`--rounds 100` has a hundred times as many messages, also in the next two tests."""
     first, second, _ = new = move(t, 5, 3)
-    require(len(first.api("GET", "cluster")["groups"]) >= 3, "the replicated queues share too few groups to spread their leads")
+    began = time.monotonic()
+    equal(first.posthorn("cluster", "rebalance").returncode, 0)
+    poll("each node leads", lambda: {each["leader"] for each in first.api("GET", "cluster")["groups"]} == {"mq1", "mq2", "mq3"}, WITHIN)
+    t.note(f"all nodes lead {time.monotonic() - began:.2f} s after `cluster rebalance`")
     count = open_channel(t, second).count("stream")[0]
     first.kill()
     new.wait_formed()
@@ -307,13 +311,23 @@ def test_nodes_are_down(t):
         equal(bodies(got(open_channel(t, node), "replicated")), [b"kept"])
 
 
+def test_a_standby_is_not_asked(t):
+    group = cluster(t, 1)
+    publish(open_channel(t, group[0]), declare("q", group[0], **QUORUM), b"kept")
+    (far,) = add_standbys(group)
+    start_following(far)
+    made = back_up(t, group[0])
+    equal((made["nodes"], made["messages"], made["missing"]), (1, 1, []))
+    refused(t, ["is a standby"], *backup_command(far, os.path.join(t.directory, "far")))
+
+
 def heavy(t):
     """Makes two nodes, of which the second has 25 MiB in a queue, and an exchange and a bin that remember something."""
     one, two = group = cluster(t, 2)
     channel = confirming(open_channel(t, two))
     publish(channel, declare("heavy", two, one), *(body_of(n, 5 << 20 if n == 3 else 100_000) for n in range(200)), delivery_mode=2)
     publish(channel, declare("emptied", two), b"in the bin", delivery_mode=2)
-    equal(two.posthorn("messages", "empty", "emptied", "--yes").returncode, 0)
+    equal(two.posthorn("messages", "empty", "emptied").returncode, 0)
     channel.exchange("once", "x-message-deduplication", durable=True, arguments={"x-cache-size": 10, "x-cache-persistence": "disk"})
     channel.bind(declare("unique", two), "once")
     channel.publish("once", "", b"first", delivery_mode=2, headers={"x-deduplication-header": "same"})
@@ -349,21 +363,21 @@ def test_an_interrupted_backup_is_none_and_an_interrupted_restore_goes_on(t):
     back_up(t, one)
     group.stop()
 
-    node = cluster(t, 1, start=False, label="new")[0]
-    restore(t, target, node)
-    kills = 0
-    for _ in range(t.rounds(3)):
-        before = node.log().count("is a copy from another") if kills else 0
+    # The first start as a member moves 8 MiB in each transaction, so the file has grown by more when it is amid the queue.
+    for is_clustered in (True, False):
+        node = cluster(t, 1, start=False, label=f"new-{is_clustered}")[0]
+        restore(t, target, node)
+        file = os.path.join(node.data_dir, "data.mdb")
+        amid = os.path.getsize(file) + (13 << 20)
         node.spawn()
-        poll("the start gives new ids", lambda before=before: node.log().count("is a copy from another") > before or node.healthy(), WITHIN, 0.002)
-        time.sleep(t.random.uniform(0, 0.06))
+        poll("the start has moved a part", lambda file=file, amid=amid: os.path.getsize(file) > amid, WITHIN, 0.001)
         node.kill()
-        kills += 1
-    t.note(f"{node.log().count('is a copy from another')} of {kills} killed starts had ids to give")
-    node.start(WITHIN)
-    check_heavy(t, node)
-    equal(node.terminate()[0], 0)
-    equal(t.posthorn("verify", node.data_dir).returncode, 0)
+        t.note(f"killed {'after' if 'waits for its cluster' in node.log() else 'amid'} the move")
+        node.is_clustered = is_clustered or os.path.exists(os.path.join(node.data_dir, "cluster"))
+        node.start(WITHIN)
+        check_heavy(t, node)
+        equal(node.terminate()[0], 0)
+        equal(t.posthorn("verify", node.data_dir).returncode, 0)
 
 
 def test_a_full_disk_leaves_no_backup(t):
