@@ -10,6 +10,7 @@ from amqp_raw import closed, gone
 from cluster_harness import cluster
 from harness import closes, equal, poll, require
 from replicas import QUORUM, WITHIN, declare
+from turn_ledger import ledger_node, load
 
 STREAM = {"x-queue-type": "stream"}
 ONE_WAY = 0.1  # Seconds pass between the sites.
@@ -220,6 +221,26 @@ def test_a_planned_switch_and_the_way_back_lose_nothing(t):
     equal(content(home, "orders"), numbers(300, 20))
 
 
+def test_durable_actors_go_on_where_they_were(t):
+    """The standby runs the same program, whose kinds must not give it a vote."""
+    group = cluster(t, 1, start=False)
+    home = group[0]
+    far, = add_standbys(group)
+    home.binary = far.binary = ledger_node(t)
+    home.start(WITHIN)
+    start_following(far)
+    busy = load(t, [home])
+    busy.go_on([home], 60)
+    equal({one["node"] for each in home.api("GET", "cluster")["groups"] for one in each["replicas"]}, {home.name})
+    equal(busy.finish(), {}, "the ledger at the main site")
+    poll("the lines are gone", lambda: home.api("GET", "queues/%2F/turns")["messages"] == 0, WITHIN)
+    equal(far.api("POST", "cluster/promote?force=true", status=202)["caught_up"], True)
+    far.wait_ready(WITHIN)
+    home.kill()
+    busy.book.confirmed.clear()  # Their lines are read, and the next ones have to follow from them.
+    equal(busy.finish(far), {}, "the ledger after the switch")
+
+
 def times_of_work(node, name):
     """Gives the median seconds of a confirm and of a change of the schema."""
     def median_of(work, count):
@@ -345,7 +366,7 @@ def test_a_kill_in_the_middle_of_a_promotion_loses_nothing(t):
         decision = os.path.join(far.data_dir, "cluster", "promotion")
         far.api("POST", "cluster/promote", status=202)
         poll("the promotion is decided", lambda far=far, decision=decision: os.path.exists(decision) or "has founded" in far.log(), WITHIN, 0.0005)
-        time.sleep(t.random.random() * 0.05 if turn else 0)
+        time.sleep(t.random.random() * 0.4 if turn else 0)
         far.kill()
         outcomes.append(os.path.exists(decision))
         far.start(WITHIN)
