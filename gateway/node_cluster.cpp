@@ -375,6 +375,13 @@ http::service_summary node_cluster::own_service() const {
     ++out.lead_count;
     if (!group.has_heir) ++out.heirless_count;
   }
+  if (!out.is_drained) return out;
+  // An election may yet come back to this node, as when its successor is slow, so that lead is not gone.
+  for (const auto& group : summary().groups) {
+    const bool is_electing =
+        !group.leader && group.has_majority_of([](const auto& one) { return one.is_running; });
+    if (is_electing && group.has_voter(self())) ++out.lead_count;
+  }
   return out;
 }
 
