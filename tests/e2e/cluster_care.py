@@ -4,10 +4,13 @@ import json
 import time
 
 from amqp_raw import closed
+from behaviours_stage import confirming
 from cluster_harness import cluster, member
 from cluster_management import declare_on, fill, metric
+from cluster_turns import audit, ledger_nodes, runner_of
 from harness import equal, poll, require
 from replicas import QUORUM, WITHIN, declare, leader_of, wait_whole
+from turn_ledger import load
 
 READY, IN_SERVICE = "/api/health/checks/ready-to-serve-clients", "/api/health/checks/is-in-service"
 SOON = ["--cluster-spread-after", "500ms"]
@@ -180,6 +183,32 @@ def test_leads_are_weighed_and_stay_if_spreading_is_off(t):
     wait_spread(mq1)
     heavy = leader_of(group, "heavy0").name
     equal((leads_at(mq1)[heavy], sorted(leads_at(mq1).values())), (1, [1, 1, 2]), "eight queues have a node to themselves")
+
+    busy = next(queue for queue in ("light-mq1", "light-mq2", "light-mq3") if leads_at(mq1)[leader_of(group, queue).name] == 2)
+    channel = confirming(mq1.connect().channel())
+    for _ in range(20):
+        channel.publish("", busy, bytes(100 << 10))
+        channel.confirm()
+    poll("the traffic is weighed", lambda: command(mq1, "rebalance") and leads_at(mq1)[leader_of(group, busy).name] == 1, WITHIN)
+
+
+def test_durable_actors_are_drained_only_to_a_node_that_can_run_them(t):
+    mq1, mq2, mq3 = group = ledger_nodes(t, 2, brokers=1)
+    group.start()
+    wait_whole(group)
+    busy = load(t, group)
+    busy.go_on(group)
+    first = runner_of(group, "first")
+    second = mq2 if first is mq1 else mq1
+    command(mq3, "drain", first.name)
+    busy.go_on(group)
+    equal(runner_of(group, "first"), second)
+    require(f"{second} keeps" in command(mq3, "drain", second.name), "the node without the kinds is no heir")
+    busy.go_on(group)
+    command(mq3, "resume", first.name)
+    poll("the node in service runs them", lambda: runner_of(group, "first") is first, WITHIN)
+    audit(t, busy)
+    equal(busy.book.refused, set(), "refused numbers")
 
 
 def test_replicas_keep_to_zones_and_those_of_a_forgotten_node_are_made_elsewhere(t):
