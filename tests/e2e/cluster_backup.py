@@ -11,6 +11,7 @@ import time
 from behaviours_stage import bodies, confirming, got, open_channel, publish
 from cluster_harness import cluster
 from cluster_outbox import post
+from cluster_recover import five_with, recover, wait_in_step, wait_standing
 from cluster_standby import add_standbys, start_following
 from cluster_turns import ledger_nodes, runner_of
 from disk import mount
@@ -309,6 +310,20 @@ def test_nodes_are_down(t):
     for made in (whole, partial, last):
         node = alone_with(t, made["path"], "of-" + os.path.basename(made["path"]))
         equal(bodies(got(open_channel(t, node), "replicated")), [b"kept"])
+
+
+def test_letters_for_a_queue_that_was_recovered_reach_its_successor(t):
+    _, (survivor, *lost), (other, _) = five_with(t, {"full": {**QUORUM, "x-max-length": 2, "x-overflow": "reject-publish"}})
+    publish(open_channel(t, other), declare("dying", other, **passing_on("full")), *map(body_of, range(10)), delivery_mode=2)
+    poll("8 wait", lambda: sum(each["outbox"] for each in other.api("GET", "cluster")["nodes"]) == 8, WITHIN)
+    wait_in_step(survivor)
+    for node in lost:
+        node.kill()
+    wait_standing(survivor, "full")
+    recover(other, "full", survivor)
+    made = back_up(t, other)
+    equal(made["missing"], [])
+    equal([number_in(each) for each in bodies(got(open_channel(t, alone_with(t, made["path"])), "full"))], list(range(10)))
 
 
 def test_a_standby_is_not_asked(t):
