@@ -68,7 +68,7 @@ struct vhost_change {
 // proposing node that have one replica and are to have more.
 struct replication_change {
   std::map<node_number, std::uint64_t> stores{};  // the snapshot of an older version lacks them
-  unsigned group_count = 1;  // the queues of one size are spread over so many groups
+  unsigned group_count = 1;                       // the queues of one size are spread over so many groups
 };
 
 // The proposing node is about to leave, and moves its replicas to other nodes.
