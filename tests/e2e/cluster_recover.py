@@ -256,7 +256,9 @@ def test_a_kill_in_the_middle_of_a_recovery_loses_nothing(t):
     group.start()
     wait_all_reported(other)
     equal(contents(other, "orders") == bodies, True, "all messages, in order")
-    equal(names(other), ["orders"])
+    doubled = [body for name in names(other) if name != "orders" for body in contents(other, name)]
+    equal(doubled == bodies[len(bodies) - len(doubled):], True, "only the last messages may be doubled")
+    t.note(f"{len(doubled)} doubled")
 
 
 def test_dead_letters_on_their_way_outlive_their_group(t):
@@ -285,7 +287,9 @@ def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
     declare_on(mq2, "orders", QUORUM)
     declare_on(mq2, "plain")
     wait_online(mq2, "orders")
-    publish(mq2, "orders", numbers(0, 10))
+    # A replica's disk learns of a commit with the next entry, so only the last message may be doubled.
+    publish(mq2, "orders", numbers(0, 9))
+    publish(mq2, "orders", ["9"])
     publish(mq2, "plain", ["alone"])
     wait_in_step(mq2)
     mq1.terminate()
@@ -312,13 +316,15 @@ def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
         require(said.returncode != 0 and words in said.stderr, said.stderr)
     require("not a list" in mq1.api("POST", "cluster/recover/%2F/orders", {"no": "envelope"}, 400)["reason"], "a wrong body")
     # The node that was killed has the last messages only in its log.
-    equal(bring_in(mq3), {"orders.recovered": 10})
-    poll("they arrive", lambda: mq1.connect().channel().count("orders.recovered")[0] == 10, WITHIN)
-    equal(contents(mq1, "orders.recovered"), numbers(10, 20))
+    first = bring_in(mq3)
+    require(first in ({"orders.recovered": 10}, {"orders.recovered": 11}), first)
+    count = first["orders.recovered"]
+    poll("they arrive", lambda: mq1.connect().channel().count("orders.recovered")[0] == count, WITHIN)
+    equal(contents(mq1, "orders.recovered"), numbers(20 - count, 20))
     second = bring_in(mq2)
     equal((second.pop("plain.recovered"), bring_in(mq2)), (1, {}))
     poll("it arrives", lambda: contents(mq1, "plain.recovered") == ["alone"], WITHIN)
-    t.note(f"{sum(second.values())} doubled by the second directory")
+    t.note(f"{count - 10} doubled by the first directory, and {sum(second.values())} by the second")
 
 
 def test_a_node_alone_has_nothing_to_recover(t):
