@@ -54,7 +54,7 @@ list_packages() {
   # Only two stages need these, and Go alone takes half a gigabyte.
   if [[ " ${stages[*]} " == *' e2e '* || " ${stages[*]} " == *' cluster '* ]]; then
     packages+=(librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
-    packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-jsonschema python3-yaml)
+    packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
     command -v go >/dev/null || packages+=(golang-go)
   fi
