@@ -40,7 +40,8 @@ bool is_locator(const json::value& v) {
 }
 bool is_retry_type(const json::value& v) { return is_one_of(v, {"all", "failed", "returned", "disabled"}); }
 bool is_dispatch(const json::value& v) {
-  return is_one_of(v, {"round-robin", "random", "weighted", "least-response-time", "hash"});
+  return is_one_of(v,
+                   {"round-robin", "random", "weighted", "least-response-time", "smallest-mailbox", "hash"});
 }
 bool is_max_age(const json::value& v) { return v.is_string() && max_age_of(v.get_string()).has_value(); }
 bool is_plain(const json::value& v) {
@@ -174,7 +175,8 @@ constexpr std::array<policy_key, 36> keys = {{
     {"dispatch",
      group::ours,
      is_dispatch,
-     "is not a valid dispatch. Must be one of: round-robin, random, weighted, least-response-time, hash",
+     "is not a valid dispatch. Must be one of: round-robin, random, weighted, least-response-time, "
+     "smallest-mailbox, hash",
      false,
      keep::none,
      keep::second,

@@ -71,6 +71,7 @@ void consumer_order::update(consumer_id id, bool able, bool idle) {
       its.chooser.reweight(as_member(id), able ? m.weight : 0);
       // Whoever comes back to be chosen from is a newcomer to `balance`, which forgets its latency.
       if (able && m.latency.count() != 0) its.chooser.answered(as_member(id), m.latency, now_);
+      its.chooser.report_size(as_member(id), m.held_count);
     }
   }
   if (able && !m.in_turn && !settings_.single_active) {
@@ -187,7 +188,14 @@ void consumer_order::took(consumer_id id, sequence at, std::string_view key) {
     ++its.count;
     return;
   }
-  held_.emplace(at, holding{id, 0, now_});
+  if (!held_.emplace(at, holding{id, 0, now_}).second) return;
+  if (const auto holder = members_.find(id); holder != members_.end())
+    count_held(id, holder->second, holder->second.held_count + 1);
+}
+
+void consumer_order::count_held(consumer_id id, member& m, std::uint64_t count) {
+  m.held_count = count;
+  classes_.at(m.priority).chooser.report_size(as_member(id), count);
 }
 
 void consumer_order::let_go(sequence at, left how) {
@@ -203,6 +211,7 @@ void consumer_order::let_go(sequence at, left how) {
   const auto holder = members_.find(it.by);
   if (holder == members_.end()) return;
   auto& m = holder->second;
+  if (m.held_count != 0) count_held(it.by, m, m.held_count - 1);
   auto& chooser = classes_.at(m.priority).chooser;
   if (how == left::unanswered) return chooser.abandoned(as_member(it.by));
   const auto latency = std::max(now_ - it.since, std::chrono::nanoseconds{1});

@@ -11,6 +11,7 @@
 //                         stands at its end again when it can. In a quorum queue, it goes as soon as it can take none.
 //   random, weighted,     as `balance` says, among those that are able.
 //   least-response-time
+//   smallest-mailbox      the one that holds the fewest messages, of those that are able; equals take turns.
 //   hash                  a key has one consumer: the one that holds messages of that key, else the one that the ring of
 //                         `balance` names. As long as that one is not able, or was cancelled and still holds some, the
 //                         message waits, and what stands behind it, too: so the messages of one key are with one
@@ -74,7 +75,8 @@ public:
   // It holds this message now, as it was chosen to or from before; and holds it no more. Looked at only by rules that
   // care: see `follows`.
   [[nodiscard]] bool follows() const noexcept {
-    return keyed() || (settings_.rule == balance_algorithm::least_response_time && !settings_.single_active);
+    return !settings_.single_active && (keyed() || settings_.rule == balance_algorithm::least_response_time ||
+                                        settings_.rule == balance_algorithm::smallest_mailbox);
   }
   // There is a message, and nobody for it: in their turns, they cannot take it.
   void pass_over();
@@ -92,6 +94,7 @@ private:
     std::int64_t priority = 0;
     std::uint32_t weight = 1;
     std::uint64_t joined = 0;
+    std::uint64_t held_count = 0;        // is counted while the rule `follows`, and has no keys
     std::chrono::nanoseconds latency{};  // 0: not known; a moving average
     bool able = false, idle = true;
     bool in_turn = false;
@@ -115,6 +118,7 @@ private:
 
   [[nodiscard]] bool plain() const noexcept { return settings_.rule == balance_algorithm::round_robin; }
   void elect();
+  void count_held(consumer_id id, member& m, std::uint64_t count);
   void leave(priority_class& its, consumer_id id);
   [[nodiscard]] std::optional<consumer_id> next_in_turn(priority_class& among);
   [[nodiscard]] std::optional<consumer_id> owner_of(std::string_view key) const;

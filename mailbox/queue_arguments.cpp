@@ -204,8 +204,7 @@ std::optional<mailbox_rules::delayed_retry> delayed_retry_of(const field_value& 
 std::optional<balance_algorithm> dispatch_of(const field_value& value) {
   const auto name = value.type == 'S' ? as_string(value) : std::nullopt;
   const auto found = name ? balance_algorithm_named(*name) : std::nullopt;
-  if (found == balance_algorithm::smallest_mailbox || found == balance_algorithm::broadcast)
-    return std::nullopt;
+  if (found == balance_algorithm::broadcast) return std::nullopt;
   return found;
 }
 

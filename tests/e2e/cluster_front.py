@@ -5,6 +5,7 @@ a test does what their comments tell an operator to do.
 """
 import base64
 import collections
+import contextlib
 import http.client
 import json
 import os
@@ -17,6 +18,7 @@ import urllib.parse
 
 import amqp_raw
 import replicas
+from cluster_harness import cluster
 from harness import closes, equal, poll, require, skip
 from machines import PATH, apart, machine, site
 
@@ -340,6 +342,40 @@ def test_keepalived_keeps_its_address_with_a_node_that_is_ready(t):
     centre = None
     needed("keepalived", "curl")
     apart(t, work)
+
+
+def test_consumers_on_three_nodes_are_chosen_in_the_same_ways(t):
+    group = cluster(t, 3)
+    channels = [each.connect().channel() for each in group]
+    channels[0].call("confirm.select")
+
+    def spread(way, senders, weights=(1, 1, 1), held=0, **arguments):
+        """Each consumer is on another node, and the first holds some messages before the others come. Gives the bodies that each gets."""
+        queue = t.unique("work")
+        channels[0].queue(queue, durable=True, arguments={**replicas.QUORUM, "x-dispatch": way, **arguments})
+        for channel, weight in zip(channels, weights):
+            channel.consume(queue, arguments={"x-weight": weight})
+            if channel is channels[0] and held:
+                for _ in range(held):
+                    channel.publish("", queue, "held")
+                channel.deliveries(held)
+        for sender in senders:
+            channels[0].publish("", queue, sender, headers={"sender": sender})
+        got = [[], [], []]
+
+        def have_all_come():
+            for channel, bodies in zip(channels, got):
+                with contextlib.suppress(TimeoutError):
+                    bodies.append(channel.wait("basic.deliver", timeout=0.002).body)
+            return sum(map(len, got)) == len(senders)
+        poll("all messages are delivered", have_all_come, interval=0)
+        return got
+
+    equal(list(map(len, spread("round-robin", SOURCES[:9]))), [3, 3, 3])
+    equal(list(map(len, spread("weighted", SOURCES[:28], weights=(5, 1, 1)))), [20, 4, 4])
+    equal(list(map(len, spread("smallest-mailbox", SOURCES[:11], held=4))), [1, 5, 5])
+    for bodies in spread("hash", SOURCES * 3, **{"x-hash-header": "sender"}):
+        equal(set(collections.Counter(bodies).values()), {3}, "how often a consumer has a message of each of its senders")
 
 
 # Articles on message queues print such files: they speak HTTP to the port of AMQP.

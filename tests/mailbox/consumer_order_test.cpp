@@ -127,6 +127,24 @@ TEST_CASE("who answers sooner gets more", "[mailbox]") {
   CHECK(count[2] >= 1);
 }
 
+TEST_CASE("who holds the fewest is next, also after a time in which it could take none", "[mailbox]") {
+  auto order = an_order(balance_algorithm::smallest_mailbox);
+  REQUIRE(order.follows());
+  enter(order, alice);
+  enter(order, bob);
+  CHECK(chosen(order, 4) == "1212");
+  order.took(alice, {1}, {});
+  order.took(alice, {2}, {});
+  order.took(bob, {3}, {});
+  CHECK(chosen(order, 2) == "22");
+  order.update(alice, false, false);
+  order.update(alice, true, false);
+  CHECK(chosen(order, 2) == "22");
+  order.let_go({1}, left::answered);
+  order.let_go({2}, left::unanswered);
+  CHECK(chosen(order, 2) == "11");
+}
+
 TEST_CASE("a key is with one consumer at a time, and moves when nobody holds a message of it", "[mailbox]") {
   auto order = an_order(balance_algorithm::consistent_hash);
   enter(order, alice);

@@ -225,10 +225,11 @@ TEST_CASE("an argument with a value that it cannot have is refused, in RabbitMQ'
   CHECK(answer("x-queue-mode", text("other")) == "accepted");
   CHECK(answer("x-queue-leader-locator", text("balanced")) == "accepted");
   CHECK(answer("x-queue-leader-locator", text("other")) == "invalid_queue_locator_arg");
-  for (const auto* how : {"round-robin", "random", "weighted", "least-response-time", "hash"}) {
+  for (const auto* how :
+       {"round-robin", "random", "weighted", "least-response-time", "smallest-mailbox", "hash"}) {
     CHECK(answer("x-dispatch", text(how)) == "accepted");
   }
-  for (const auto* how : {"broadcast", "smallest-mailbox", "other"}) {
+  for (const auto* how : {"broadcast", "other"}) {
     CHECK(answer("x-dispatch", text(how)) == "\"unsupported dispatch '" + std::string{how} + "'\"");
   }
   CHECK(answer("x-dispatch", number(1)) == "{unacceptable_type,long}");
