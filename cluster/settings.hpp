@@ -16,9 +16,10 @@ struct discovery_settings {
   unsigned expected_nodes = 3;  // more than half of so many are needed to found a cluster
   // A member that is down and missing from the source for so long is forgotten. 0: none is.
   std::chrono::milliseconds forget_after{0};
-  std::filesystem::path ca{};                  // vouches for etcd or the API of Kubernetes
-  std::filesystem::path certificate{}, key{};  // are shown to them
-  std::uint16_t amqp_port = 5672;              // is written into the node's key in etcd
+  std::filesystem::path ca{};           // vouches for etcd or the API of Kubernetes
+  std::filesystem::path certificate{};  // is shown to them
+  std::filesystem::path key{};          // belongs to the certificate
+  std::uint16_t amqp_port = 5672;       // is written into the node's key in etcd
 };
 
 // How a node finds the other nodes of its cluster, and proves to them that it belongs there.
@@ -37,7 +38,8 @@ struct cluster_settings {
   bool is_standby = false;       // a new node joins as a standby; for a member, its cluster's log decides
   std::string zone{};            // the replicas of a group are spread over the zones of the nodes
   bool spreads = true;           // false: leads and replicas are spread only when an operator asks
-  std::chrono::milliseconds spread_after{30'000};  // the members have not changed for so long by then
+  // Spreading begins when the members have not changed for so long.
+  std::chrono::milliseconds spread_after{30'000};
   // With so many more connections than another node, this one sends new clients there. 0: it never does.
   std::uint64_t busy_above = 0;
   discovery_settings discovery{};  // serves to form the cluster if `nodes` is empty
