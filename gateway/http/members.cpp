@@ -233,9 +233,10 @@ void forget_node(const call& asked, const responder& answer) {
   const auto* const who = now.find(asked["node"]);
   if (who == nullptr) return answer(error_response(404, no_such_node(asked, asked["node"])));
   if (who->is_running) {
-    return answer(
-        error_response(409, "the node " + in_quotes(who->name) +
-                                " runs: stop it first, or run `posthorn cluster leave` against it"));
+    return answer(error_response(
+        409, "the node " + in_quotes(who->name) +
+                 " runs: stop it first, or run `posthorn cluster leave` against it. One that has "
+                 "just died counts as down after cluster.down_after"));
   }
   if (now.spare_voters() < 0)
     return answer(
