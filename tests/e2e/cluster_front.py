@@ -114,10 +114,8 @@ class data_centre(site):
             client.close()
 
     def wait_listening(self, port):
-        def is_open():
-            with self.clients.call(socket.socket) as probe:
-                return probe.connect_ex((PROXY, port)) == 0
-        poll(f"the proxy listens at {port}", is_open)
+        """It does not connect, since that would take a turn of the balancer."""
+        poll(f"the proxy listens at {port}", lambda: self.proxy.run("ss", "-Hltn", f"( sport = {port} )"))
 
 
 def shipped(name, *changes):
