@@ -107,7 +107,7 @@ std::span<const setting> setting_table() {
       {"cluster", "nodes", "--cluster-nodes", "A,B,C", "none", "addresses of the nodes that form it",
        &settings::cluster_nodes},
       {"cluster", "discovery", "--cluster-discovery", "SOURCE", "none",
-       "or where they are listed: DNS, etcd, Kubernetes", &settings::cluster_discovery},
+       "or their list in DNS, etcd or Kubernetes", &settings::cluster_discovery},
       {"cluster", "expected_nodes", "--cluster-expected-nodes", "N", "3",
        "how many nodes discovery is to find", &settings::cluster_expected_nodes, 1, 256},
       {"cluster", "forget_after", "--cluster-forget-after", "TIME", "0 s",

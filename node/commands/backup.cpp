@@ -291,7 +291,7 @@ void add_backup(CLI::App& app, command_context& context) {
         ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 30))
         ->option_text("N");
   };
-  auto* copy = app.add_subcommand("backup", "Copy a node's store, or a whole cluster, while it runs");
+  auto* copy = app.add_subcommand("backup", "Copy a node's store or a whole cluster while it runs");
   const auto options = std::make_shared<backup_options>();
   auto* from = copy->add_option("DATA_DIR", options->from, "The node's data directory")->option_text(" ");
   auto* to =

@@ -101,15 +101,13 @@ exit_code recover_a_queue(const command_context& context, const recovery_order& 
 
 void add_cluster_recover(CLI::App& group, command_context& context) {
   const auto [verb, given] =
-      add_verb(group, context, "recover", "Let a queue go on from one replica, when the others are gone",
-               recover_a_queue);
+      add_verb(group, context, "recover", "Let a queue go on from its last replica", recover_a_queue);
   auto* const queue = verb->add_option("QUEUE", given->queue, "Without one, it lists those that stand still")
                           ->option_text(" ");
   auto* const from = verb->add_option("--from", given->from, "The node whose replica counts")
                          ->option_text("NODE")
                          ->needs(queue);
-  verb->add_flag("--force", given->is_forced, "If the cluster has no majority: make a new one of that node")
-      ->needs(from);
+  verb->add_flag("--force", given->is_forced, "Without a majority: found a new cluster there")->needs(from);
   verb->add_option("--from-dir", given->directory, "Brings in what a former member's data directory has")
       ->option_text("DIR")
       ->excludes(from);
