@@ -47,4 +47,7 @@ library=$(dirname "$(find "$prefix" -name libposthorn.so -print -quit)")
 LD_LIBRARY_PATH=$library "$prefix/embedded" >/dev/null || { echo 'the program against libposthorn fails'; status=1; }
 LD_LIBRARY_PATH=$library "$prefix/embedded" clash | grep 'posthorn::first_free_type_id' >/dev/null ||
   { echo 'a type id that is taken twice is no clear error'; status=1; }
+# This program is word for word that of the release 5f52802.
+"${CXX:-c++}" -std=c++20 -w -o "$prefix/released" "$here/released_program.cpp" "${flags[@]}" -pthread
+LD_LIBRARY_PATH=$library "$prefix/released" >/dev/null || { echo 'the program of the release 5f52802 fails'; status=1; }
 exit "$status"
