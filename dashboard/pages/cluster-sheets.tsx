@@ -1,4 +1,4 @@
-// The sheets of the page Cluster. Each tells of the cluster as it was when the sheet opened.
+// The sheets of the page Cluster. All but Drain tell of the cluster as it was when the sheet opened.
 
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
@@ -42,7 +42,9 @@ export function LeadElsewhere({ group, cluster }: { group: Group; cluster: Clust
   );
 }
 
-export function Drain({ member, cluster }: { member: Member; cluster: ClusterState }) {
+export function Drain({ member, cluster: atClick }: { member: Member; cluster: ClusterState }) {
+  // A new leader has not heard from its replicas for a moment, and would seem to have no heir as long as this is open.
+  const cluster = usePath<ClusterState>('/api/cluster').answer.value.value ?? atClick;
   const name = shortened(member.name, 30);
   const led = cluster.groups.filter(one => one.leader === member.name);
   const kept = led.filter(one => heirsOf(one, cluster).length === 0).length;
