@@ -162,8 +162,11 @@ void lead_journal::on_committed() {
     }
   }
   if (!later.empty()) {
-    with_.replicas.when_readable(group_, [self = shared_from_this(), all = std::move(later)]() mutable {
+    unreadable_.push_back(std::move(later));
+    with_.replicas.when_readable(group_, [self = shared_from_this()] {
       if (self->is_over_) return;
+      auto all = std::move(self->unreadable_.front());
+      self->unreadable_.pop_front();
       for (auto& one : all) self->answer(one);
     });
   }
@@ -189,6 +192,7 @@ void lead_journal::answer(sent_batch& sent) const {
 
 void lead_journal::end() {
   under_way_.clear();
+  unreadable_.clear();
   std::deque<waiting_batch> unwritten;
   const std::lock_guard guard{mutex_};
   is_over_ = true;

@@ -61,6 +61,8 @@ private:
   const parts with_;
   const group_id group_;
   std::deque<std::vector<sent_batch>> under_way_;
+  // These are committed, and wait for the store. They hold ports, which have to go with the lead, before the broker does.
+  std::deque<std::vector<sent_batch>> unreadable_;
 
   std::mutex mutex_;  // guards changes of the following
   std::deque<waiting_batch> waiting_;
