@@ -33,7 +33,7 @@ struct sender_number {
 
 class known_senders {
 public:
-  // Of more senders, the one goes that was silent for longest; of more runs of numbers, the lowest.
+  // Beyond these limits, the sender that was silent for longest is forgotten, and so is the lowest run of numbers.
   static constexpr std::size_t count_max = 256, runs_max = 32;
   static constexpr std::int64_t silence_max = std::int64_t{24} * 3600 * 1000;  // milliseconds
 

@@ -1,4 +1,4 @@
-// What a source says about the nodes of a cluster, and how that is read from its answers. Every answer may be garbage.
+// These functions read the nodes of a cluster from the answers of a source. Every answer may be garbage.
 //
 // Threads   pure functions.
 #pragma once

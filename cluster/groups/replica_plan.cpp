@@ -48,7 +48,7 @@ role next_role(const planned_store& one, const store_counts& count, unsigned siz
     const bool is_due = count.votes % 2 == 0 || count.ready >= 2 || count.voters + 1 == wanted;
     return one.has_caught_up && is_due ? role::voter : role::learner;
   }
-  // Of too many voters, a silent one goes first.
+  // A silent voter goes first when there are too many.
   const bool is_spare = one.stays ? size != 0 && count.voters > size && (!one.answers || count.silent == 0)
                                   : !one.answers || count.voters >= wanted;
   return is_spare && leaves_majority(one, count) ? role::none : role::voter;

@@ -23,7 +23,7 @@ void spreading::on_change() {
     watches_[id].is_due = true;
     watches_[id].step_count = 0;
   }
-  // What an operator has asked for goes on without a pause.
+  // A spreading that an operator has asked for goes on without a pause.
   if (!is_asked_) calm_at_ = node_.nodes.awake_time() + *node_.settings.spread_after;
   quiet_count_ = 0;
 }

@@ -28,7 +28,7 @@ is_loaded=yes
 while :; do
   before=$(cat "$list")
   now=$(checked)
-  # What somebody has written into the list meanwhile is not overwritten.
+  # A list that somebody has edited meanwhile is not overwritten.
   if [ "$now" != "$before" ] && [ "$(cat "$list")" = "$before" ]; then
     printf '%s\n' "$now" >"$list.new"
     mv "$list.new" "$list"

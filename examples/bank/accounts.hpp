@@ -1,4 +1,4 @@
-// What the accounts of the bank do. Nothing in it says on which node they are.
+// The accounts of the bank are durable actors. Nothing here says on which node they are.
 #pragma once
 
 #include "bank.capnp.h"

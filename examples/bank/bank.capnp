@@ -3,7 +3,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("bank");
 
-# What an account remembers. The marks are sums, modulo 2^64, of one number for each transfer (see `mark_of` in accounts.hpp):
+# An account remembers this. The marks are sums, modulo 2^64, of one number for each transfer (see `mark_of` in accounts.hpp):
 # two sums are equal only if the same transfers are in both, each as often. So an outsider can find a transfer that is
 # missing or there twice, while an account remembers the same few bytes for ever.
 struct Account {

@@ -58,7 +58,7 @@ inline void end_on_signals() {
   std::signal(SIGINT, [](int) { asked_to_end = true; });
 }
 
-// What stdout has is what an outsider may rely on, whatever happens to this process afterwards. Any thread may say a line.
+// An outsider may rely on each line of stdout, whatever happens to this process afterwards. Any thread may say a line.
 inline void say(const std::string& line) {
   std::fputs(line.c_str(), stdout);
   std::fflush(stdout);
