@@ -62,7 +62,7 @@ def test_a_drained_node_leads_nothing_and_gets_nothing_new(t):
     group = formed(t)
     drained = group.leader()
     other, third = (each for each in group if each is not drained)
-    declare(group, "work", drained)
+    declare(group, "tasks", drained)
     channel = drained.connect().channel()
     require("is drained" in command(other, "drain", drained.name), "the command says what it has done")
     equal(drained.api("GET", f"cluster/nodes/{drained}/drain"),
@@ -77,16 +77,16 @@ def test_a_drained_node_leads_nothing_and_gets_nothing_new(t):
 
     channel.queue("plain", durable=True)
     channel.queue("new", durable=True, arguments=QUORUM)
-    for queue in ("plain", "new", "work"):
+    for queue in ("plain", "new", "tasks"):
         fill(channel, queue, 1)
         require(other.api("GET", f"queues/%2F/{queue}")["node"] != drained.name, f"{queue} is on the drained node")
     wait_whole(group)
-    require("resume" in other.api("POST", "cluster/transfer", {"queue": "work", "to": drained.name}, 409)["reason"], "a transfer")
-    victim = leader_of(group, "work", other)
+    require("resume" in other.api("POST", "cluster/transfer", {"queue": "tasks", "to": drained.name}, 409)["reason"], "a transfer")
+    victim = leader_of(group, "tasks", other)
     survivor = third if victim is other else other
     victim.kill()
     wait_for("the node that is not drained leads all", lambda: set(leads_at(survivor)), {survivor.name})
-    fill(channel, "work", 1)
+    fill(channel, "tasks", 1)
 
     command(drained, "resume")
     equal(drained.http_get(READY)[0], 200)
@@ -135,8 +135,8 @@ def test_a_node_alone_is_drained(t):
     channel = node.connect().channel()
     equal(json.loads(command(node, "drain", "--json"))["being_drained"], True)
     equal((node.http_get(READY)[0], member.api(node, "GET", "nodes")[0]["being_drained"]), (503, True))
-    channel.queue("work", durable=True)
-    fill(channel, "work", 1)
+    channel.queue("tasks", durable=True)
+    fill(channel, "tasks", 1)
     require("nothing to spread" in command(node, "rebalance"), "a node alone has no groups")
     command(node, "resume")
     equal(node.http_get(READY)[0], 200)
@@ -234,26 +234,26 @@ def test_replicas_keep_to_zones_and_those_of_a_forgotten_node_are_made_elsewhere
 
 def test_replicas_are_added_and_removed_by_hand(t):
     mq1, mq2, mq3 = group = formed(t, options=["--cluster-groups-per-node", "1"])
-    declare(group, "work", mq1)
+    declare(group, "tasks", mq1)
     channel = mq2.connect().channel()
-    fill(channel, "work", 20)
+    fill(channel, "tasks", 20)
     mq4 = group.add()
     group.start()
 
-    def change(method, path, body, *expected, queue="work"):
+    def change(method, path, body, *expected, queue="tasks"):
         mq3.api(method, "queues/quorum/" + path, body, 204)
         number = mq3.api("GET", f"queues/%2F/{queue}")["group"]
         wait_for(path, lambda: [holders(each) for each in groups_at(mq3) if each["id"] == number], [list(expected)])
 
-    change("POST", "%2F/work/replicas/add", {"node": "mq4"}, "mq1", "mq2", "mq3", "mq4")
-    change("DELETE", "%2F/work/replicas/delete", {"node": "mq1"}, "mq2", "mq3", "mq4")
+    change("POST", "%2F/tasks/replicas/add", {"node": "mq4"}, "mq1", "mq2", "mq3", "mq4")
+    change("DELETE", "%2F/tasks/replicas/delete", {"node": "mq1"}, "mq2", "mq3", "mq4")
     change("POST", "replicas/on/mq1/grow", {"vhost_pattern": ".*", "queue_pattern": ".*", "strategy": "even"}, "mq2", "mq3", "mq4")
     change("DELETE", "replicas/on/mq2/shrink", None, "mq3", "mq4")
     change("DELETE", "replicas/on/mq3/shrink", None, "mq4")
     require("mq4; chosen by hand" in command(mq1, "status"), "the status says why")
     for method, verb, body, status, words in (("DELETE", "delete", {"node": "mq4"}, 409, "only replica"), ("POST", "add", {}, 400, "'node'"),
                                               ("POST", "add", {"node": "mq9"}, 400, "'mq1'")):
-        require(words in mq1.api(method, f"queues/quorum/%2F/work/replicas/{verb}", body, status)["reason"], words)
+        require(words in mq1.api(method, f"queues/quorum/%2F/tasks/replicas/{verb}", body, status)["reason"], words)
     for body in ({"strategy": "odd"}, {"queue_pattern": "("}, {"vhost_pattern": 1}):
         mq1.api("POST", "queues/quorum/replicas/on/mq1/grow", body, 400)
     mq1.api("POST", "queues/quorum/%2F/none/replicas/add", {"node": "mq1"}, 404)
@@ -263,11 +263,11 @@ def test_replicas_are_added_and_removed_by_hand(t):
     declare_on(mq1, "later", QUORUM)
     wait_for("a new queue has three replicas", lambda: len(mq1.api("GET", "queues/%2F/later")["members"]), 3)
     mq4.restart()
-    equal(mq4.connect().channel().count("work"), (20, 0))
-    change("POST", "replicas/on/mq1/grow", {"queue_pattern": "^work$"}, "mq1", "mq4")
+    equal(mq4.connect().channel().count("tasks"), (20, 0))
+    change("POST", "replicas/on/mq1/grow", {"queue_pattern": "^tasks$"}, "mq1", "mq4")
     command(mq2, "rebalance", "--reset")
     equal([(len(each["replicas"]), each["chosen"]) for each in groups_at(mq2)], [(3, [])] * 2)
-    equal(channel.count("work"), (20, 0))
+    equal(channel.count("tasks"), (20, 0))
 
 
 def test_a_busy_node_sends_new_clients_to_a_better_one(t):
@@ -278,7 +278,7 @@ def test_a_busy_node_sends_new_clients_to_a_better_one(t):
     equal((mq1.http_get(IN_SERVICE)[0], mq2.http_get(READY)[0]), (200, 200))
     refusal = refusal_of_client(mq1)
     require("320" in refusal and "'mq2'" in refusal, refusal)
-    clients[0].channel().queue("work", durable=True)
+    clients[0].channel().queue("tasks", durable=True)
     clients.append(mq2.connect())
     poll("it takes clients again", lambda: mq1.http_get(READY)[0] == 200)
     clients.append(mq1.connect())

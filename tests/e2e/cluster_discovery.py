@@ -210,7 +210,7 @@ def test_only_a_majority_forgets_and_who_was_forgotten_joins_anew(t):
     registry.call("kv/deleterange", key="/mq/mq3")
     for key in range(8):  # Each change makes the node look again.
         registry.call("kv/put", key="/mq/note", value=str(key))
-        time.sleep(0.1)
+        time.sleep(0.1)  # Nothing is awaited: the looks have to span more than `forget_after`, and forget nobody.
     equal(members(first), ["mq1", "mq2", "mq3"])
     second.start()
     poll("mq3 is forgotten", lambda: members(first) == ["mq1", "mq2"], 30)

@@ -113,7 +113,7 @@ class publisher(threading.Thread):
                 channel.publish("", self.queue, b"%d" % number, delivery_mode=2)
                 channel.confirm(timeout=WITHIN)
                 self.confirmed.append(time.time() * 1000)
-                time.sleep(0.01)
+                time.sleep(0.01)  # It sets the rate of the load.
         except (gone, closed, OSError):
             pass
 
@@ -366,7 +366,7 @@ def test_a_kill_in_the_middle_of_a_promotion_loses_nothing(t):
         decision = os.path.join(far.data_dir, "cluster", "promotion")
         far.api("POST", "cluster/promote", status=202)
         poll("the promotion is decided", lambda far=far, decision=decision: os.path.exists(decision) or "has founded" in far.log(), WITHIN, 0.0005)
-        time.sleep(t.random.random() * 0.4 if turn else 0)
+        time.sleep(t.random.random() * 0.4 if turn else 0)  # It chooses the moment of the kill.
         far.kill()
         outcomes.append(os.path.exists(decision))
         far.start(WITHIN)

@@ -138,26 +138,26 @@ def test_start_app_refuses_settings_that_would_end_the_program(t):
 
 def test_reset_takes_a_member_out_and_its_replicated_queues_go_on(t):
     mq1, mq2, mq3 = formed(t)
-    replicated_on(mq3, "work")
-    fill(mq1.connect().channel(), "work", 20)
+    replicated_on(mq3, "tasks")
+    fill(mq1.connect().channel(), "tasks", 20)
     declare("single", mq3)
     boss = {"POSTHORN_USER": "boss", "POSTHORN_PASSWORD": "word"}
     add_administrator(mq3, "boss")
     typed(t, mq3, "rabbitmqctl stop_app")
     mq1.wait_down(mq3)
-    equal(mq1.connect().channel().count("work")[0], 20)
+    equal(mq1.connect().channel().count("tasks")[0], 20)
     typed(t, mq3, f"rabbitmqctl join_cluster {mq1.address}; rabbitmqctl start_app", 0, "a member of that cluster already")
     mq1.wait_up(mq3)
     typed(t, mq3, "rabbitmqctl stop_app; rabbitmqctl reset; rabbitmqctl reset", 0, "the queue 'single'", "former-store-1", **boss)
     equal((names(mq1, "cluster"), takes_clients(mq3), former_stores(mq3)), (["mq1", "mq2"], False, ["former-store-1"]))
-    poll("only the replicated queue is left", lambda: names(mq2, "queues") == ["work"])
-    equal(mq2.connect().channel().count("work")[0], 20)
+    poll("only the replicated queue is left", lambda: names(mq2, "queues") == ["tasks"])
+    equal(mq2.connect().channel().count("tasks")[0], 20)
     says(mq3.posthorn("verify", os.path.join(mq3.data_dir, "former-store-1")), 0)
     typed(t, mq3, f"rabbitmqctl join_cluster {mq2.address}", 0, "at start_app", **boss)
     mq3.listed = []
     mq3.restart()
-    poll("work has three replicas again", lambda: shown(mq1, "work")["online"] == NAMES, 30)
-    equal((mq3.connect().channel().count("work")[0], former_stores(mq3)), (20, ["former-store-1"]))
+    poll("tasks has three replicas again", lambda: shown(mq1, "tasks")["online"] == NAMES, 30)
+    equal((mq3.connect().channel().count("tasks")[0], former_stores(mq3)), (20, ["former-store-1"]))
 
 
 def test_one_of_two_hands_its_replicas_over_and_without_the_other_needs_force_reset(t):
@@ -165,10 +165,10 @@ def test_one_of_two_hands_its_replicas_over_and_without_the_other_needs_force_re
     mq1, mq2 = founder(group), founder(group)
     typed(t, mq2, f"rabbitmqctl join_cluster {mq1.address}", 0, "has joined")
     group.wait_formed()
-    declare("work", mq2, **{"x-queue-type": "quorum"})
-    fill(mq2.connect().channel(), "work", 20)
+    declare("tasks", mq2, **{"x-queue-type": "quorum"})
+    fill(mq2.connect().channel(), "tasks", 20)
     typed(t, mq2, "rabbitmqctl stop_app; rabbitmqctl reset", 0, "former-store-2")
-    equal((names(mq1, "cluster"), mq1.connect().channel().count("work")[0]), (["mq1"], 20))
+    equal((names(mq1, "cluster"), mq1.connect().channel().count("tasks")[0]), (["mq1"], 20))
     typed(t, mq2, f"rabbitmqctl join_cluster {mq1.address}; rabbitmqctl start_app", 0, "has joined")
     group.wait_formed()
     add_administrator(mq2, "boss")
@@ -204,11 +204,11 @@ def test_join_cluster_says_what_to_do(t):
 
 def test_a_lead_is_transferred_and_nodes_are_awaited(t):
     mq1, _, mq3 = formed(t)
-    replicated_on(mq1, "work")
-    typed(t, mq1, "rabbitmq-queues transfer_leadership -p / work rabbit@mq2", 0, "mq2 leads work")
-    poll("mq2 leads", lambda: shown(mq3, "work")["leader"] == "mq2")
-    typed(t, mq3, "rabbitmq-queues quorum_status work", 0, "leader", *NAMES)
-    typed(t, mq1, "rabbitmq-queues transfer_leadership work rabbit@mq4", 70, "name one of 'mq1', 'mq2', 'mq3'")
+    replicated_on(mq1, "tasks")
+    typed(t, mq1, "rabbitmq-queues transfer_leadership -p / tasks rabbit@mq2", 0, "mq2 leads tasks")
+    poll("mq2 leads", lambda: shown(mq3, "tasks")["leader"] == "mq2")
+    typed(t, mq3, "rabbitmq-queues quorum_status tasks", 0, "leader", *NAMES)
+    typed(t, mq1, "rabbitmq-queues transfer_leadership tasks rabbit@mq4", 70, "name one of 'mq1', 'mq2', 'mq3'")
     typed(t, mq1, "rabbitmq-queues transfer_leadership none mq2", 65, "no queue 'none'")
     typed(t, mq1, "rabbitmqctl forget_cluster_node rabbit@mq3", 70, "runs: stop it first")
     typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one; rabbitmq-queues check_if_node_is_quorum_critical", 0, "mq1 may stop")
@@ -224,22 +224,22 @@ def test_a_lead_is_transferred_and_nodes_are_awaited(t):
 def test_replicas_grow_shrink_and_are_spread(t):
     group = formed(t)
     mq1 = group[0]
-    replicated_on(mq1, "work")
-    fill(mq1.connect().channel(), "work", 20)
+    replicated_on(mq1, "tasks")
+    fill(mq1.connect().channel(), "tasks", 20)
     mq4 = group.add()
     group.start()
 
     def members():
-        return sorted(each["Node Name"] for each in mq1.api("GET", "queues/quorum/%2F/work/status"))
+        return sorted(each["Node Name"] for each in mq1.api("GET", "queues/quorum/%2F/tasks/status"))
 
     typed(t, mq1, "rabbitmq-queues grow rabbit@mq4 even; rabbitmq-queues grow mq4 all --queue-pattern '^other'", 0, "replicas of 0 of")
     equal(members(), NAMES)
-    typed(t, mq1, "rabbitmq-queues grow rabbit@mq4 all --vhost-pattern / --queue-pattern ^wo", 0, "mq4 has replicas of 1 of")
+    typed(t, mq1, "rabbitmq-queues grow rabbit@mq4 all --vhost-pattern / --queue-pattern ^ta", 0, "mq4 has replicas of 1 of")
     equal(members(), [*NAMES, "mq4"])
     typed(t, mq4, "rabbitmq-queues shrink rabbit@mq1 --errors-only", 0, "mq1 has replicas of 0 of")
     equal(members(), ["mq2", "mq3", "mq4"])
-    typed(t, mq4, "rabbitmq-queues add_member -p / work rabbit@mq1; rabbitmq-queues delete_member --vhost / work rabbit@mq2")
-    equal((members(), mq4.connect().channel().count("work")[0]), (["mq1", "mq3", "mq4"], 20))
+    typed(t, mq4, "rabbitmq-queues add_member -p / tasks rabbit@mq1; rabbitmq-queues delete_member --vhost / tasks rabbit@mq2")
+    equal((members(), mq4.connect().channel().count("tasks")[0]), (["mq1", "mq3", "mq4"], 20))
     typed(t, mq1, "rabbitmq-queues grow mq2 odd", 64, "all")
     typed(t, mq1, "rabbitmq-queues delete_member '' mq3", 64, "the name is empty")
     typed(t, mq1, "rabbitmq-queues add_member none mq2", 65, "no queue 'none'")
@@ -249,7 +249,7 @@ def test_replicas_grow_shrink_and_are_spread(t):
 
 def test_drain_closes_the_clients_and_moves_the_leads_until_revive(t):
     mq1, mq2, _ = formed(t)
-    replicated_on(mq1, "work")
+    replicated_on(mq1, "tasks")
 
     def maintenance():
         return json.loads(typed(t, mq2, "rabbitmqctl cluster_status --formatter json"))["maintenance_status"]
@@ -257,8 +257,8 @@ def test_drain_closes_the_clients_and_moves_the_leads_until_revive(t):
     client = mq1.connect()
     typed(t, mq1, "rabbitmq-upgrade drain", 0, "mq1 is drained")
     equal((close_of(client).code, mq1.http_get("/api/health/checks/is-in-service")[0]), (320, 503))
-    poll("another node leads", lambda: shown(mq2, "work")["leader"] in ("mq2", "mq3"))
+    poll("another node leads", lambda: shown(mq2, "tasks")["leader"] in ("mq2", "mq3"))
     equal(maintenance(), {"mq1": "under maintenance", "mq2": "not under maintenance", "mq3": "not under maintenance"})
     typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq9 revive", 70, "no member is called")
     typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq1 revive", 0, "mq1 is in service")
-    equal((maintenance()["mq1"], mq1.connect().channel().count("work")[0]), ("not under maintenance", 0))
+    equal((maintenance()["mq1"], mq1.connect().channel().count("tasks")[0]), ("not under maintenance", 0))
