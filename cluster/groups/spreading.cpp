@@ -29,6 +29,8 @@ void spreading::on_change() {
 }
 
 void spreading::on_asked() {
+  // The weights stand still from here on, and would lack the traffic since the last look.
+  if (!is_asked_) measure(node_.nodes.awake_time());
   for (const auto& [id, one] : groups_) {
     auto& watch = watches_[id];
     watch.is_due = true;
