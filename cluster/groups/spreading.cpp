@@ -59,9 +59,8 @@ void spreading::on_tick() {
   const auto now = node_.nodes.awake_time();
   if (now - looked_at_ < spread_look_interval) return;
   measure(now);
-  const auto nodes = nodes_now();
-  look_at_members(nodes);
-  if (now >= calm_at_) plan(nodes);
+  look_at_members();
+  if (now >= calm_at_) plan(nodes_now());
 }
 
 // A weight goes along with its lead, and stands still while steps are taken, so that no step undoes another.
@@ -91,9 +90,11 @@ std::vector<spread_node> spreading::nodes_now() const {
   return out;
 }
 
-void spreading::look_at_members(const std::vector<spread_node>& nodes) {
-  std::map<store_id, bool> fit;
-  for (const auto& one : nodes) fit[one.store] = one.is_fit;
+void spreading::look_at_members() {
+  decltype(fit_) fit;
+  for (const auto& one : node_.nodes.members().members) {
+    if (!one.is_standby) fit[one.store] = {node_.nodes.is_fit(one.store), one.incarnation};
+  }
   if (fit == fit_) return;
   const bool is_first_look = std::exchange(fit_, std::move(fit)).empty();
   const auto is_founder = [this](const auto& one) {

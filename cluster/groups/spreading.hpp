@@ -42,7 +42,7 @@ private:
   };
 
   void measure(time now);
-  void look_at_members(const std::vector<spread_node>& nodes);
+  void look_at_members();
   void plan(const std::vector<spread_node>& nodes);
   void take(const spread_step& step);
   [[nodiscard]] std::vector<spread_node> nodes_now() const;
@@ -52,7 +52,8 @@ private:
   group_context& node_;
   std::map<group_id, group_replica>& groups_;
   std::map<group_id, group_watch> watches_;
-  std::map<store_id, bool> fit_;   // has the members of the last look
+  // Has the members of the last look: whether each was fit, and its incarnation, since a restart may fall between two looks.
+  std::map<store_id, std::pair<bool, std::uint64_t>> fit_;
   std::vector<store_id> picture_;  // has the leaders and voters of the last look
   time looked_at_{0}, calm_at_{0};
   bool is_asked_ = false;
