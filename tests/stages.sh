@@ -181,6 +181,8 @@ install_tree() {
 stage_install() {
   install_tree
   check 'all is installed, and the library can be used' tests/install/check.sh "$installed"
+  check 'commands and routes answer as at the release 5f52802' tests/install/released_script.py "$installed"
+  check 'the check of these answers can fail' tests/install/released_script.py --self-test
   check 'projects with schemas of their own are built with CMake and Meson, and run' tests/install/outside.sh "$installed"
 }
 
