@@ -39,12 +39,12 @@ namespace posthorn {
 struct fault_plan {
   bool confirm_before_commit = false;
   bool skip_fsync = false;
-  bool slow_commits = false;  // two seconds pass before each
-  bool slow_start = false;    // a tenth of a second passes at each step of reading the store
-  bool split_turn = false;    // state and acknowledgement in one transaction, what was sent in the next
-  std::string crash_at{};     // one of `fault_points`: the process ends there
-  unsigned crash_on = 1;      // 1: the first time that it comes there; 2: the second time, …
-  std::string in_cluster{};   // the name of a defect of replication: docs/testing.md
+  std::chrono::milliseconds commit_delay{0};  // passes before each
+  bool slow_start = false;                    // a tenth of a second passes at each step of reading the store
+  bool split_turn = false;   // state and acknowledgement in one transaction, what was sent in the next
+  std::string crash_at{};    // one of `fault_points`: the process ends there
+  unsigned crash_on = 1;     // 1: the first time that it comes there; 2: the second time, …
+  std::string in_cluster{};  // the name of a defect of replication: docs/testing.md
 };
 
 // A publish to a durable actor passes these points, and so does the turn that follows from it, in this order.

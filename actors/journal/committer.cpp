@@ -338,7 +338,7 @@ private:
 
   result<void> write(std::span<const mailbox_write> writes,
                      std::span<const store::topology_write> topologies) {
-    if (node_.faults.slow_commits) std::this_thread::sleep_for(std::chrono::seconds{2});
+    if (node_.faults.commit_delay.count() != 0) std::this_thread::sleep_for(node_.faults.commit_delay);
     if (!node_.faults.split_turn) {
       return node_.store.commit({.mailboxes = writes,
                                  .topologies = topologies,

@@ -21,11 +21,11 @@ int main(int argc, char** argv) {
     faults.confirm_before_commit = true;
   } else if (fault == "confirm_long_before") {
     faults.confirm_before_commit = true;
-    faults.slow_commits = true;
+    faults.commit_delay = std::chrono::seconds{2};
   } else if (fault == "skip_fsync") {
     faults.skip_fsync = true;
   } else if (fault == "slow_commits") {
-    faults.slow_commits = true;
+    faults.commit_delay = std::chrono::seconds{2};
   } else if (fault == "slow_start") {
     faults.slow_start = true;
   } else if (fault == "no_claims" || fault == "no_permit") {

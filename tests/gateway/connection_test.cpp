@@ -30,7 +30,8 @@ using tcp = boost::asio::ip::tcp;
 
 // A node with one I/O thread, over a store of its own.
 struct door {
-  explicit door(std::chrono::microseconds turn_max = amqp091::server_settings{}.turn_max) {
+  explicit door(std::chrono::microseconds turn_max = amqp091::server_settings{}.turn_max,
+                std::chrono::milliseconds commit_delay = 0ms) {
     std::string name = (std::filesystem::temp_directory_path() / "posthorn-door-XXXXXX").string();
     REQUIRE(::mkdtemp(name.data()) != nullptr);
     directory = name;
@@ -39,6 +40,7 @@ struct door {
     wanted.map_size = std::uint64_t{256} << 20;
     wanted.disk_free_min = 1;
     wanted.threads = 1;
+    wanted.faults.commit_delay = commit_delay;
     auto started = broker::start(std::move(wanted));
     REQUIRE(started.has_value());
     running = std::move(*started);
@@ -283,7 +285,8 @@ TEST_CASE("a request behind a turn that was cut is answered", "[connection]") {
 }
 
 TEST_CASE("deletes of different queues share commits", "[connection][pipelined]") {
-  const door d;
+  // Requests share a commit only if it takes longer than they do, which a fast disk under a sanitizer does not.
+  const door d{amqp091::server_settings{}.turn_max, 50ms};
   client c{d};
   constexpr int count = 500;
   for (int i = 0; i < count; ++i) c.declare("q" + std::to_string(i));
