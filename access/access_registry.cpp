@@ -49,6 +49,8 @@ error closing(std::string_view vhost) {
 std::optional<std::int64_t>* limit_of(vhost_limits& limits, std::string_view name) {
   if (name == "max-connections") return &limits.connections_max;
   if (name == "max-queues") return &limits.queues_max;
+  if (name == "quota-bytes") return &limits.size_quota;
+  if (name == "quota-rate") return &limits.rate_quota;
   return nullptr;
 }
 std::optional<std::int64_t>* limit_of(user_limits& limits, std::string_view name) {
@@ -304,7 +306,8 @@ result<access_answer> access_registry::apply(const put_vhost_limit& c, touched& 
     return known;
   });
   if (!done) return done.error();
-  if (!known) return no_limit("virtual host", c.name, "max-connections and max-queues");
+  if (!known)
+    return no_limit("virtual host", c.name, "max-connections, max-queues, quota-bytes and quota-rate");
   return access_answer::changed;
 }
 

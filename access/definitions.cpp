@@ -275,7 +275,8 @@ private:
   }
 
   void read_limits(const definitions_entry& e, const json::value& value, virtual_host& out) {
-    const auto limits = vhost_limits_of(known_limits(e, value, {"max-connections", "max-queues"}));
+    const auto limits = vhost_limits_of(
+        known_limits(e, value, {"max-connections", "max-queues", "quota-bytes", "quota-rate"}));
     if (limits) out.limits = *limits;
   }
 

@@ -4,7 +4,7 @@
 #include "mailbox/erlang_term.hpp"
 #include "mailbox/readable_text.hpp"
 
-#include <array>
+#include <initializer_list>
 #include <map>
 #include <string>
 #include <utility>
@@ -28,7 +28,7 @@ struct named_limit {
 
 // `where` is RabbitMQ's name for all of them. The complaints stand in the opposite order of the limits, as in
 // RabbitMQ.
-result<void> read(const json::value& value, const std::array<named_limit, 2>& limits, std::string_view where,
+result<void> read(const json::value& value, std::initializer_list<named_limit> limits, std::string_view where,
                   bool with_heading) {
   const auto* fields = value.if_object();
   if (fields == nullptr) return refused(std::string{where} + " not a list " + erlang_term(value));
@@ -120,7 +120,11 @@ std::optional<refusal> check_cluster_queue(std::optional<std::int64_t> most, std
 
 result<vhost_limits> vhost_limits_of(const json::value& value) {
   vhost_limits out;
-  const auto done = read(value, {{{"max-connections", out.connections_max}, {"max-queues", out.queues_max}}},
+  const auto done = read(value,
+                         {{"max-connections", out.connections_max},
+                          {"max-queues", out.queues_max},
+                          {"quota-bytes", out.size_quota},
+                          {"quota-rate", out.rate_quota}},
                          "limits", true);
   if (!done) return done.error();
   return out;
@@ -129,7 +133,7 @@ result<vhost_limits> vhost_limits_of(const json::value& value) {
 result<user_limits> user_limits_of(const json::value& value) {
   user_limits out;
   const auto done =
-      read(value, {{{"max-connections", out.connections_max}, {"max-channels", out.channels_max}}},
+      read(value, {{"max-connections", out.connections_max}, {"max-channels", out.channels_max}},
            "user-limits", false);
   if (!done) return done.error();
   return out;
@@ -139,6 +143,8 @@ json::object to_json(const vhost_limits& limits) {
   json::object out;
   write(out, "max-connections", limits.connections_max);
   write(out, "max-queues", limits.queues_max);
+  write(out, "quota-bytes", limits.size_quota);
+  write(out, "quota-rate", limits.rate_quota);
   return out;
 }
 

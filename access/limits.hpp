@@ -28,6 +28,7 @@ namespace posthorn {
 
 struct vhost_limits {
   std::optional<std::int64_t> connections_max{}, queues_max{};
+  std::optional<std::int64_t> size_quota{}, rate_quota{};  // access/quota.hpp
 
   friend bool operator==(const vhost_limits&, const vhost_limits&) = default;
 };

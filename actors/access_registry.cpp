@@ -3,6 +3,7 @@
 #include "actors/access_proposer.hpp"
 #include "actors/broker_events.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/quota_book.hpp"
 #include "actors/runtime/snapshot_owner.hpp"
 #include "actors/runtime/supervisor.hpp"
 
@@ -107,6 +108,7 @@ private:
       if (!had && has && port_->follow.start_vhost) port_->follow.start_vhost(name);
       if (had && !has && port_->follow.stop_vhost) port_->follow.stop_vhost(name);
     });
+    node_.quotas->follow(*after);
     port_->publish(after);
     follow(step.touched, *before, *after, until_applied);
   }

@@ -13,6 +13,7 @@
 #include "actors/queues/mailbox_actor.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/unread_queues.hpp"
+#include "actors/quota_book.hpp"
 #include "actors/runtime/event_bus.hpp"
 #include "actors/runtime/fair_sharing.hpp"
 #include "actors/runtime/memory.hpp"
@@ -85,6 +86,7 @@ struct broker::runtime {
                 simulated == nullptr ? node_clock::source{} : [simulated] { return simulated->clocks(); }},
         bus{context} {
     context.unread = &unread;
+    context.quotas = &quotas;
     if (simulated == nullptr) return;
     context.simulated = simulated;
     simulated->attach(*system);
@@ -110,6 +112,7 @@ struct broker::runtime {
   node_numbers numbers{context};
   health_history history;
   queue_problems piles;
+  quota_book quotas;
   unread_queues unread{context};
   event_bus bus;
   std::shared_ptr<supervisor> root;
@@ -237,6 +240,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   if (node.disk_free_min == 0) {
     node.disk_free_min = std::min(disk_free_default, store_->space(false).disk_size / 20);
   }
+  node.quotas->look_at_disk(node);
   node.last_mailbox = recovered.last_mailbox.value;
   node.last_event = recovered.last_event;
   node.last_binding = recovered.last_binding.value;
@@ -247,6 +251,7 @@ result<void> broker::prepare(const recovered_store& recovered) {
   node.journal = std::make_unique<local_journal>(node);
   auto access = first_access(recovered);
   if (!access) return access.error();
+  node.quotas->follow(*access);
   node.access = std::make_shared<access_port>(node, std::move(*access));
   node.access->follow = {[this](const std::string& vhost) { start_vhost(vhost); },
                          [this](const std::string& vhost) {
@@ -296,6 +301,7 @@ void broker::listen_to_actors() {
     if (settings_.simulated == nullptr) runtime_->history.watch(*this);
     watch_clock();
     sweep_bin(*this);
+    runtime_->quotas.look_at_disk(runtime_->context);
     if (settings_.memory_high_watermark != 0) watch_memory();
   };
   node.on_supervision_event = [this](const supervision_event& event) { on_supervision_event(event); };
@@ -466,6 +472,10 @@ void broker::administrate(access_command command, std::function<void(const resul
     if (answer) {
       answer(refused("the virtual host '/' cannot be deleted: the durable actors of the node live in it"));
     }
+    return;
+  }
+  if (const auto kept = runtime_->quotas.check(command, *access(), runtime_->context); !kept) {
+    if (answer) answer(kept.error());
     return;
   }
   runtime_->context.access->post(access_request{std::move(command), std::move(answer)});

@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/working_port.hpp"
+#include "actors/quota_book.hpp"
 #include "actors/runtime/metrics_text.hpp"
 #include "persist/replica_writer.hpp"
 
@@ -220,6 +221,7 @@ std::string broker::metrics() const {
   add_publishes(shared(), lines);
   add_bin(shared().bin, lines);
   add_kinds(shared(), out);
+  shared().quotas->add_metrics(out);
   const auto s = store_->space(false);
   lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);
   lines.gauge("posthorn_store_map_bytes", "Size that the store may grow to.", s.map_size);

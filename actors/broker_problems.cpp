@@ -5,6 +5,7 @@
 #include "actors/queues/queue.hpp"
 #include "actors/queues/unread_queues.hpp"
 #include "actors/queues/working_port.hpp"
+#include "actors/quota_book.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "persist/lock_file.hpp"
 
@@ -79,6 +80,7 @@ std::vector<problem> broker::problems() const {
   for (auto& one : node.unread->problems()) out.push_back(std::move(one));
   tree().find_low_restarts(out);
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
+  node.quotas->find_problems(out);
   find_ending_certificate(node, out);
   std::stable_sort(out.begin(), out.end(),
                    [](const problem& a, const problem& b) { return a.what < b.what; });

@@ -101,6 +101,7 @@ class simulation;
 class actor_registry;
 class committer_logic;
 class schema_log;
+class quota_book;
 class replication;
 class unread_queues;
 
@@ -157,6 +158,7 @@ struct node_context {
   std::shared_ptr<committer_port> committer;
   message_bin bin;
   unread_queues* unread = nullptr;  // fixed before the first queue
+  quota_book* quotas = nullptr;     // the same
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
   // none waits long for another's commit.
   std::atomic<bool> is_store_shared{false};

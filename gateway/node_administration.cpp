@@ -1,6 +1,7 @@
 #include "gateway/node_administration.hpp"
 
 #include "actors/node_events.hpp"
+#include "actors/queues/quota_account.hpp"
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/vhost.hpp"
 #include "gateway/node_status.hpp"
@@ -54,6 +55,12 @@ bool node_administration::is_traced(const std::string& vhost) const {
 void node_administration::trace(const std::string& vhost, bool is_on) {
   broker* const running = broker_;
   if (const auto port = running == nullptr ? nullptr : running->find_vhost(vhost)) port->is_traced = is_on;
+}
+
+std::uint64_t node_administration::used_quota(const std::string& vhost) const {
+  broker* const running = broker_;
+  const auto port = running == nullptr ? nullptr : running->find_vhost(vhost);
+  return port == nullptr ? 0 : port->account->used();
 }
 
 void node_administration::warn(const std::string& text) {

@@ -31,6 +31,7 @@ public:
                        std::function<void(result<std::vector<http::refused_declaration>>)> answer) override;
   [[nodiscard]] bool is_traced(const std::string& vhost) const override;
   void trace(const std::string& vhost, bool is_on) override;
+  [[nodiscard]] std::uint64_t used_quota(const std::string& vhost) const override;
   void warn(const std::string& text) override;
   void record(const http::audit_entry& entry) override;
   void keep(std::string_view kind, std::string_view place, std::string_view reason,

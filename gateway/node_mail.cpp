@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/quota_book.hpp"
 #include "gateway/amqp091/client_permissions.hpp"
 #include "gateway/asker.hpp"
 #include "mailbox/carbon_copies.hpp"
@@ -166,9 +167,13 @@ void node_mail::publish(http::publish_order order, std::function<void(std::varia
   if (auto no = may.publish_topics(*exchange, *message)) return answer(std::move(*no));
 
   auto& node = running->context();
+  if (const auto wait =
+          node.quotas->admit(*vhost->account, nullptr, 0, quota_book::time{actor_status::now()}))
+    return answer(refusal{resource_error, "publishers have to wait: " + std::string{wait->text()}});
   std::vector<std::string_view> histories;
   const auto queues =
       node.actors->route(*now, *message, {.chance = node.next_chance(), .histories = &histories});
+  node.quotas->count(*vhost->account, queues.size(), message->body().size());
   node.mark_fan_out(message, queues.size());
   if (node.tracer.is_watching())
     node.tracer.on_published(order.vhost, *message, queues, order.user + " over HTTP");

@@ -268,6 +268,13 @@ public:
   // The ready message whose turn is next; none: there is none.
   [[nodiscard]] std::optional<sequence> next_in_turn() const noexcept;
   [[nodiscard]] std::uint64_t held_count() const noexcept { return held_count_; }
+  // All messages, whether they are ready, held or stand aside; and their bodies.
+  [[nodiscard]] std::uint64_t whole_count() const noexcept {
+    return ready_count() + held_count_ + (book_ ? book_->parked.size() : 0);
+  }
+  [[nodiscard]] std::uint64_t whole_size() const noexcept {
+    return ready_size_ + held_size_ + (book_ ? book_->parked_size : 0);
+  }
   [[nodiscard]] std::size_t consumer_count() const noexcept { return consumer_count_; }
   // These are neither ready nor held: messages that came back and stand aside for a time, and dead letters that no queue
   // takes yet.
@@ -594,7 +601,7 @@ private:
   std::map<std::uint32_t, holder_group> groups_;
   ring<holder*> turns_;                    // consumers that may be able to take more, in turn
   std::unique_ptr<consumer_order> order_;  // null: nobody asked for more than turns
-  std::uint64_t held_count_ = 0;
+  std::uint64_t held_count_ = 0, held_size_ = 0;
   std::size_t consumer_count_ = 0;
 
   // towards the journal
@@ -629,6 +636,7 @@ void mailbox::for_each_lane(Each each) const {
 [[gnu::always_inline]] inline void mailbox::hold(holder& h, entry&& e) {
   ++h.held_count;
   ++held_count_;
+  held_size_ += e.size;
   if (h.held.empty() || h.held.back().at < e.at) {
     h.held.push_back(std::move(e));
     return;

@@ -92,6 +92,7 @@ void mailbox::release_to(consumer_id id, Back back) {
     entry e = std::move(h.held.front());
     h.held.pop_front();
     if (e.gone()) continue;
+    held_size_ -= e.size;
     if (order_) order_->let_go(e.at, left::unanswered);
     if (!by_taking) {
       back(std::move(e));
@@ -297,6 +298,7 @@ void mailbox::take_held(holder& h, std::span<const sequence_range> which, left h
     if (e.gone()) return;
     --h.held_count;
     --held_count_;
+    held_size_ -= e.size;
     if (e.message) held_resident_ -= e.message->footprint();
     if (order_) [[unlikely]]
       order_->let_go(e.at, how);

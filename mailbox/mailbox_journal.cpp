@@ -322,7 +322,7 @@ void mailbox::take_counts(journal_batch& batch, std::size_t count_max) {
 
 journal_batch mailbox::take_last_batch() {
   journal_batch batch;
-  const auto count = ready_count() + held_count_ + delayed_count() + waiting_dead_count();
+  const auto count = whole_count();
   if (under_way_ || !durable_ || is_replicated_ || count == 0) return batch;
   auto known = std::make_shared<past_deliveries>();
   known->doubtful_up_to = doubtful_up_to_;

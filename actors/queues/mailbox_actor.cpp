@@ -355,6 +355,7 @@ void mailbox_actor::publish_lengths() {
   port_.dead_waiting.store(box_.waiting_dead_count(), std::memory_order_relaxed);
   port_.consumers.store(box_.consumer_count(), std::memory_order_relaxed);
   port_.ready_size.store(box_.ready_size(), std::memory_order_relaxed);
+  stored_.set(box_.whole_count(), box_.whole_size());
   const auto next = box_.next_in_turn();
   if (next) arrivals_.forget_before(*next);
   port_.head_since.store(next ? arrivals_.time_of(*next) : 0, std::memory_order_relaxed);

@@ -15,6 +15,7 @@
 #include "actors/queues/noted_deliveries.hpp"
 #include "actors/queues/queue_peers.hpp"
 #include "actors/queues/queue_port.hpp"
+#include "actors/queues/quota_account.hpp"
 #include "actors/queues/shared_limits.hpp"
 #include "actors/queues/waiting_letters.hpp"
 #include "mailbox/arrival_times.hpp"
@@ -178,6 +179,7 @@ private:
   std::vector<std::int64_t> expiries_armed_;  // when ticks are due, the first one last
   bool deliveries_told_ = false;              // the next start of the node will know of deliveries
   std::int64_t counted_ = 0;                  // this mailbox's part of node_.resident
+  stored_share stored_{port_.account()};
 };
 
 }  // namespace posthorn

@@ -171,6 +171,11 @@ void queue_port::abandon() {
   state.reset();
 }
 
+std::shared_ptr<quota_account> queue_port::account() const {
+  const auto vhost = origin->vhost.lock();
+  return vhost && path.empty() ? vhost->account : nullptr;
+}
+
 bool queue_port::is_full() const noexcept {
   if (is_proxy()) {  // an outbox waits for room in a mailbox of another node
     const auto here = led.load();

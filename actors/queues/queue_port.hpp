@@ -23,6 +23,8 @@
 
 namespace posthorn {
 
+struct quota_account;
+
 // The origin stands in the port before there is an actor, and never changes.
 struct queue_origin {
   node_context& node;
@@ -192,6 +194,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   [[nodiscard]] std::shared_ptr<const mailbox_rules> rules() const noexcept { return rules_.load(); }
   // Called by the actor of its vhost, which then tells the mailbox's actor.
   void set_rules(mailbox_rules rules) { rules_ = std::make_shared<const mailbox_rules>(std::move(rules)); }
+  // Its messages count for the quota of this account. Null for a durable actor, which could count only while it is awake.
+  [[nodiscard]] std::shared_ptr<quota_account> account() const;
   // It refuses messages just now.
   [[nodiscard]] bool is_full() const noexcept;
 

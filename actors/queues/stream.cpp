@@ -5,6 +5,7 @@
 #include "actors/queues/led_records.hpp"
 #include "actors/queues/led_requests.hpp"
 #include "actors/queues/queue_peers.hpp"
+#include "actors/queues/quota_account.hpp"
 #include "actors/queues/removed_queue.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
@@ -408,6 +409,7 @@ private:
     port_.consumers.store(log_.reader_count(), std::memory_order_relaxed);
     port_.ready_size.store(log_.stored_size(), std::memory_order_relaxed);
     port_.resident.store(resident, std::memory_order_relaxed);
+    stored_.set(log_.message_count(), log_.stored_size());
     if (port_.known_figures() != nullptr || log_.message_count() != 0 || log_.reader_count() != 0)
       port_.figures().publish(node_.now(), log_.message_count(), log_.held_count(), log_.reader_count());
     auto& shown = *port_.stream;
@@ -456,7 +458,8 @@ private:
   bool figures_due_ = false;          // a tick looks at the readers
   std::int64_t retention_armed_ = 0;  // when the next tick is due; 0: none is
   std::int64_t counted_ = 0;          // this stream's part of node_.resident
-  effects out_;                       // of the handler of now
+  stored_share stored_{port_.account()};
+  effects out_;  // of the handler of now
 };
 
 }  // namespace

@@ -26,6 +26,7 @@ namespace posthorn {
 class supervisor;
 class vhost_logic;
 struct child_definition;
+struct quota_account;
 
 using topology_ptr = std::shared_ptr<const topology>;
 
@@ -50,9 +51,10 @@ public:
 
   inbox<vhost_message> in;
   actor_status status;
-  std::unique_ptr<vhost_logic> state;     // its actor's
-  std::shared_ptr<supervisor> queues;     // fixed before anyone else knows the port
-  std::shared_ptr<supervisor> exchanges;  // the same; of those that keep something
+  std::unique_ptr<vhost_logic> state;      // its actor's
+  std::shared_ptr<supervisor> queues;      // fixed before anyone else knows the port
+  std::shared_ptr<supervisor> exchanges;   // the same; of those that keep something
+  std::shared_ptr<quota_account> account;  // the same
 
 private:
   std::string name_;

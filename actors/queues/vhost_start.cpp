@@ -6,6 +6,7 @@
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/quota_book.hpp"
 #include "actors/runtime/supervisor.hpp"
 
 #include <map>
@@ -55,6 +56,7 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
   }
   for (auto& b : recovered.bindings) first.restore(std::move(b));
   auto port = std::make_shared<vhost_port>(node, name, std::make_shared<const topology>(first));
+  port->account = node.quotas->account_of(name);
   port->queues =
       supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
   port->exchanges =

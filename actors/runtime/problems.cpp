@@ -26,6 +26,7 @@ std::string_view to_string(problem_kind what) noexcept {
   switch (what) {
     case problem_kind::memory: return "memory";
     case problem_kind::disk: return "disk";
+    case problem_kind::quota: return "quota";
     case problem_kind::damaged: return "damaged";
     case problem_kind::given_up: return "given_up";
     case problem_kind::unable: return "unable";
@@ -65,6 +66,7 @@ std::string remedy_of(const problem& which) {
   switch (which.what) {
     case problem_kind::memory:
     case problem_kind::disk: return "posthorn alarms list";
+    case problem_kind::quota: return "posthorn limits list";
     case problem_kind::damaged:
       return "restore a backup, or give up its messages: posthorn delete_queue " + path + vhost;
     case problem_kind::given_up:

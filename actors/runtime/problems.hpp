@@ -26,6 +26,7 @@ enum class problem_kind : std::uint8_t {
   journal,        // the store cannot even keep acknowledgements
   memory,         // publishers have to wait for it
   disk,           // the same
+  quota,          // publishers of some virtual hosts have to wait
   damaged,        // a queue has stopped, because the store has lost one of its messages
   given_up,       // an actor is not started again
   unable,         // a durable actor cannot read its state, and its messages wait
@@ -40,11 +41,12 @@ enum class problem_kind : std::uint8_t {
   certificate,    // the node's certificate ends within 14 days
 };
 inline constexpr std::array all_problem_kinds{
-    problem_kind::journal,      problem_kind::memory,        problem_kind::disk,
-    problem_kind::damaged,      problem_kind::given_up,      problem_kind::unable,
-    problem_kind::restarts_low, problem_kind::handler_stuck, problem_kind::failing,
-    problem_kind::unknown_type, problem_kind::nobody_takes,  problem_kind::stuck,
-    problem_kind::filling,      problem_kind::dead_letters,  problem_kind::certificate};
+    problem_kind::journal,    problem_kind::memory,       problem_kind::disk,
+    problem_kind::quota,      problem_kind::damaged,      problem_kind::given_up,
+    problem_kind::unable,     problem_kind::restarts_low, problem_kind::handler_stuck,
+    problem_kind::failing,    problem_kind::unknown_type, problem_kind::nobody_takes,
+    problem_kind::stuck,      problem_kind::filling,      problem_kind::dead_letters,
+    problem_kind::certificate};
 // As it is written here: "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

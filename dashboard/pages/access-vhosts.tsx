@@ -8,13 +8,17 @@ import { filterOf } from '../parts/filter';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
-import { counted, shortened } from '../parts/words';
+import { bytes, counted, shortened } from '../parts/words';
 import type { Access, Vhost } from './access';
 
 interface VhostRow extends Vhost {
   users: number;
   limits: Record<string, number>;
+  used: number | undefined;
 }
+
+const quotaOf = ({ used, limits }: VhostRow): string =>
+  used === undefined ? '' : `${bytes(used)} of ${bytes(limits['quota-bytes'] ?? 0)}`;
 
 export function Vhosts({ access, at }: { access: Access; at: number }) {
   const sort = address.value.query.get('sort') ?? 'name';
@@ -24,6 +28,7 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
       ...vhost,
       users: access.permissions.filter(one => one.vhost === vhost.name).length,
       limits: access.limits.find(one => one.vhost === vhost.name)?.value ?? {},
+      used: access.limits.find(one => one.vhost === vhost.name)?.used_bytes,
     }),
   );
   const list = useWhole<VhostRow>({ value: rows, at, error: null }, { sort, name, textOf: row => row.name });
@@ -39,6 +44,8 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
     { title: 'Users', sort: 'users', width: '60px', isNumber: true, cell: row => row.users || '' },
     { title: 'Connections at most', width: '140px', isNumber: true, cell: row => row.limits['max-connections'] ?? '' },
     { title: 'Queues at most', width: '110px', isNumber: true, cell: row => row.limits['max-queues'] ?? '' },
+    { title: 'Quota used', width: '150px', from: 900, isNumber: true, cell: quotaOf },
+    { title: 'Publishes/s', width: '100px', from: 900, isNumber: true, cell: row => row.limits['quota-rate'] ?? '' },
   ];
   return (
     <Table
@@ -60,6 +67,8 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
 const limitNames: [string, string][] = [
   ['max-connections', 'Connections at most'],
   ['max-queues', 'Queues at most'],
+  ['quota-bytes', 'Quota in bytes'],
+  ['quota-rate', 'Publishes a second'],
 ];
 
 export function EditVhost({ vhost }: { vhost?: VhostRow }) {

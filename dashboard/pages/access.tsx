@@ -42,6 +42,7 @@ export interface Vhost {
   default_queue_type?: string;
 }
 interface Limits {
+  used_bytes?: number;
   vhost: string;
   value: Record<string, number>;
 }

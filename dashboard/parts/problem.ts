@@ -94,6 +94,8 @@ function tellOfNode(problem: Problem): ToldProblem {
         look: 'The largest queues',
         restart: null,
       };
+    case 'quota':
+      return { ...seen, title: 'Publishers wait for a quota', detail, href: '/access?see=vhosts', look: 'See the quotas' };
     case 'given_up':
       if (hasLeftTheTree(problem))
         return { ...seen, title: `${actorName(path)} is given up`, detail: `${detail}; ${problem.remedy}` };
@@ -170,7 +172,7 @@ export function summary(problems: Problem[]): string {
     down > 0 && `${counted(down, 'node')} ${down === 1 ? 'is' : 'are'} down`,
     sum('no_leader') > 0 && 'queues have no leader',
     sum('journal') > 0 && 'the store cannot write',
-    sum('memory', 'disk') > 0 && 'publishers have to wait',
+    sum('memory', 'disk', 'quota') > 0 && 'publishers have to wait',
     sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
     ended > 0 && `${counted(ended, 'actor')} ${ended === 1 ? 'is' : 'are'} given up`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'tries' : 'try'} again`,

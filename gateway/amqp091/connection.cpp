@@ -469,6 +469,18 @@ void connection::send_refusals_after(std::chrono::milliseconds delay) {
   });
 }
 
+void connection::ask_quota_after(std::chrono::nanoseconds delay) {
+  const auto timer = std::make_shared<boost::asio::steady_timer>(worker_.io, delay);
+  timer->async_wait([timer, weak = weak_from_this()](const auto&) {
+    const auto self = weak.lock();
+    auto* open = self ? self->template in<session>() : nullptr;
+    if (open == nullptr) return;
+    open->on_quota_time();
+    self->begin_turn();
+    self->resume_input();
+  });
+}
+
 bool connection::wait_for_room(publish_budget& of) {
   return of.wait([weak = weak_from_this(), &of] {
     const auto self = weak.lock();

@@ -101,6 +101,8 @@ public:
   void continue_commit_later();
   // `session::send_refusals` is called after this time.
   void send_refusals_after(std::chrono::milliseconds delay);
+  // The session's input, which waits for a quota, is tried again after this time.
+  void ask_quota_after(std::chrono::nanoseconds delay);
   // False: there is room for publishes. Otherwise the session's input goes on when its turn has come.
   [[nodiscard]] bool wait_for_room(publish_budget& of);
 

@@ -4,6 +4,7 @@
 //   session_topology.cpp     exchanges, queues and bindings
 //   session_consumers.cpp    consumers, deliveries, and the client's answers to them
 //   session_publish.cpp      a message's way in, and its confirm
+//   session_quota.cpp        publishes that wait for a quota
 //   session_transaction.cpp  tx.select, tx.commit, tx.rollback
 //   session_replies.cpp      direct reply-to
 //   session_report.cpp       the session as others see it
@@ -21,6 +22,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/quota_book.hpp"
 #include "gateway/amqp091/channel.hpp"
 #include "gateway/amqp091/client_permissions.hpp"
 #include "gateway/amqp091/frame.hpp"
@@ -67,6 +69,8 @@ public:
   // The node has room for publishes, and it is this session's turn: for what stands in its input, it need not wait again.
   void begin_room(const publish_budget& of) noexcept;
   void end_room() noexcept { has_room_in_ = nullptr; }
+  // The time of `connection::ask_quota_after` has passed.
+  void on_quota_time() noexcept { quota_.is_timed = false; }
 
   // --- what others say ---
 
@@ -200,7 +204,9 @@ private:
   const std::vector<queue_ptr>& find_route(channel& c, const exchange_state& exchange,
                                            const envelope& message);
   [[nodiscard]] bool waits_for_room(publish_budget& of);
-  void send_blocked();
+  [[nodiscard]] bool waits_for_quota();
+  void send_blocked(std::string_view reason);
+  void send_unblocked();
   void return_message(channel& c, const envelope& message);
   void confirm(channel& c);
   void count_publishes();
@@ -249,6 +255,7 @@ private:
   const std::string& peer_;
   buffer& out_;
   message_tracer& tracer_ = server_.node.context().tracer;
+  quota_book& quotas_ = *server_.node.context().quotas;
 
   // the virtual host
   const client_terms terms_;
@@ -282,6 +289,11 @@ private:
     bool is_sent = false;  // the client has heard of it
     std::string reason;
   } alarm_;
+  struct {
+    std::optional<quota_wait> wait;
+    quota_turn turn;
+    bool is_timed = false;
+  } quota_;
   // A client that has published hears of an alarm at once: it may wait for a confirm, and publish nothing meanwhile.
   bool has_published_ = false;
 

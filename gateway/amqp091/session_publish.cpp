@@ -42,11 +42,13 @@ bool session::on_publish(channel& c, const method::basic_publish& m) {
   has_published_ = true;
   if (alarm_.is_on) [[unlikely]] {
     // This publish, and all input behind it, waits until there is room [amqp 75].
-    send_blocked();
+    send_blocked(alarm_.reason);
     alarm_.blocks = true;
     return stall();
   }
   if (waits_for_room(server_.node.context().publishes)) [[unlikely]]
+    return false;
+  if ((quotas_.is_in_use() || quota_.wait) && waits_for_quota()) [[unlikely]]
     return false;
   if (m.immediate) {
     return connection_.refuse(reply_code::not_implemented, "immediate=true",
@@ -66,16 +68,20 @@ void session::on(const alarm_changed& message) {
   alarm_.is_on = message.blocked;
   alarm_.reason = message.reason;
   if (alarm_.is_on) {
-    if (has_published_) send_blocked();
+    if (has_published_) send_blocked(alarm_.reason);
     return;
   }
   alarm_.blocks = false;
+  send_unblocked();
+}
+
+void session::send_unblocked() {
   if (std::exchange(alarm_.is_sent, false)) send(0, method::connection_unblocked{});
 }
 
-void session::send_blocked() {
+void session::send_blocked(std::string_view reason) {
   if (!terms_.wants_blocked || std::exchange(alarm_.is_sent, true)) return;
-  send(0, method::connection_blocked{alarm_.reason});
+  send(0, method::connection_blocked{reason});
 }
 
 bool session::on_content_header(channel& c, bytes payload) {
@@ -364,6 +370,8 @@ void session::count_for_exchange() {
 
 void session::count_publishes() {
   count_for_exchange();
+  if (quotas_.is_in_use()) [[unlikely]]
+    quotas_.count(*vhost_->account, uncounted_.copies, uncounted_.size_sum);
   auto& figures = server_.node.context().figures;
   figures.add(node_event::received, uncounted_.received);
   figures.add(node_event::received_with_confirm, uncounted_.with_confirm);

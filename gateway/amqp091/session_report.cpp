@@ -153,11 +153,12 @@ void session::describe(client_report& to, std::int64_t passed) const {
   to.channel_max = terms_.channel_max;
   to.heartbeat =
       static_cast<std::uint16_t>(std::chrono::duration_cast<std::chrono::seconds>(terms_.heartbeat).count());
-  to.state = alarm_.blocks                    ? "blocked"
-             : alarm_.is_on                   ? "blocking"
-             : in_line_ || traffic_.is_full() ? "flow"
-                                              : "running";
-  to.alarm = alarm_.reason;
+  const bool is_beyond_quota = quota_.wait && quota_.wait->blocks();
+  to.state = alarm_.blocks || is_beyond_quota                ? "blocked"
+             : alarm_.is_on                                  ? "blocking"
+             : in_line_ || quota_.wait || traffic_.is_full() ? "flow"
+                                                             : "running";
+  to.alarm = is_beyond_quota && !alarm_.is_on ? std::string{quota_.wait->text()} : alarm_.reason;
   for (const auto& [number, c] : channels_) to.channels.push_back(report_of(*c, passed));
   std::sort(to.channels.begin(), to.channels.end(),
             [](const channel_report& a, const channel_report& b) { return a.number < b.number; });

@@ -44,6 +44,8 @@ public:
   // Whether copies of all messages of the virtual host go to `amq.rabbitmq.trace`. Until the node's next start.
   [[nodiscard]] virtual bool is_traced(const std::string&) const { return false; }
   virtual void trace(const std::string& /*vhost*/, bool /*is_on*/) {}
+  // The messages of the virtual host take so many bytes of its quota, on all nodes.
+  [[nodiscard]] virtual std::uint64_t used_quota(const std::string& /*vhost*/) const { return 0; }
   // Writes a line to the node's log.
   virtual void warn(const std::string&) {}
   // Writes a line to the audit log.

@@ -1,4 +1,5 @@
-// Limits of virtual hosts and users, as in RabbitMQ.
+// Limits of virtual hosts and users, as in RabbitMQ; quotas are among the former.
+#include "access/quota.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -21,7 +22,11 @@ void add(json::array& out, const call& asked, const char* kind, const std::strin
          const Limits& limits) {
   const auto* const wanted = asked.find(kind);
   if (limits == Limits{} || (wanted != nullptr && name != *wanted)) return;
-  out.push_back(json::object{{kind, text_of(name)}, {"value", to_json(limits)}});
+  json::object row{{kind, text_of(name)}, {"value", to_json(limits)}};
+  if constexpr (requires { limits.size_quota; }) {
+    if (quota_of(limits).size) row["used_bytes"] = asked.node.administration.used_quota(name);
+  }
+  out.push_back(std::move(row));
 }
 
 result<std::int64_t> limit_in(const request& asked) {

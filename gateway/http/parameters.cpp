@@ -1,6 +1,7 @@
 // Parameters, as in RabbitMQ: those of the node, and those of virtual hosts, which belong to parts of the broker. Here, limits and
 // operator policies are such; what a file of definitions brought for others is shown, and can be deleted.
 #include "access/definitions.hpp"
+#include "access/quota.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -83,6 +84,11 @@ json::array all_global_parameters(const call& asked) {
   return out;
 }
 
+// The total rate holds for all virtual hosts, so it is for those who set limits.
+std::optional<response> refusal_to_change_global(const call& asked) {
+  return asked["name"] == total_rate_parameter ? refusal_of(who_may::administrators, asked) : std::nullopt;
+}
+
 }  // namespace
 
 response list_global_parameters(const call& asked) { return json_response(all_global_parameters(asked)); }
@@ -96,6 +102,7 @@ response show_global_parameter(const call& asked) {
 }
 
 void set_global_parameter(const call& asked, const responder& answer) {
+  if (auto refused = refusal_to_change_global(asked)) return answer(std::move(*refused));
   auto fields = json_body(asked.request);
   if (!fields) return answer(error_response(fields.error()));
   auto* const value = fields->if_contains("value");
@@ -104,6 +111,7 @@ void set_global_parameter(const call& asked, const responder& answer) {
 }
 
 void delete_global_parameter(const call& asked, const responder& answer) {
+  if (auto refused = refusal_to_change_global(asked)) return answer(std::move(*refused));
   change(asked, put_parameter{std::nullopt, {}, asked["name"], std::nullopt}, answer);
 }
 

@@ -157,8 +157,12 @@ void member_watch::on_status(node_number from, const cluster::frame& what) {
         root.getDiskAlarm(),
         {counts_in(root.getVhosts()), counts_in(root.getConnections()), counts_in(root.getChannels())},
         {root.getDrained(), cluster::text_of(root.getZone())},
-        root.getTakesClients()};
+        root.getTakesClients(),
+        quota_report{counts_in(root.getQuotaStored()), counts_in(root.getQuotaPublished()),
+                     root.getSharedPublished(), quota_number(root.getSpareRoom())}};
     const std::lock_guard guard{mutex_};
+    if (const auto& before = known_[from].told.quotas)
+      broker_.context().quotas->on_published(*before, *told.quotas, quota_book::time{actor_status::now()});
     known_[from].told = std::move(told);
   });
   if (read) return apply_statuses();
@@ -196,6 +200,18 @@ void member_watch::count_with(amqp091::connection_counts* counts) {
 void member_watch::on_tick() {
   on_own_change();
   watch_connections();
+  apply_quota_reports();
+}
+
+// A quota may be heard of here after the others have reported on it, so this is done at each tick.
+void member_watch::apply_quota_reports() {
+  const auto roster = part_.group().members();
+  std::vector<const quota_report*> reports;
+  for (const auto& [number, its] : known_) {
+    if (its.told.quotas && !roster->is_standby(number)) reports.push_back(&*its.told.quotas);
+  }
+  const auto* const self = roster->find(roster->self);
+  broker_.context().quotas->on_reports(reports, self == nullptr || self->keeps_queues);
 }
 
 void member_watch::on_own_change() {
@@ -205,6 +221,7 @@ void member_watch::on_own_change() {
   now.standing = {is_drained_, part_.settings().zone};
   now.takes_clients = counts_ != nullptr && !now.standing.is_drained && has_majority() &&
                       !part_.group().members()->is_standby(broker_.context().number);
+  now.quotas = broker_.context().quotas->report();
   if (now == own_) return;
   if (now.standing.is_drained != own_.standing.is_drained) {
     broker_.context().log(node_context::severity::warning, now.standing.is_drained
@@ -230,6 +247,11 @@ void member_watch::tell(node_number whom) const {
     put_counts(root.initVhosts(length_of(counts.vhosts)), counts.vhosts);
     put_counts(root.initConnections(length_of(counts.connections)), counts.connections);
     put_counts(root.initChannels(length_of(counts.channels)), counts.channels);
+    const auto quotas = broker_.context().quotas->report();
+    put_counts(root.initQuotaStored(length_of(quotas.stored)), quotas.stored);
+    put_counts(root.initQuotaPublished(length_of(quotas.published)), quotas.published);
+    root.setSharedPublished(quotas.shared_published);
+    if (quotas.spare_room) root.setSpareRoom(static_cast<std::int64_t>(*quotas.spare_room));
   }));
   auto& network = part_.network();
   network.post([&network, whom, made = std::move(made)] {
@@ -268,6 +290,7 @@ void member_watch::watch_connections() {
 
 void member_watch::apply_statuses() {
   watch_standings();
+  apply_quota_reports();
   status all;
   const auto roster = part_.group().members();
   for (const auto& [number, its] : known_) {

@@ -1,10 +1,11 @@
-// Knows which members run and what each has said last. It tells them this node's alarms and counts of connections, makes
+// Knows which members run and what each has said last. It tells them this node's alarms, counts of connections and use of quotas, makes
 // theirs hold here, and keeps an event when a node or the majority goes or comes back. It also says who is drained and in
 // which zone, and decides whether this node is so much busier than another that new clients should go there.
 //
 // Threads   the questions from any; everything else on the desk's.
 #pragma once
 
+#include "actors/quota_book.hpp"
 #include "cluster/cluster_node.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "gateway/amqp091/connection_counts.hpp"
@@ -51,6 +52,7 @@ private:
     amqp091::connection_counts::all_counts counts{};
     cluster::node_standing standing{};
     bool takes_clients = false;
+    std::optional<quota_report> quotas{};  // nothing: it has said nothing yet
 
     friend bool operator==(const status&, const status&) = default;
   };
@@ -63,6 +65,7 @@ private:
 
   void tell(node_number whom) const;
   void apply_statuses();
+  void apply_quota_reports();
   void keep(const char* kind, node_number who, const char* reason) const;
   void watch_majority();
   void watch_standings();

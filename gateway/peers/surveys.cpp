@@ -77,8 +77,9 @@ void surveys::on_down(node_number who) {
 
 void surveys::answer(http::member_report own, std::uint64_t known_version, const questions::reply& reply) {
   for (const auto& one : broker_.problems()) {
-    // Alarms are told without a question.
-    if (one.what == problem_kind::memory || one.what == problem_kind::disk) continue;
+    // Alarms and quotas are told without a question.
+    if (one.what == problem_kind::memory || one.what == problem_kind::disk || one.what == problem_kind::quota)
+      continue;
     own.problems.push_back({std::string{to_string(one.what)}, one.path, utf8_text(one.reason), remedy_of(one),
                             one.since, one.count, one.vhost});
   }

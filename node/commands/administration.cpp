@@ -10,6 +10,7 @@
 #include "node/commands/usage_error.hpp"
 #include "node/password_text.hpp"
 #include "node/private_file.hpp"
+#include "node/quantity.hpp"
 #include "node/typed_text.hpp"
 
 #include <CLI/CLI.hpp>
@@ -436,22 +437,30 @@ void of_user(group::command& to, const char* help) {
 }
 
 void add_limits(CLI::App& app, command_context& context) {
-  group limits{app, context, "limits", "How many connections, channels and queues"};
-  auto listing =
-      limits.add("list", "Those of virtual hosts, and those of users",
-                 [](const command_context& c, const access_options&) {
-                   const auto first = list(c, "/api/vhost-limits", {{"VHOST", "vhost"}, {"LIMITS", "value"}});
-                   if (first != exit_code::ok) return first;
-                   return list(c, "/api/user-limits", {{"USER", "user"}, {"LIMITS", "value"}});
-                 });
+  group limits{app, context, "limits", "How many connections, channels and queues; quotas"};
+  auto listing = limits.add("list", "Those of virtual hosts, and those of users",
+                            [](const command_context& c, const access_options&) {
+                              const auto first = list(
+                                  c, "/api/vhost-limits",
+                                  {{"VHOST", "vhost"}, {"LIMITS", "value"}, {"USED BYTES", "used_bytes"}});
+                              if (first != exit_code::ok) return first;
+                              return list(c, "/api/user-limits", {{"USER", "user"}, {"LIMITS", "value"}});
+                            });
   auto set = limits.add("set", "Set one; -1 is none", [](const command_context& c, const access_options& o) {
     return with_limited(c, o, [&](const std::string& path) {
       return order(c, "PUT", path, json::object{{"value", o.value}}, "set the limit " + o.limit);
     });
   });
   set.in_vhost(true).needs("LIMIT", &access_options::limit,
-                           "max-connections, max-queues; of users max-channels");
-  set.app->add_option("NUMBER", set.options->value, "How many; -1: no limit")->required()->option_text(" ");
+                           "max-connections, max-queues, quota-bytes,\nquota-rate; of users max-channels");
+  const auto in_bytes = [o = set.options.get()](const std::string& text) {
+    const auto size = o->limit == "quota-bytes" ? size_from(text) : std::nullopt;
+    return size ? std::to_string(*size) : text;
+  };
+  set.app->add_option("NUMBER", set.options->value, "How many, or a size like 10GiB; -1: no limit")
+      ->transform(in_bytes)
+      ->required()
+      ->option_text(" ");
   of_user(set, "The user");
   auto clear = limits.add("clear", "Take one away", [](const command_context& c, const access_options& o) {
     return with_limited(c, o, [&](const std::string& path) {

@@ -26,7 +26,7 @@ import trios  # noqa: E402
 TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "live", "following", "closes", "lingering_close",
           "repair", "exchange_types", "behaviours_declaration",
           "behaviours_publishing", "behaviours_consuming", "behaviours_expiry_and_limits", "behaviours_lifecycle", "access",
-          "policies", "problems", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
+          "policies", "problems", "quotas", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
           "deliveries", "crash", "fire", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "unread", "many_queues", "stored", "backup",
           "memory", "every_route", "operating", "differential"]
 HERE = os.path.dirname(os.path.abspath(__file__))

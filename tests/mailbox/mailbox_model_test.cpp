@@ -1461,7 +1461,7 @@ private:
   }
 
   void check() {
-    std::uint64_t ready = 0, held = 0, ready_size = 0, delayed = 0;
+    std::uint64_t ready = 0, held = 0, held_size = 0, ready_size = 0, delayed = 0;
     std::size_t unstored = 0;
     for (auto m = messages_.begin(); m != messages_.end();) {
       auto& value = m->second;
@@ -1480,6 +1480,7 @@ private:
           ready_size += value.size;
         } else if (value.where == whereabouts::held) {
           ++held;
+          held_size += value.size;
         } else {
           delayed += value.dying ? 0 : 1;
         }
@@ -1493,6 +1494,7 @@ private:
     must(box_->delayed_count() == delayed, "I3: delayed_count");
     must(box_->waiting_dead_count() == dead_here_.size(), "I3: waiting_dead_count");
     must(box_->ready_size() == ready_size, "ready_size");
+    must(box_->whole_count() != ready + held || box_->whole_size() == ready_size + held_size, "whole_size");
     std::size_t consuming = 0;
     for (const auto& [id, c] : consumers_) {
       consuming += c.consuming ? 1 : 0;
