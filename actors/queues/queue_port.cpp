@@ -84,6 +84,7 @@ void queue_port::post(queue_message message) {
       wake();
     return;
   }
+  // NOLINTNEXTLINE(bugprone-use-after-move): an inbox that is closed takes nothing
   if (is_silent_) return drop_silently(message);
   if (pass_to_successor(*this, message)) return;
   const bool unreachable = elsewhere && !elsewhere(message);
