@@ -238,7 +238,8 @@ private:
   std::shared_ptr<posthorn::replicas> replicas_;
 
   commit_log log_;
-  std::uint64_t next_epoch_ = 0;  // the store has it when the log is taken over
+  unsigned flood_commits_left_ = 0;  // so many small ones go past the log
+  std::uint64_t next_epoch_ = 0;     // the store has it when the log is taken over
   // Only the thread that commits changes them; others read under the mutex.
   mutable std::mutex recent_mutex_;
   recent_changes recent_;

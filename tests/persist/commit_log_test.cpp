@@ -213,6 +213,23 @@ TEST_CASE("without room for a log, the tables take everything", "[log]") {
   CHECK(bodies(**s, one) == strings{"a"});
 }
 
+TEST_CASE("a few small commits behind a large one of one mailbox go into the tables, too", "[log]") {
+  const scratch_directory directory;
+  auto s = store_with_messages(directory, 0, small_map, small_log);
+  std::uint64_t last = 0;
+  const auto write_more = [&](int count) {
+    journal_batch batch;
+    for (int i = 0; i < count; ++i) batch.appends.push_back(append(++last, "body"));
+    REQUIRE(write(*s, one, std::move(batch)));
+  };
+  const auto before = s->figures_of_log().commits;
+  for (const int count : {600, 1, 1, 1, 1}) write_more(count);
+  CHECK(s->figures_of_log().commits == before);
+  write_more(1);
+  CHECK(s->figures_of_log().commits == before + 1);
+  CHECK(bodies(*s, one).size() == last);
+}
+
 TEST_CASE("a commit that is spread over many mailboxes goes into the log, and the same for one does not",
           "[persist]") {
   scratch_directory directory;
