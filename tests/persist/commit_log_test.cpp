@@ -220,7 +220,8 @@ TEST_CASE("a few small commits behind a large one of one mailbox go into the tab
   const auto write_more = [&](int count) {
     journal_batch batch;
     for (int i = 0; i < count; ++i) batch.appends.push_back(append(++last, "body"));
-    REQUIRE(write(*s, one, std::move(batch)));
+    const auto written = write(*s, one, std::move(batch));
+    REQUIRE(written);
   };
   const auto before = s->figures_of_log().commits;
   for (const int count : {600, 1, 1, 1, 1}) write_more(count);
