@@ -95,7 +95,13 @@ function tellOfNode(problem: Problem): ToldProblem {
         restart: null,
       };
     case 'quota':
-      return { ...seen, title: 'Publishers wait for a quota', detail, href: '/access?see=vhosts', look: 'See the quotas' };
+      return {
+        ...seen,
+        title: 'Publishers wait for a quota',
+        detail,
+        href: '/access?see=vhosts',
+        look: 'See the quotas',
+      };
     case 'given_up':
       if (hasLeftTheTree(problem))
         return { ...seen, title: `${actorName(path)} is given up`, detail: `${detail}; ${problem.remedy}` };
