@@ -115,7 +115,7 @@ def wait_healthy(port, node):
                 return
         except OSError:
             pass
-        time.sleep(0.02)
+        time.sleep(0.02)  # between two polls
     sys.exit("the node does not get ready")
 
 
