@@ -197,6 +197,7 @@ struct queue_not_removed {
 struct arrived {
   std::vector<loaded_message> stored;
   std::vector<arrival> unstored;
+  std::shared_ptr<void> claim{};  // on room in the queue: see `claim_room` in queue_port.hpp
 };
 // The rules in the queue's port have changed.
 struct change_rules {};

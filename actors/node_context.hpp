@@ -31,6 +31,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 namespace posthorn {
@@ -40,11 +41,18 @@ struct fault_plan {
   bool confirm_before_commit = false;
   bool skip_fsync = false;
   std::chrono::milliseconds commit_delay{0};  // passes before each
-  bool slow_start = false;                    // a tenth of a second passes at each step of reading the store
+  std::chrono::milliseconds count_delay{
+      0};                    // passes before a queue counts what others or earlier leads stored
+  bool slow_start = false;   // a tenth of a second passes at each step of reading the store
   bool split_turn = false;   // state and acknowledgement in one transaction, what was sent in the next
   std::string crash_at{};    // one of `fault_points`: the process ends there
   unsigned crash_on = 1;     // 1: the first time that it comes there; 2: the second time, …
   std::string in_cluster{};  // the name of a defect of replication: docs/testing.md
+
+  void delay_count() const {
+    if (count_delay.count() != 0) [[unlikely]]
+      std::this_thread::sleep_for(count_delay);
+  }
 };
 
 // A publish to a durable actor passes these points, and so does the turn that follows from it, in this order.

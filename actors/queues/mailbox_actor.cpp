@@ -83,10 +83,12 @@ void mailbox_actor::handle(arrived& message) {
   port_.take_reserved(message.stored);
   box_.arrive(message.stored);
   node_.reached("arrived");
+  node_.faults.delay_count();
   const auto now = node_.now();
   if (!message.unstored.empty()) publish(message.unstored, now);
   note_arrivals(now);
   run(now);
+  message.claim.reset();
 }
 
 // Their sequences are taken from the port, where others reserve theirs.

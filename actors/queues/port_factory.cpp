@@ -43,9 +43,10 @@ T read_or_stop(const queue_port& port, result<T> read) {
   return std::move(*read);
 }
 
-// A led port begins with what earlier leads have committed.
+// A led port begins with what earlier leads have committed. It has no room for outboxes until that is counted.
 std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
-  return within_lead(port, [&port, used = sequence{port.last_sequence}] {
+  return within_lead(port, [&port, used = sequence{port.last_sequence}, claim = port.claim_all_room()] {
+    port.origin->node.faults.delay_count();
     const auto rules = port.rules();
     recovered_mailbox empty{.used = used};
     if (rules->stream) empty.segments = std::make_shared<stream_segments>(rules->stream->segment_size_max);

@@ -188,4 +188,16 @@ bool queue_port::is_full() const noexcept {
           (now->size_max && ready_size.load(std::memory_order_relaxed) >= *now->size_max));
 }
 
+std::shared_ptr<void> queue_port::claim_room(std::uint64_t count, std::uint64_t size) {
+  coming += count;
+  coming_size += size;
+  // The claim may lie in this port's inbox, so it must not keep the port alive.
+  return {this, [weak = weak_from_this(), count, size](void*) {
+            const auto port = weak.lock();
+            if (!port) return;
+            port->coming -= count;
+            port->coming_size -= size;
+          }};
+}
+
 }  // namespace posthorn

@@ -198,6 +198,11 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   [[nodiscard]] std::shared_ptr<quota_account> account() const;
   // It refuses messages just now.
   [[nodiscard]] bool is_full() const noexcept;
+  // Messages that are on their way count as `coming` for as long as the result lives. It travels with them, so it ends when
+  // `ready` counts them, or when they are dropped. Any thread.
+  [[nodiscard]] std::shared_ptr<void> claim_room(std::uint64_t count, std::uint64_t size);
+  // The same for messages in the store that its actor has yet to count.
+  [[nodiscard]] std::shared_ptr<void> claim_all_room() { return claim_room(1ULL << 48U, 1ULL << 60U); }
 
   // The messages that went through it, counted. Made with the first one, for many queues never have any. By its actor.
   [[nodiscard]] queue_figures& figures() {
@@ -211,6 +216,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::uint64_t> ready{0}, held{0}, consumers{0};
   std::atomic<std::uint64_t> delayed{0}, dead_waiting{0};  // messages that stand aside: see mailbox.hpp
   std::atomic<std::uint64_t> ready_size{0};                // bytes of bodies
+  std::atomic<std::uint64_t> coming{0},
+      coming_size{0};  // read these first, so that none is missed in between
   // When the message came whose turn is next, in milliseconds since 1970; 0: there is none. Of one from before the node's start,
   // that start.
   std::atomic<std::int64_t> head_since{0};

@@ -123,8 +123,9 @@ void unread_queues::end(const queue_ref& queue, queue_port::content_state how) {
   if (const auto port = queue->port.lock(); port && !queue->is_deleted) {
     // An empty queue goes on sleeping until its first message, as after a start that has read it.
     const bool has_work = found_count != 0 || port->rules()->expires;
+    arrived first{{}, {}, found_count != 0 ? port->claim_all_room() : nullptr};
     port->content = how;
-    if (has_work || port->is_wanted) port->post(arrived{});
+    if (has_work || port->is_wanted) port->post(std::move(first));
   }
   {
     const std::lock_guard guard{mutex_};

@@ -30,11 +30,15 @@ void end_errand(courier::errand& one, std::optional<receipt> answer) {
   if (const auto outbox = one.outbox.lock()) outbox->post(arrived{});
 }
 
-// How many of the letters fit into a queue that refuses what is too much.
+// How many of the letters fit into a queue that refuses what is too much. A receipt may be faster than the queue's actor, so
+// earlier parcels count that it has not seen yet.
 std::size_t room_in(queue_port& queue, const std::vector<parcel::letter>& letters) {
   const auto rules = queue.rules();
   if (rules->on_overflow == mailbox_rules::overflow::drop_head) return letters.size();
-  std::uint64_t length = queue.ready, size = queue.ready_size;
+  if (queue.content != queue_port::content_state::known) return 0;
+  std::uint64_t length = queue.coming, size = queue.coming_size;
+  length += queue.ready;
+  size += queue.ready_size;
   std::size_t count = 0;
   for (; count < letters.size(); ++count) {
     if ((rules->length_max && length >= *rules->length_max) || (rules->size_max && size >= *rules->size_max))
@@ -162,8 +166,10 @@ std::size_t courier::take_for_queue(const parcel& come, const journal& in, outgo
   if (!queue) return 0;
   const auto room = room_in(*queue, come.letters);
   const auto now = way_.node.now();
-  std::size_t count = 0;
-  while (count < room && into.add(in, *queue, come.letters[count].message, now)) ++count;
+  std::size_t count = 0, size = 0;
+  for (; count < room && into.add(in, *queue, come.letters[count].message, now); ++count)
+    size += come.letters[count].message->body().size();
+  if (count != 0) into.parcels.back().messages.claim = queue->claim_room(count, size);
   return count;
 }
 

@@ -1,10 +1,11 @@
 """Dead letters and delayed messages reach a queue of another node once and in order, whichever node dies."""
 import time
 
-from behaviours_stage import confirming, get_soon, open_channel, wait_for
+from behaviours_stage import confirming, get_soon, open_channel, publish, wait_for
 from cluster_harness import cluster
 from flow import declare
-from harness import equal, poll, require
+from harness import equal, poll, require, skip
+from replicas import QUORUM, lead_from
 
 WAITS_MS = 20
 
@@ -147,6 +148,25 @@ def test_dead_letters_wait_for_a_full_queue_and_hold_up_no_other(t):
 
 def test_delayed_messages_wait_for_a_full_queue_and_hold_up_no_other(t):
     receiver_is_full(t, is_delayed=True)
+
+
+def test_a_queue_that_is_slow_to_count_gets_no_more_than_its_limit(t):
+    """The outbox asks again before the queue has seen its last parcel, and before a new leader has counted the store."""
+    if not t.suite.options.faulty_node:
+        raise skip("no --faulty-node given")
+    one, two, three = group = cluster(t, environment={"POSTHORN_FAULT": "slow_counts"}, start=False)
+    for each in group:
+        each.binary = t.suite.options.faulty_node
+    group.start()
+    declare("full", two, one, **QUORUM, **{"x-max-length": 2, "x-overflow": "reject-publish"})
+    declare("dying", one, **{"x-message-ttl": WAITS_MS, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "full"})
+    channel = open_channel(t, one)
+    publish(channel, "dying", *(b"%d" % number for number in range(10)), delivery_mode=2)
+    for leader in (two, three, two):
+        lead_from(group, "full", leader)
+        poll("the queue has counted", lambda: channel.count("full")[0] >= 2)
+        poll("the others wait", lambda: sum(each["outbox"] for each in one.api("GET", "cluster")["nodes"]) == 8)
+        equal(channel.count("full")[0], 2, f"messages in the queue when {leader} leads")
 
 
 def test_what_waits_for_a_queue_goes_with_it(t):

@@ -5,6 +5,7 @@
 //   POSTHORN_FAULT=skip_fsync              what is written is never forced to disk
 //   POSTHORN_FAULT=slow_commits            what is to be written waits for two seconds before each commit
 //   POSTHORN_FAULT=slow_start              a tenth of a second passes at each step of reading the store
+//   POSTHORN_FAULT=slow_counts             a queue counts dead letters, and what an earlier lead has left, 0.4 s late
 //   POSTHORN_FAULT=no_claims               a new leader does not learn which messages clients hold
 //   POSTHORN_FAULT=no_permit               deliveries go out however long they have lain in a socket
 #include "node/daemon.hpp"
@@ -28,12 +29,14 @@ int main(int argc, char** argv) {
     faults.commit_delay = std::chrono::seconds{2};
   } else if (fault == "slow_start") {
     faults.slow_start = true;
+  } else if (fault == "slow_counts") {
+    faults.count_delay = std::chrono::milliseconds{400};
   } else if (fault == "no_claims" || fault == "no_permit") {
     faults.in_cluster = fault;
   } else if (!fault.empty()) {
     std::cerr << "faulty_node: POSTHORN_FAULT=" << fault
-              << " is no fault: confirm_before_commit, skip_fsync, slow_commits, slow_start, no_claims, "
-                 "no_permit\n";
+              << " is no fault: confirm_before_commit, skip_fsync, slow_commits, slow_start, slow_counts, "
+                 "no_claims, no_permit\n";
     return 64;
   }
   return posthorn::run_daemon(argc, argv, faults);
