@@ -1,13 +1,14 @@
 #include "access/recovery_record.hpp"
 
 #include "access/json_text.hpp"
+#include "mailbox/readable_text.hpp"
 
 namespace posthorn {
 
 std::string keeping_name(const std::string& queue, unsigned number) {
   constexpr std::size_t name_size_max = 255;
   const auto ending = number == 1 ? std::string{".recovered"} : ".recovered." + std::to_string(number);
-  return queue.substr(0, name_size_max - ending.size()) + ending;
+  return std::string{cut_between_characters(queue, name_size_max - ending.size())} + ending;
 }
 
 // The name of a queue may hold any octets, which a text of JSON cannot.

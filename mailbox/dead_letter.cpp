@@ -3,6 +3,7 @@
 #include "mailbox/delivered_properties.hpp"
 #include "mailbox/field_table.hpp"
 #include "mailbox/properties.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -125,7 +126,8 @@ result<envelope_ptr> make_dead_letter(const envelope& message, const death& even
   describe("x-last-death");
   headers.erase("x-last-death-text");
   if (!event.text.empty())
-    headers.add("x-last-death-text", field_value::of_string(event.text.substr(0, death_text_max)));
+    headers.add("x-last-death-text",
+                field_value::of_string(cut_between_characters(event.text, death_text_max)));
 
   std::string properties;
   if (auto written = rewrite_properties(message.properties(),

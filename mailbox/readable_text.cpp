@@ -72,6 +72,14 @@ bool is_utf8(std::string_view text) noexcept {
   return true;
 }
 
+std::string_view cut_between_characters(std::string_view text, std::size_t size_max) noexcept {
+  if (text.size() <= size_max) return text;
+  for (std::size_t back = 1; back <= std::min<std::size_t>(3, size_max); ++back) {
+    if (character_size(text.substr(size_max - back)) > back) return text.substr(0, size_max - back);
+  }
+  return text.substr(0, size_max);
+}
+
 std::string position_in(std::string_view text, std::size_t at) {
   const auto before = text.substr(0, at);
   const auto line = 1 + std::count(before.begin(), before.end(), '\n');

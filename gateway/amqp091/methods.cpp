@@ -1,5 +1,7 @@
 #include "gateway/amqp091/methods.hpp"
 
+#include "mailbox/readable_text.hpp"
+
 #include <cstring>
 #include <stdexcept>
 
@@ -37,14 +39,7 @@ std::string reply_text(reply_code code, std::string_view explanation) {
   constexpr std::size_t size_max = 255;
   constexpr std::string_view cut = "...";
   if (text.size() <= size_max) return text;
-  auto size = size_max - cut.size();  // as RabbitMQ [amqp 5]
-  // An octet 10xxxxxx goes on with a character. More than three of them are no UTF-8, and cut anywhere.
-  const auto continues = [&text](std::size_t at) {
-    return (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U;
-  };
-  for (int back = 0; back < 3 && continues(size); ++back) --size;
-  if (continues(size)) size = size_max - cut.size();
-  text.resize(size);
+  text.resize(cut_between_characters(text, size_max - cut.size()).size());  // as RabbitMQ [amqp 5]
   text += cut;
   return text;
 }

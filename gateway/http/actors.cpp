@@ -15,6 +15,7 @@
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/query.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -41,29 +42,11 @@ constexpr std::size_t actors_max = 100'000;
 
 // A reason may be any text that was thrown; JSON is UTF-8. What is none becomes U+FFFD.
 std::string as_utf8(std::string_view text) {
-  const auto octet = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
   std::string out;
-  for (std::size_t i = 0; i < text.size();) {
-    const auto lead = octet(i);
-    const std::size_t size = lead < 0x80   ? 1
-                             : lead < 0xC2 ? 0
-                             : lead < 0xE0 ? 2
-                             : lead < 0xF0 ? 3
-                             : lead < 0xF5 ? 4
-                                           : 0;
-    bool is_sound = size != 0 && i + size <= text.size();
-    for (std::size_t k = 1; is_sound && k < size; ++k) is_sound = (octet(i + k) & 0xC0U) == 0x80U;
-    if (is_sound && size == 3)
-      is_sound = !(lead == 0xE0 && octet(i + 1) < 0xA0) && !(lead == 0xED && octet(i + 1) > 0x9F);
-    if (is_sound && size == 4)
-      is_sound = !(lead == 0xF0 && octet(i + 1) < 0x90) && !(lead == 0xF4 && octet(i + 1) > 0x8F);
-    if (is_sound) {
-      out += text.substr(i, size);
-      i += size;
-    } else {
-      out += "\xEF\xBF\xBD";
-      ++i;
-    }
+  while (!text.empty()) {
+    const auto size = character_size(text);
+    out += size != 0 ? text.substr(0, size) : "\xEF\xBF\xBD";
+    text.remove_prefix(std::max<std::size_t>(size, 1));
   }
   return out;
 }

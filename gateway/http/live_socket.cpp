@@ -1,5 +1,7 @@
 #include "gateway/http/live_socket.hpp"
 
+#include "mailbox/readable_text.hpp"
+
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/post.hpp>
@@ -173,7 +175,8 @@ public:
   void close(unsigned code, const std::string& reason) override {
     if (goodbye_) return;
     // A frame that closes has room for 123 octets.
-    goodbye_ = websocket::close_reason{static_cast<websocket::close_code>(code), reason.substr(0, 120)};
+    goodbye_ = websocket::close_reason{static_cast<websocket::close_code>(code),
+                                       std::string{cut_between_characters(reason, 120)}};
     write();
   }
   void cut() override { stream_.next_layer().close(); }

@@ -440,6 +440,7 @@ TEST_CASE("the record of a recovery keeps a name of any octets", "[schema]") {
   group.recoveries[{9}].name = std::string{"\xff\0q", 3};
   CHECK(group_record::of_text(group.text()).value().recoveries.at({9}).name == group.recoveries.at({9}).name);
   CHECK(keeping_name(std::string(255, 'q'), 2) == std::string(243, 'q') + ".recovered.2");
+  CHECK(keeping_name(std::string(244, 'q') + "\xC3\xA9", 1) == std::string(244, 'q') + ".recovered");
 }
 
 TEST_CASE("the kinds of one node share a group that holds no queues", "[schema]") {

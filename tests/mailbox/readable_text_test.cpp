@@ -24,6 +24,14 @@ TEST_CASE("what is UTF-8 stays, and what is not is shown octet by octet", "[read
   }
 }
 
+TEST_CASE("a text is cut between characters", "[readable]") {
+  const std::string_view text = "a\xC3\xA9\xF0\x9F\x93\xAF";
+  const std::size_t sizes[] = {0, 1, 1, 3, 3, 3, 3, 7, 7};
+  for (std::size_t most = 0; most < std::size(sizes); ++most)
+    CHECK(cut_between_characters(text, most) == text.substr(0, sizes[most]));
+  CHECK(cut_between_characters("\x80\x80\x80\x80\x80", 4).size() == 4);
+}
+
 TEST_CASE("two names that differ stay different", "[readable]") {
   CHECK(utf8_text("q\xfe") != utf8_text("q\xff"));
 }
