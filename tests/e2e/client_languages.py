@@ -12,7 +12,6 @@ import functools
 import os
 import re
 import shutil
-import signal
 import subprocess
 
 from harness import equal, free_port, poll, require, skip
@@ -237,8 +236,8 @@ def test_all_find_their_way_back(t):
     lose(programs, lambda: equal(api(node).ask("DELETE", "/api/connections/vhost/%2F")[0], 204))
     hundred(1)
     # Now only missing heartbeats tell. Python's client takes five seconds more than was agreed, so nobody waits for it.
-    lose(programs.keys() - {"python"}, lambda: node.process.send_signal(signal.SIGSTOP))
-    node.process.send_signal(signal.SIGCONT)
+    lose(programs.keys() - {"python"}, node.freeze)
+    node.thaw()
     hundred(2)
     lose(programs, node.terminate)
     node.start()

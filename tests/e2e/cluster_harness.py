@@ -16,7 +16,6 @@ import json
 import os
 import secrets
 import shutil
-import signal
 import subprocess
 import time
 
@@ -66,13 +65,6 @@ class member(harness.node):
         """Kills the node if it runs, starts it, and waits until it is ready."""
         self.stop()
         self.start()
-
-    def freeze(self):
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-
-    def thaw(self):
-        self.process.send_signal(signal.SIGCONT)
 
     def wipe(self):
         """Kills the node if it runs, and takes its data directory away."""

@@ -1,7 +1,6 @@
 """The light client of <posthorn/light_client.hpp>, by the programs tests/light_driver and examples/failover/steady."""
 import os
 import queue
-import signal
 import subprocess
 import threading
 import time
@@ -173,10 +172,10 @@ def test_one_wrong_message_fails_alone_and_all_waiting_is_bounded(t):
     client.do("queue jobs classic")
     client.fails("queue jobs quorum", "refused", "inequivalent arg")
     client.fails("queue " + "x" * 256 + " classic", "refused", "255 octets")
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     client.do("publish - jobs 1", "publish nowhere k 2", "publish - jobs 900000", "publish - jobs 200000", "publish - jobs 5",
               "publish - nobody 6", "publish - jobs 7")
-    node.process.send_signal(signal.SIGCONT)
+    node.thaw()
     client.do("next")
     client.fails("next", "refused", "no exchange 'nowhere'")
     client.do("next")

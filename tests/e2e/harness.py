@@ -119,6 +119,15 @@ class node:
     def check(self):
         """The runner calls this after a test that has passed. A node alone has nothing to add."""
 
+    def freeze(self):
+        """Returns when all its threads stand still: the signal alone lets them run on for a moment."""
+        self.process.send_signal(signal.SIGSTOP)
+        if self.process.returncode is None:
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+    def thaw(self):
+        self.process.send_signal(signal.SIGCONT)
+
     def send_kill(self):
         os.kill(self.process.pid, signal.SIGKILL)
 

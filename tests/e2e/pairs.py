@@ -2,7 +2,6 @@
 import http.client
 import json
 import os
-import signal
 import subprocess
 import tempfile
 import time
@@ -87,7 +86,7 @@ class pair(harness.node):
 
     def send_kill(self):
         # The home stands still first, so that neither node acts on the other's end.
-        self.home.process.send_signal(signal.SIGSTOP)
+        self.home.freeze()
         self.front.process.kill()
         self.home.process.kill()
 

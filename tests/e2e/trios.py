@@ -1,6 +1,5 @@
 """With --replicated, the node of a test is the first of three: its quorum queues and streams have three replicas."""
 import os
-import signal
 import tempfile
 import time
 
@@ -51,9 +50,10 @@ class trio(harness.node):
 
     def send_kill(self):
         # All stand still first, so that no node acts on another's end.
-        for number in (signal.SIGSTOP, signal.SIGKILL):
-            for each in self.all:
-                each.process.send_signal(number)
+        for each in self.all:
+            each.freeze()
+        for each in self.all:
+            each.process.kill()
 
     def kill(self):
         self.send_kill()
