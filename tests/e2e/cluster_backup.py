@@ -89,8 +89,8 @@ class shop:
                 self.confirmed += 1
 
     def go_on(self, count):
-        goal = self.confirmed + count
-        poll("publishes are confirmed", lambda: self.confirmed >= goal or self.load.done(), WITHIN)
+        for goal in range(self.confirmed + 1, self.confirmed + count + 1):
+            poll("a publish is confirmed", lambda goal=goal: self.confirmed >= goal or self.load.done(), WITHIN)
         return self.confirmed
 
     def stop(self):

@@ -132,7 +132,7 @@ def digest_at(group, node, queue, count):
         channel = connection.channel()
         equal(channel.count(queue), (count, 0), f"{queue} at {node}")
         channel.consume(queue)
-        digest = hashlib.sha256(b"".join(each.body for each in channel.deliveries(count))).hexdigest()
+        digest = hashlib.sha256(b"".join(each.body for each in channel.deliveries(count, WITHIN))).hexdigest()
     poll("all are back", lambda: node.api("GET", f"queues/%2F/{queue}")["messages_ready"] == count, WITHIN)
     return digest
 
