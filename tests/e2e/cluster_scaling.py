@@ -131,6 +131,7 @@ def digest_at(group, node, queue, count):
     with node.connect() as connection:
         channel = connection.channel()
         equal(channel.count(queue), (count, 0), f"{queue} at {node}")
+        channel.call("basic.qos", prefetch_count=count)
         channel.consume(queue)
         digest = hashlib.sha256(b"".join(each.body for each in channel.deliveries(count, WITHIN))).hexdigest()
     poll("all are back", lambda: node.api("GET", f"queues/%2F/{queue}")["messages_ready"] == count, WITHIN)
