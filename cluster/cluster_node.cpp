@@ -107,7 +107,9 @@ public:
     adoptions_->detach();
     schema_->detach();
   }
-  void let_go() override { leads_->let_go(); }
+  void let_go() override {
+    if (leads_) leads_->let_go();  // a start that fails early has made none
+  }
 
   void vacate(std::function<void(const result<void>&)> done) override {
     schema_->let_groups_move([this, done = std::move(done)](const result<void>& how) {
@@ -281,9 +283,10 @@ private:
   const std::function<void()> on_removed_;
   const std::shared_ptr<surroundings> around_;
   logger log_;
-  bool was_member_ = false, is_running_ = false,
-       serves_ = false;                           // belong to the thread that starts and stops the broker
-  bool has_waited_ = false, is_removed_ = false;  // belong to the cluster's thread
+  // These belong to the thread that starts and stops the broker.
+  bool was_member_ = false, is_running_ = false, serves_ = false;
+  // These belong to the cluster's thread.
+  bool has_waited_ = false, is_removed_ = false;
   std::promise<result<void>> is_member_;
   std::function<void()> on_ready_;
 

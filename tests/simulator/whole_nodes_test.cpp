@@ -50,6 +50,19 @@ TEST_CASE("whole nodes keep their promises in every history", "[storm]") {
   }
 }
 
+TEST_CASE("a wiped node whose disk is full does not start, and joins when it has room", "[start]") {
+  trial run{1, 3};
+  const auto outcome = run.outcome_of([&](trial&) {
+    run.begin();
+    run.all.wipe(2);
+    run.all.machines[2].drive->log->is_full = true;
+    run.all.start(2);
+    CHECK(run.all.machines[2].running == nullptr);
+    run.finish();
+  });
+  CHECK(outcome == std::string{});
+}
+
 TEST_CASE("a seed stands for one history of whole nodes", "[repeatable]") {
   const auto first = number_in("SIMULATOR_SEED", draw_id() >> 16U);
   std::uint64_t before = 0;
