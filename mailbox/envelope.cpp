@@ -6,8 +6,12 @@
 #include <capnp/serialize.h>
 #include <kj/exception.h>
 
+#include <algorithm>
+#include <array>
+#include <bit>
 #include <cstring>
 #include <new>
+#include <utility>
 
 namespace posthorn {
 
@@ -19,37 +23,38 @@ constexpr std::size_t rounded_up(std::size_t bytes) noexcept {
   return (bytes + word_size - 1) / word_size * word_size;
 }
 
-// Gives Cap'n Proto one segment of exactly the size that the envelope needs. Its own builders would allocate a
-// segment, zero it, and copy it out: three passes over the body (0.35 µs for 1 KiB) that this one does not make.
-class one_segment final : public capnp::MessageBuilder {
-public:
-  one_segment(std::byte* space, std::size_t size) noexcept
-      : space_{reinterpret_cast<capnp::word*>(space), size / word_size} {}
-
-  kj::ArrayPtr<capnp::word> allocateSegment(unsigned minimum) override {
-    expects(!given_ && minimum <= space_.size(), "an envelope fits the segment that was sized for it");
-    given_ = true;
-    return space_;
-  }
-
-private:
-  kj::ArrayPtr<capnp::word> space_;
-  bool given_ = false;
-};
-
-kj::ArrayPtr<const kj::byte> as_data(std::span<const std::byte> bytes) noexcept {
-  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
-}
-
 std::span<const std::byte> as_bytes(std::string_view text) noexcept {
   return {reinterpret_cast<const std::byte*>(text.data()), text.size()};
 }
 
-// Segment table, root pointer, one word of data and four pointers stand before the first field's bytes.
-constexpr std::size_t fixed_size = (1 + 1 + 1 + 4) * word_size;
-// Behind the segment table, `envelope_builder` writes this root pointer. The number of a fan-out ends the word of data.
+// This root pointer says: one word of data and four pointers follow at once.
 constexpr std::uint64_t own_root = std::uint64_t{4} << 48U | std::uint64_t{1} << 32U;
-constexpr std::size_t fan_out_offset = 2 * word_size + 4;
+
+// Every envelope begins with these seven words of Cap'n Proto's encoding, and the bytes of its fields follow in their order.
+// The library reads them but does not write them: its builder took 6 % of a busy node's time. A test holds both to the same bytes.
+struct head {
+  std::uint32_t more_segments = 0, segment_words = 0;
+  std::uint64_t root = own_root;
+  std::uint16_t flags = 0, failures = 0;
+  std::uint32_t fan_out = 0;
+  std::array<std::uint64_t, 4> fields{};  // exchange, routing key, properties, body; 0 if empty
+};
+static_assert(std::endian::native == std::endian::little, "the encoding's numbers are little-endian");
+constexpr std::size_t fixed_size = sizeof(head);
+static_assert(fixed_size == 7 * word_size);
+
+// The bit of a Bool is its place among the Bools of envelope.capnp.
+std::uint16_t flags_of(bool persistent, const envelope_marks& marks) noexcept {
+  return static_cast<std::uint16_t>((persistent ? 1U : 0U) | (marks.dead_lettered ? 2U : 0U) |
+                                    (marks.by_key_alone ? 8U : 0U));
+}
+
+// The pointer of a field to `size` bytes, which stand `offset` bytes behind the beginning of the head.
+std::uint64_t pointer_to_bytes(std::size_t field, std::size_t offset, std::size_t size) noexcept {
+  constexpr std::uint64_t is_list = 1, of_bytes = 2;
+  const auto words_between = (offset - offsetof(head, fields)) / word_size - field - 1;
+  return (size << 3U | of_bytes) << 32U | words_between << 2U | is_list;
+}
 
 bool has_own_layout(std::span<const std::byte> bytes) noexcept {
   constexpr std::uint32_t one_segment = 0;
@@ -128,39 +133,32 @@ envelope_builder::envelope_builder(std::string_view exchange, std::string_view r
   made_.reset(envelope::allocate(size));
   auto& made = *made_;
   auto* words = made.words();
-  // Cap'n Proto asks for zeroes. The body is about to be overwritten, so only its padding needs them.
-  std::memset(words, 0, body_offset);
+  // Padding is zero. The body is about to be overwritten, so only its last word is cleared.
+  std::memset(words + fixed_size, 0, body_offset - fixed_size);
   if (body_size % word_size != 0) std::memset(words + size - word_size, 0, word_size);
 
-  one_segment message{words + word_size, size - word_size};
-  auto fields = message.initRoot<wire::Envelope>();
-  fields.setPersistent(persistent);
-  fields.setDeadLettered(marks.dead_lettered);
-  fields.setByKeyAlone(marks.by_key_alone);
-  fields.setFailures(marks.failures);
-  const auto part_of = [&](capnp::Data::Builder data) -> envelope::part {
-    if (data.size() == 0) return {};
-    const auto offset = reinterpret_cast<std::byte*>(data.begin()) - words;
-    return {static_cast<std::uint32_t>(offset), static_cast<std::uint32_t>(data.size())};
+  head first{.segment_words = static_cast<std::uint32_t>(size / word_size - 1),
+             .flags = flags_of(persistent, marks),
+             .failures = marks.failures};
+  std::size_t offset = fixed_size;
+  const auto reserve = [&](std::size_t field, std::size_t field_size) -> envelope::part {
+    if (field_size == 0) return {};
+    first.fields[field] = pointer_to_bytes(field, offset, field_size);
+    const auto begin = std::exchange(offset, offset + rounded_up(field_size));
+    return {static_cast<std::uint32_t>(begin), static_cast<std::uint32_t>(field_size)};
   };
-  if (!exchange.empty()) {
-    fields.setExchange(as_data(as_bytes(exchange)));
-    made.exchange_ = part_of(fields.getExchange());
-  }
-  if (!routing_key.empty()) {
-    fields.setRoutingKey(as_data(as_bytes(routing_key)));
-    made.routing_key_ = part_of(fields.getRoutingKey());
-  }
-  if (!properties.empty()) {
-    fields.setProperties(as_data(properties));
-    made.properties_ = part_of(fields.getProperties());
-  }
-  if (body_size != 0) made.body_ = part_of(fields.initBody(static_cast<unsigned>(body_size)));
+  const auto write = [&](std::size_t field, std::span<const std::byte> bytes) {
+    const auto part = reserve(field, bytes.size());
+    std::copy(bytes.begin(), bytes.end(), words + part.offset);
+    return part;
+  };
+  made.exchange_ = write(0, as_bytes(exchange));
+  made.routing_key_ = write(1, as_bytes(routing_key));
+  made.properties_ = write(2, properties);
+  made.body_ = reserve(3, body_size);
   made.persistent_ = persistent;
   made.marks_ = marks;
-  // The segment table of the flat format: one segment, and its size in words.
-  const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(size / word_size - 1)};
-  std::memcpy(words, table, sizeof table);
+  std::memcpy(words, &first, sizeof first);
   next_ = words + made.body_.offset;
 }
 
@@ -195,7 +193,7 @@ envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number) {
   }
   auto& own = const_cast<envelope&>(*message);
   if (number == 0) number = 1;
-  std::memcpy(own.words() + fan_out_offset, &number, sizeof number);
+  std::memcpy(own.words() + offsetof(head, fan_out), &number, sizeof number);
   own.is_fanned_out_ = true;
   return message;
 }

@@ -1,7 +1,10 @@
 #include "mailbox/envelope.hpp"
 
+#include "mailbox/envelope.capnp.h"
 #include "tests/mailbox/printed_result.hpp"
 
+#include <capnp/message.h>
+#include <capnp/serialize.h>
 #include <catch2/catch_test_macros.hpp>
 
 #include <cstring>
@@ -48,7 +51,50 @@ void in_bounds(const envelope& e) {
   }
 }
 
+// The same fields, as the library's own builder writes them.
+std::string built_by_the_library(const envelope& e, std::uint32_t fan_out) {
+  const auto data = [](std::span<const std::byte> bytes) {
+    return capnp::Data::Reader{reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
+  };
+  capnp::MallocMessageBuilder message{static_cast<unsigned>(e.bytes().size())};
+  auto fields = message.initRoot<wire::Envelope>();
+  if (!e.exchange().empty()) fields.setExchange(data(bytes_of(e.exchange())));
+  if (!e.routing_key().empty()) fields.setRoutingKey(data(bytes_of(e.routing_key())));
+  if (!e.properties().empty()) fields.setProperties(data(e.properties()));
+  if (!e.body().empty()) fields.setBody(data(e.body()));
+  fields.setPersistent(e.persistent());
+  fields.setDeadLettered(e.dead_lettered());
+  fields.setByKeyAlone(e.by_key_alone());
+  fields.setFailures(e.failures());
+  fields.setFanOut(fan_out);
+  const auto flat = capnp::messageToFlatArray(message);
+  return {flat.asChars().begin(), flat.asChars().size()};
+}
+
 }  // namespace
+
+TEST_CASE("an envelope has the very bytes that Cap'n Proto's builder writes", "[envelope]") {
+  const std::string exchange(255, 'e'), key(255, 'k'), properties(255, 'p'), body(70'000, 'b');
+  const auto sizes = {0U, 1U, 8U, 9U, 255U};
+  std::uint32_t n = 0;
+  for (const auto exchange_size : sizes) {
+    for (const auto key_size : sizes) {
+      for (const auto properties_size : sizes) {
+        for (const auto body_size : {0U, 1U, 7U, 8U, 70'000U}) {
+          INFO(exchange_size << ' ' << key_size << ' ' << properties_size << ' ' << body_size);
+          ++n;  // its bits choose the marks
+          const auto made = make_envelope(
+              exchange.substr(0, exchange_size), key.substr(0, key_size),
+              bytes_of(properties).first(properties_size), (n & 1U) != 0, bytes_of(body).first(body_size),
+              {(n & 2U) != 0, (n & 4U) != 0, static_cast<std::uint16_t>(n * 101)});
+          const auto fanned = fanned_out(made, n << 20U | n);
+          REQUIRE((text_of(made->bytes()) == built_by_the_library(*made, 0)));
+          REQUIRE((text_of(fanned->bytes()) == built_by_the_library(*made, n << 20U | n)));
+        }
+      }
+    }
+  }
+}
 
 TEST_CASE("an envelope has what it was built from, in pieces or at once", "[envelope]") {
   for (const std::size_t size : {0U, 1U, 7U, 8U, 9U, 1000U}) {
