@@ -4,11 +4,11 @@ lease_capnp = custom_target('lease.capnp', input: 'lease.capnp', output: ['lease
 lease_schema = static_library('lease_schema', lease_capnp, include_directories: root_inc, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
 actors = static_library('actors',
-  'access_registry.cpp', 'broker.cpp', 'broker_events.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'event_exchange.cpp', 'node_numbers.cpp', 'test_node.cpp', 'durable/actor_kind.cpp',
+  'access_registry.cpp', 'broker.cpp', 'broker_access.cpp', 'broker_events.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'event_exchange.cpp', 'node_numbers.cpp', 'test_node.cpp', 'durable/actor_kind.cpp',
   'durable/actor_mailbox.cpp', 'durable/actor_registry.cpp', 'durable/client.cpp', 'durable/durable_actor.cpp', 'durable/equal_values.cpp',
   'durable/history.cpp', 'durable/kind_figures.cpp', 'durable/message_tree.cpp', 'durable/queue_consumer.cpp', 'durable/reminders.cpp', 'durable/router.cpp', 'durable/trace_context.cpp',
   'durable/turn.cpp', 'durable/turn_runner.cpp', 'durable/volatile_timers.cpp', 'journal/batch_writer.cpp',
-  'journal/batch_work.cpp', 'journal/committer.cpp', 'journal/event_digest.cpp', 'journal/outgoing.cpp', 'queues/alternate_exchanges.cpp',
+  'journal/batch_work.cpp', 'journal/committer.cpp', 'journal/disk_watch.cpp', 'journal/event_digest.cpp', 'journal/outgoing.cpp', 'queues/alternate_exchanges.cpp',
   'queues/bin.cpp', 'queues/channel_limit.cpp', 'queues/dead_letter_sender.cpp', 'queues/exchange_histories.cpp',
   'former_member.cpp', 'stranded_letters.cpp', 'queues/succession.cpp', 'queues/led_records.cpp', 'queues/led_requests.cpp',
   'queues/mailbox_actor.cpp', 'queues/mailbox_repairs.cpp', 'queues/noted_deliveries.cpp', 'queues/port_factory.cpp', 'queues/queue.cpp',

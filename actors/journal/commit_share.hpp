@@ -3,8 +3,7 @@
 //
 // Small batches go with the next commit, whoever stands before them, up to a bound. Of the large ones, the oldest goes with
 // every commit, so that it waits for no more than its turn among the large ones, and others with it while they fit. What is
-// larger than a commit goes in parts, if it can. Measured beside a publisher at full speed, before there was a bound: a
-// confirm took up to 300 ms; docs/performance.md has what it takes now.
+// larger than a commit goes in parts, if it can. Without the bound, a confirm beside a publisher at full speed takes up to 300 ms.
 //
 // Order   batches of one mailbox stay in order, and so do those that are `ordered` (what durable actors do, who may touch
 //         what another batch left). All others may overtake each other: none of them knows of another before it is written.

@@ -3,6 +3,7 @@
 #include "actors/access_registry.hpp"
 #include "actors/journal/batch_work.hpp"
 #include "actors/journal/commit_share.hpp"
+#include "actors/journal/disk_watch.hpp"
 #include "actors/journal/event_digest.hpp"
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/queue_port.hpp"
@@ -105,9 +106,8 @@ private:
 
     write_batch batch;
     std::size_t work;  // that is left to do for it
-    std::size_t parts =
-        0;  // of its messages that are written ahead of it, because it is too large for one commit
-    std::size_t parts_done = 0;
+    // The messages of a batch that is too large for one commit are written ahead of it, in so many parts.
+    std::size_t parts = 0, parts_done = 0;
   };
 
   void handle(write_batch& message) {
@@ -267,7 +267,7 @@ private:
     note_sharing(begin);
     node_.reached("commit.begun");
     const auto growth = growth_now();
-    watch_growth(growth);
+    disk_.on_growth(growth);
     const auto written = growth == 0 || node_.store.has_room_for(growth)
                              ? write(writes, topologies)
                              : result<void>{overloaded("the disk is nearly full: new messages have to wait")};
@@ -278,10 +278,10 @@ private:
       events_.clear();
       answer_written();
       forget_removed();
-      if (node_.removals_wait) note_kept(true);
+      if (node_.removals_wait) disk_.on_removals(true);
     } else if (written.error().code == errc::overloaded) {
       node_.counters.commit_failures->inc();
-      no_room_ = lacked_room_ = true;
+      no_room_ = true;
       put_off_events();
       commit_without_room(topologies, writes);
     } else {
@@ -420,19 +420,11 @@ private:
     return growth + growth_of_record * (topologies_.size() + access_records_.size() + events_.size() / 8);
   }
 
-  // Publishers hear of a low disk once a second; and sooner, when a good part of what is kept free has been written.
-  void watch_growth(std::uint64_t growth) {
-    grown_ += growth;
-    if (grown_ < node_.disk_free_min / 8 || node_.disk_low) return;
-    grown_ = 0;
-    if (is_short_of_room()) set_disk_low(true);
-  }
-
   // What frees room is written all the same: it has a reserve of its own. New messages go back to whoever sent them, and come
   // again; so does what takes more than it gives.
   void commit_without_room(std::span<const store::topology_write> topologies,
                            std::vector<mailbox_write> writes) {
-    set_disk_low(true);
+    disk_.on_no_room();
     if (!topologies.empty() || !access_records_.empty()) {
       const auto defined =
           node_.store.commit_definitions({.topologies = topologies, .access = access_records_});
@@ -461,7 +453,7 @@ private:
       is_kept = is_kept && (b.batch.erasures.empty() || (b.with && !b.with->writes.states.empty()));
       give_back(std::move(b));
     }
-    note_kept(is_kept);
+    disk_.on_removals(is_kept);
     // A batch that was begun in parts goes back as a whole.
     std::deque<waiting> left;
     for (auto& w : batches_) {
@@ -486,16 +478,6 @@ private:
   void stop_unless_room(const result<T>& written) {
     if (!written && written.error().code != errc::overloaded)
       node_.on_fatal("cannot write to the store: " + written.error().text);
-  }
-
-  // Acknowledgements that are not on disk would come back after a crash: whoever watches the node has to know.
-  void note_kept(bool is_kept) {
-    if (node_.removals_wait.exchange(!is_kept) != is_kept) return;
-    node_.log(
-        is_kept ? node_context::severity::info : node_context::severity::error,
-        is_kept ? "what was acknowledged is on disk again"
-                : "the disk is full, its reserve is used up, and what was acknowledged cannot be kept: it is "
-                  "tried again; free some space before the node is stopped");
   }
 
   void erase_pending_later() {
@@ -534,44 +516,19 @@ private:
     stop_unless_room(node_.store.empty_log());
     (void)node_.store.has_room_for(0);  // the reserve is taken again
     erase_pending_later();
-    set_disk_low(is_short_of_room() || std::exchange(lacked_room_, false));
+    disk_.look_at_room();
     if (!node_.disk_low && !put_off_.empty()) {
       events_.insert(events_.begin(), put_off_.begin(), put_off_.end());
       put_off_.clear();
       commit(true);
     }
-    watch_log();
+    disk_.look_at_log();
     if (node_.on_watch) node_.on_watch();
-  }
-
-  void watch_log() {
-    if (is_log_fault_told_) return;
-    const auto fault = node_.store.figures_of_log().fault;
-    if (fault.empty()) return;
-    is_log_fault_told_ = true;
-    node_.log(node_context::severity::warning,
-              "the store does without its log until the node is started again: " + fault +
-                  ". Nothing is lost, but small commits take longer");
-  }
-
-  // Room is short on the disk, or in the map, which may be set smaller. Pages that are free inside the file are room, too:
-  // the file itself never shrinks.
-  bool is_short_of_room() const {
-    const auto is_short = [this](const store_space& space) {
-      return space.room_on_disk() < node_.disk_free_min ||
-             space.room_in_map() < std::min(node_.disk_free_min, space.map_size / 20);
-    };
-    if (node_.store.replicas().writer().is_short_of_room()) return true;
-    return is_short(node_.store.space(false)) && is_short(node_.store.space(true));
-  }
-
-  void set_disk_low(bool low) {
-    if (node_.disk_low.exchange(low) == low) return;
-    node_.on_disk_low(low);
   }
 
   worker_actor::pointer self_ = nullptr;  // the actor of now
   node_context& node_;
+  disk_watch disk_{node_};
 
   std::deque<waiting> batches_;    // the oldest first
   std::vector<waiting> writing_;   // in the commit of now
@@ -595,9 +552,6 @@ private:
   bool large_waited_ = false;  // the last commit was without large batches, though there were some
   bool no_room_ = false;       // the last commit found none for what is left
   bool reminded_ = false;      // the commit of now had timers
-  bool is_log_fault_told_ = false;
-  bool lacked_room_ = false;  // a commit since the last look at the disk found no room
-  std::uint64_t grown_ = 0;   // octets that were written since then, or a little more
   std::size_t erased_at_once_ = erasure_slice;
 };
 
