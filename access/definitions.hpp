@@ -80,8 +80,8 @@ struct definitions {
   };
 
   std::vector<user_entry> users;
-  std::vector<virtual_host>
-      vhosts;  // those whose limits came as a parameter, too, though they stand nowhere else
+  // The list also has virtual hosts that stand nowhere else, if their limits came as a parameter.
+  std::vector<virtual_host> vhosts;
   std::vector<permissions_entry> permissions;
   std::vector<topic_permissions_entry> topic_permissions;
   std::vector<policy_entry> policies;

@@ -34,8 +34,8 @@ struct open_recovery {
 // A mailbox of a new group begins with the messages that its founder has of a former mailbox.
 struct filled_mailbox {
   mailbox_id id{};
-  bool is_successor =
-      false;  // it has the former one's name and bindings; otherwise it keeps what that successor lacked
+  // A successor has the former one's name and bindings. Any other keeps what that successor lacked.
+  bool is_successor = false;
 };
 
 }  // namespace posthorn

@@ -229,8 +229,8 @@ private:
   access_port* port_;  // its snapshot is the value
   access_proposer proposer_;
 
-  std::map<std::string, answer_function>
-      deletions_;  // virtual hosts that are being deleted, and who waits for that
+  // These virtual hosts are being deleted, and each has somebody who waits for that.
+  std::map<std::string, answer_function> deletions_;
   std::map<std::uint64_t, std::vector<asked>> answers_;       // by their step: they wait until it is applied
   std::map<std::uint64_t, std::function<void()>> following_;  // the cluster waits in the same way
   std::uint64_t last_step_ = 0;

@@ -48,13 +48,13 @@ struct broker_settings {
   std::chrono::milliseconds dead_letter_retry{5000};  // of dead letters that found no way [amqp 64]
   std::uint64_t memory_messages_max = std::uint64_t{128} << 20;  // bytes that messages may take of memory
   std::uint64_t memory_publishes_max = std::uint64_t{32} << 20;  // the same on their way in
-  std::uint64_t memory_high_watermark =
-      0;  // bytes of the process's own beyond which publishers wait; 0: never
+  // Publishers wait while the process has more bytes of its own than this; 0: never.
+  std::uint64_t memory_high_watermark = 0;
   // Threads that run the node's actors, and as many for those of the program; 0: as there are processors.
   unsigned threads = 0;
   password_cost passwords{};  // of those that are hashed from now on
-  password_hash::scheme password_scheme =
-      password_hash::scheme::argon2id;  // the same; SHA-256 is what RabbitMQ reads, too
+  // Passwords are hashed by this from now on. RabbitMQ reads SHA-256, too.
+  password_hash::scheme password_scheme = password_hash::scheme::argon2id;
   // Asked once, when the store is new; an error ends the start. None: guest.
   std::function<result<first_user>()> find_first_user{};
   fault_plan faults{};  // for tests: where the node fails on purpose

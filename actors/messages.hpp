@@ -269,8 +269,8 @@ struct reply {
 struct consumer_cancelled {
   consumer_id consumer{};
   bool took_too_long = false;
-  bool is_lost =
-      false;  // the queue's node is down: all that the consumer holds went back, and its answers count for nothing
+  // The queue's node is down: all that the consumer holds went back, and its answers count for nothing.
+  bool is_lost = false;
   bool may_return = false;  // the queue has a new port, at which its connection enters the consumer again
 };
 struct close_connection {
@@ -354,8 +354,8 @@ using vhost_message =
 // --- to a journal -----------------------------------------------------------------------------------------------
 
 struct write_batch {
-  std::shared_ptr<queue_port>
-      from;  // null: nobody is answered, and the journal itself tries again what finds no room
+  // Null: nobody is answered, and the journal itself tries again what finds no room.
+  std::shared_ptr<queue_port> from;
   mailbox_id mailbox{};
   journal_batch batch;
   std::shared_ptr<outgoing> with;        // written in the same transaction; null: nothing

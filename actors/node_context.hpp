@@ -41,8 +41,8 @@ struct fault_plan {
   bool confirm_before_commit = false;
   bool skip_fsync = false;
   std::chrono::milliseconds commit_delay{0};  // passes before each
-  std::chrono::milliseconds count_delay{
-      0};                    // passes before a queue counts what others or earlier leads stored
+  // So much time passes before a queue counts what others or earlier leads stored.
+  std::chrono::milliseconds count_delay{0};
   bool slow_start = false;   // a tenth of a second passes at each step of reading the store
   bool split_turn = false;   // state and acknowledgement in one transaction, what was sent in the next
   std::string crash_at{};    // one of `fault_points`: the process ends there

@@ -40,9 +40,9 @@ public:
 struct test_settings {
   std::uint64_t seed = 1;             // for the order in which actors run; another seed, another order
   std::filesystem::path directory{};  // empty: one of its own, which goes with the node
-  std::int64_t start_at =
-      1'893'456'000'000;    // milliseconds since 1970, where virtual time begins: the year 2030
-  bool keep_trace = false;  // every event, for `trace`
+  // Virtual time begins here, in milliseconds since 1970: in the year 2030.
+  std::int64_t start_at = 1'893'456'000'000;
+  bool keep_trace = false;                                                // every event, for `trace`
   std::function<void(node_context::severity, const std::string&)> log{};  // none: nothing is told
   fault_plan defects{};  // for tests of the tests: see actors/node_context.hpp
 };

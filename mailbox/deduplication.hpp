@@ -77,8 +77,8 @@ struct deduplication_rules {
   static constexpr std::uint64_t size_most = UINT32_MAX - 1;
 
   std::uint64_t size_max = size_default;  // messages
-  std::optional<std::int64_t>
-      ttl{};  // milliseconds; without it, they are remembered until there are too many
+  // They are remembered for so many milliseconds; without it, until there are too many.
+  std::optional<std::int64_t> ttl{};
   bool on_disk = false;
 
   friend bool operator==(const deduplication_rules&, const deduplication_rules&) = default;

@@ -410,8 +410,8 @@ private:
   // A message that stands aside: until `due`, when it is ready again; or as a dead letter, until a queue takes it.
   struct parked_entry {
     entry e;  // without its body, as soon as the store has it
-    std::int64_t
-        due{};  // milliseconds since 1970; of a dead letter, for the next try; 0: its owner has it at hand
+    // It is due then, in milliseconds since 1970; a dead letter is tried again then. 0: its owner has it at hand.
+    std::int64_t due{};
     bool dead = false;
     death_reason why = death_reason::expired;
   };

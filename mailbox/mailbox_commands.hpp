@@ -22,8 +22,8 @@ struct consumer_spec {
   std::uint32_t prefetch = 0;  // how many it may hold; 0: no limit
   bool acknowledges = true;    // false: a delivery is gone as soon as it is handed out
   std::int64_t credit = 0;     // bytes that may be on their way to it; one message may exceed it
-  std::int64_t priority =
-      0;  // those of a higher one are served first, as long as they can take more [amqp 53]
+  // Consumers of a higher priority are served first, as long as they can take more [amqp 53].
+  std::int64_t priority = 0;
   std::uint32_t weight = 1;  // for the rules of dispatch that know weights
   // In a quorum queue, it may leave a delivery unanswered so long, whatever the queue says; 0: for ever [amqp 54].
   std::optional<std::chrono::milliseconds> timeout{};

@@ -67,9 +67,9 @@ struct mailbox_rules {
   // A quorum queue: 32 levels, what has no priority in level 4; what comes back stands before all others, in the order
   // in which it came back [amqp 50] [amqp 60].
   bool quorum = false;
-  std::optional<std::uint8_t>
-      priority_max{};          // of a classic queue: levels from 0 to this; without it, there are none
-  bool single_active = false;  // one consumer gets all [amqp 52]
+  // A classic queue has levels from 0 to this; without it, there are none.
+  std::optional<std::uint8_t> priority_max{};
+  bool single_active = false;                                   // one consumer gets all [amqp 52]
   balance_algorithm dispatch = balance_algorithm::round_robin;  // among its consumers; see `consumer_order`
   // The header whose value is the key of a hash. Without it, the routing key is.
   std::optional<std::string> hash_header{};

@@ -16,8 +16,8 @@
 namespace posthorn {
 
 struct imported_config {
-  std::string
-      toml;  // a configuration file of posthornd; holds the password of the first user, if there is one
+  // This is a configuration file of posthornd. It holds the password of the first user, if there is one.
+  std::string toml;
   struct left_out {
     std::size_t line;
     std::string key, why;  // a sentence without its end

@@ -476,8 +476,8 @@ private:
   bool is_watching_ = true;   // that thread's; what it is to do for the broker is done only as long
   std::uint64_t moved_ = 0;   // messages, when idle_ last fired
   bool is_stopping_ = false;  // that thread's
-  std::optional<damage_guard>
-      damage_guard_;  // stands until all queues are read; after the start it is that thread's
+  // The guard stands until all queues are read. After the start it belongs to that thread.
+  std::optional<damage_guard> damage_guard_;
   std::string stop_cause_ = "its program";  // is set before the stop is asked for
   std::atomic<bool> is_starting_ = true;
   std::atomic<bool> is_signalled_ = false;

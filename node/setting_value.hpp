@@ -13,8 +13,8 @@ namespace posthorn {
 
 // One value as it was found. In a file it has a type, elsewhere it is text.
 struct found_value {
-  std::variant<std::monostate, std::string, std::int64_t, double, bool, std::vector<std::string>>
-      value;  // monostate: it has a type that no setting has
+  // Monostate: the value has a type that no setting has.
+  std::variant<std::monostate, std::string, std::int64_t, double, bool, std::vector<std::string>> value;
   bool is_typed = false;
   std::string shown;  // as it was written, for errors
 

@@ -213,8 +213,8 @@ struct setting {
   std::string_view key;    // in that table: heartbeat
   std::string_view flag;   // --amqp-heartbeat; empty: every user of the machine could read it there
   std::string_view placeholder;
-  std::string_view
-      default_text;       // as it is written in the environment; "" for node.name: from the host's name
+  // The default stands here as it is written in the environment. That of node.name is "": it comes from the host's name.
+  std::string_view default_text;
   std::string_view help;  // one sentence fragment that fits a line of --help
   setting_member member;
   // For whole numbers, sizes and durations (in seconds, bytes and milliseconds).
@@ -247,8 +247,8 @@ struct effective_settings {
 // The sources of settings besides the defaults. They are plain values, so that a test needs no process around them.
 struct setting_sources {
   std::optional<std::filesystem::path> file;
-  std::map<std::string, std::string>
-      environment;  // what begins with POSTHORN_ or RABBITMQ_DEFAULT_ is looked at
+  // Only variables that begin with POSTHORN_ or RABBITMQ_DEFAULT_ are looked at.
+  std::map<std::string, std::string> environment;
   std::vector<std::pair<std::string, std::string>> command_line;  // flag and value; a later one wins
   std::string host_name = "localhost";                            // for the default of node.name
   std::string home;                                               // for ~ in paths; empty: there is none

@@ -21,8 +21,8 @@ struct tree_event {
   // Cut at 400, 100 and 2,000 octets, so that the table is bounded in bytes, too.
   std::string path, kind, reason;
   std::uint64_t restarts = 0;
-  std::uint64_t count =
-      1;  // how often it happened within that second; then `path` and `restarts` are those of the last time
+  // It happened so often within that second; `path` and `restarts` are those of the last time.
+  std::uint64_t count = 1;
 
   friend bool operator==(const tree_event&, const tree_event&) = default;
 };

@@ -17,8 +17,8 @@ struct unread_mailbox {
   recovered_mailbox found;  // as the start gave it, with the messages that are read by now
   sequence last{};          // messages behind this one have come since the start
   sequence next{};          // the next slice begins here
-  std::vector<past_deliveries::returned_message>
-      returned{};  // those of `found.deliveries` that are still there
+  // These messages of `found.deliveries` are still there.
+  std::vector<past_deliveries::returned_message> returned{};
   bool is_read = false;
 };
 

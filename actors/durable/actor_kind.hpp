@@ -36,8 +36,8 @@ struct event_journal {
   // Changes a state by an event, a flat message. Throws what it likes.
   using applier = std::function<void(capnp::MessageBuilder& state, std::span<const std::byte> event)>;
 
-  std::map<std::string, applier, std::less<>>
-      appliers;  // by the type id of the event; empty: there is no journal
+  // The key is the type id of the event. Empty: there is no journal.
+  std::map<std::string, applier, std::less<>> appliers;
   // The state is written when so many events came since it was, at least; 0: never.
   std::uint32_t snapshot_every = 100;
   bool keep_events = false;  // also those that a written state has in it

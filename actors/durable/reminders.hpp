@@ -37,8 +37,8 @@ struct reminder_port : std::enable_shared_from_this<reminder_port> {
   // earlier versions in the store do not come due, for that would take the new ones off the list.
   using timer_list = std::shared_ptr<const std::vector<timer_write>>;
   [[nodiscard]] timer_list announce(std::vector<timer_write> timers);
-  std::mutex
-      announced_mutex;  // the actor holds it from reading the store until it has handed over its batches
+  // The actor holds this from reading the store until it has handed over its batches.
+  std::mutex announced_mutex;
   std::vector<timer_list> announced;
 
   inbox<reminder_message> in;

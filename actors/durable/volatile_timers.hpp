@@ -65,8 +65,8 @@ private:
   };
 
   std::map<std::string, timer, std::less<>> timers_;
-  std::set<std::pair<std::int64_t, std::string>>
-      order_;                       // by when they fall due; without those that came once
+  // Timers stand here by when they fall due, unless they came once.
+  std::set<std::pair<std::int64_t, std::string>> order_;
   std::list<due_message> waiting_;  // most actors have none, and an empty list has no memory
 };
 

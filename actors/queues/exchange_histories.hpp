@@ -27,8 +27,8 @@ public:
 
 private:
   node_context& node_;
-  std::map<std::string, recent_history, std::less<>>
-      histories_;  // by exchange; only those that a message passed
+  // An exchange has an entry once a message has passed it.
+  std::map<std::string, recent_history, std::less<>> histories_;
 };
 
 }  // namespace posthorn

@@ -140,8 +140,8 @@ protected:
   noted_deliveries noted_;
   dead_letter_sender dead_letters_;
   outgoing next_;  // what goes to others with the next batch
-  waiting_letters
-      letters_;             // from which messages the dead letters in `next_` come; empty for a durable actor
+  // This knows from which messages the dead letters in `next_` come. It is empty for a durable actor.
+  waiting_letters letters_;
   std::int64_t last_used_;  // milliseconds since 1970
   arrival_times arrivals_;
   std::unique_ptr<mailbox_repairs> repairs_;  // null until an operator gives an order

@@ -46,8 +46,8 @@ struct actor_mailbox_spec {
   child_spec supervision;
   bool durable = true;
   runs what = runs::own_code;
-  std::shared_ptr<journal>
-      lead{};  // with one, the actor reads its messages itself, and only `recovered.used` counts
+  // With a lead, the actor reads its messages itself, and only `recovered.used` counts.
+  std::shared_ptr<journal> lead{};
 };
 // The mailbox of a durable actor. `under` is the supervisor of its kind; `make_handler` is called once.
 [[nodiscard]] std::shared_ptr<queue_port> add_actor(

@@ -464,8 +464,8 @@ private:
   }
 
   std::unique_ptr<led_requests> requests_;  // null: the queue is not replicated
-  std::unique_ptr<recovered_mailbox>
-      recovered_;  // a replicated queue with a delivery limit keeps this until its claims come
+  // A replicated queue with a delivery limit keeps this until its claims come.
+  std::unique_ptr<recovered_mailbox> recovered_;
   std::optional<consumer_id> exclusive_consumer_;
   std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
   bool had_consumer_ = false, has_listed_bin_ = false;

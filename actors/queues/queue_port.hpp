@@ -216,8 +216,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::uint64_t> ready{0}, held{0}, consumers{0};
   std::atomic<std::uint64_t> delayed{0}, dead_waiting{0};  // messages that stand aside: see mailbox.hpp
   std::atomic<std::uint64_t> ready_size{0};                // bytes of bodies
-  std::atomic<std::uint64_t> coming{0},
-      coming_size{0};  // read these first, so that none is missed in between
+  // Read these two before the counts above, so that no message is missed on its way from here to there.
+  std::atomic<std::uint64_t> coming{0}, coming_size{0};
   // When the message came whose turn is next, in milliseconds since 1970; 0: there is none. Of one from before the node's start,
   // that start.
   std::atomic<std::int64_t> head_since{0};

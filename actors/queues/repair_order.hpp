@@ -56,8 +56,8 @@ struct erase_binned {
 
 struct repair_outcome {
   message_page page{};
-  std::uint64_t count = 0,
-                size = 0;  // messages that left the mailbox or came back, and bytes of their bodies
+  // So many messages left the mailbox or came back, with so many bytes of bodies.
+  std::uint64_t count = 0, size = 0;
 };
 
 struct repair_order {

@@ -32,8 +32,8 @@ struct event {
   event_kind kind{};           // what happened
   failure why;                 // of started and restarted: empty
   std::uint32_t restarts = 0;  // of the actor so far
-  std::uint64_t dropped_before =
-      0;               // events that this subscriber has missed between the one before and this one
+  // This subscriber has missed so many events between the one before and this one.
+  std::uint64_t dropped_before = 0;
   std::string node{};  // the name of the node where it happened; empty: this one
 };
 

@@ -22,8 +22,8 @@ namespace posthorn {
 
 class metrics_text {
 public:
-  using label =
-      std::pair<std::string_view, std::string_view>;  // name and value; the value may have any octets
+  // A label is a name and a value. The value may have any octets.
+  using label = std::pair<std::string_view, std::string_view>;
 
   // Begins a family of metrics, to which all that follows belongs until the next one. `type` is counter, gauge or histogram;
   // the name of a counter ends in _total.

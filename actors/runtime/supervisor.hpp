@@ -53,8 +53,8 @@ struct child_definition {
   // listed, but has no actor, and `wake` asks again. Called by any thread, must not wait. Without this function, the child
   // starts when it is added.
   std::function<bool()> is_wanted;
-  std::shared_ptr<supervisor>
-      as_supervisor;  // the child is this supervisor; then `start` and `stop` are not used
+  // If this is set, the child is this supervisor, and `start` and `stop` are not used.
+  std::shared_ptr<supervisor> as_supervisor;
   // True: it has started only when `supervisor::started` says so, and its `start_deadline` runs until then.
   bool reports_start = false;
 };
@@ -86,8 +86,8 @@ struct actor_report {
   std::size_t children = 0;              // how many there are now
   auto_shutdown shutdown_when{};         // whether it ends with its significant children
   std::uint32_t slot = 0;                // its number among its siblings: kept for life, then given again
-  std::int64_t next_try_at =
-      0;  // in milliseconds since 1970, while it backs off; 0: it is not waiting for one
+  // The child backs off until then, in milliseconds since 1970; 0: it waits for no try.
+  std::int64_t next_try_at = 0;
   // A supervisor has the restarts left that its intensity still allows. Others have those of their budget or, without one, of their
   // supervisor.
   std::uint32_t restarts_left = 0;
@@ -306,8 +306,8 @@ private:
   mutable std::mutex mutex_;  // guards all that follows; never held while anything foreign is called
   std::optional<supervisor_state> core_;
   std::unordered_map<std::string, std::unique_ptr<child_record>> children_;  // changed in the actor only
-  std::unordered_map<std::string, std::deque<add_note>>
-      waiting_for_end_;  // children whose names others still have, by name
+  // These children wait, by name, until others that still have their names have ended.
+  std::unordered_map<std::string, std::deque<add_note>> waiting_for_end_;
   std::deque<note> notes_;
   std::deque<note> refused_;  // notes to add or remove children that are told again when the core can do it
 

@@ -138,8 +138,8 @@ struct child_spec {
   std::chrono::milliseconds handler_limit{0};  // 0: none. Not looked at here, only kept for the actor's shell
   backoff back_off{};                          // how long it waits before it starts again
   decider decide{};                            // asked first about each failure
-  std::optional<restart_intensity>
-      budget{};  // its own, instead of the supervisor's. Over it, it is given up alone
+  // The child may have a budget of its own, instead of the supervisor's. Beyond it, it is given up alone.
+  std::optional<restart_intensity> budget{};
   friend bool operator==(const child_spec&, const child_spec&) = default;
 };
 

@@ -73,8 +73,8 @@ void measure_route(meter& m, const std::string& name, const topology& t, const c
 }  // namespace
 
 void measure_routing(meter& m) {
-  constexpr std::uint64_t count = 10'000,
-                          step = 7919;  // a prime, so that neighbours are not asked for in a row
+  // The step is a prime, so that neighbours are not asked for in a row.
+  constexpr std::uint64_t count = 10'000, step = 7919;
   const std::vector<std::string> no_properties{std::string{}};
   {
     auto t = with_queues(count);

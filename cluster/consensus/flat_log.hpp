@@ -78,8 +78,8 @@ private:
   std::uint64_t salt_;
   std::size_t file_size_;
 
-  std::map<group_id, record>
-      heads_;               // each file begins with these: the marks and the snapshot of every group
+  // Each file begins with these: the marks and the snapshot of every group.
+  std::map<group_id, record> heads_;
   std::deque<file> files_;  // the last one is written
   std::vector<file> spares_;
   std::map<group_id, entries_by_index> needed_;  // no snapshot covers these

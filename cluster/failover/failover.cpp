@@ -111,8 +111,8 @@ private:
   failover_way way_;
   const std::shared_ptr<intake<posted>> posted_;
   std::set<node_number> up_;
-  std::map<group_id, group_proxy>
-      proxies_;  // none ends while the thread runs, since its numbers must only grow
+  // No proxy ends while the thread runs, since its numbers must only grow.
+  std::map<group_id, group_proxy> proxies_;
   std::map<group_id, std::shared_ptr<lead_guests>> leads_;
 };
 

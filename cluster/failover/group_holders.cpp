@@ -41,8 +41,8 @@ void group_holders::on_request(const port_ptr& to, call_message& request) {
     if (wish->limit) share(one, wish->limit);
   } else if (auto* fetch = std::get_if<fetch_message>(&request)) {
     auto& one = enter(to, {fetch->from, fetch->by, 0, {.id = fetch->holder}});
-    one.as.consumer.is_answered_by_proxy =
-        !fetch->acknowledges;  // the queue lets it hold the message all the same
+    // The queue lets a fetch without acknowledgement hold the message all the same.
+    one.as.consumer.is_answered_by_proxy = !fetch->acknowledges;
   }
 }
 

@@ -51,8 +51,8 @@ struct group_position {
 struct replica_end {
   enum class content : std::uint8_t { none, coming, whole };
   content has = content::coming;  // coming: the group has not started here, or a copy is under way
-  std::uint64_t carried = 0,
-                last = 0;  // the store shows the entries up to the first, and the log ends with the second
+  // The store shows the entries up to `carried`, and the log ends with `last`.
+  std::uint64_t carried = 0, last = 0;
   std::vector<std::shared_ptr<const std::string>> changes{};  // these lie between, and may never be committed
   bool is_hopeless = false;  // so many voters are forgotten that the others are no majority
 };

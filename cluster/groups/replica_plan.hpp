@@ -15,8 +15,8 @@ struct planned_store {
   bool stays = true;  // false: it leaves, keeps no queues, or is no member any more
   bool answers = true;
   bool has_caught_up = false;
-  bool is_preferred =
-      false;               // a group of size 0 takes an even number of voters, from four on, so that it votes
+  // A group of size 0 takes an even number of voters, from four on, so that a preferred node votes.
+  bool is_preferred = false;
   bool is_chosen = false;  // an operator wants a replica there
   bool leads = false;
   std::string zone{};

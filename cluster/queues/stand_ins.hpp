@@ -34,8 +34,8 @@ private:
   struct node_clients {
     std::unordered_map<client_key, stand_in> clients;
     limit_copies limits;
-    std::unordered_map<mailbox_id, std::weak_ptr<queue_port>>
-        consumed;  // the node has had consumers on these
+    // The node has had consumers on these queues.
+    std::unordered_map<mailbox_id, std::weak_ptr<queue_port>> consumed;
     std::size_t consumed_swept_at = 0;
   };
 

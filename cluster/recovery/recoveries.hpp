@@ -83,8 +83,8 @@ private:
   broker* broker_ = nullptr;
   std::set<group_id> read_, proposed_;   // nothing else is begun for these old groups meanwhile
   std::map<group_id, time> stalled_at_;  // these have had no majority since then
-  std::map<group_id, time>
-      waited_from_;  // a report waits since then for this group to become calm, or to get its copies
+  // A report waits since then for its group to become calm, or to get its copies.
+  std::map<group_id, time> waited_from_;
   std::set<group_id> emptied_;  // their outboxes are passed on
   time next_complaint_{0};
 };

@@ -104,9 +104,9 @@ using schema_change = std::variant<schema_image, access_change, vhost_change, re
 struct schema_effects {
   std::map<std::string, topology::changes> topologies{};
   std::vector<access_record> records{};
-  result<std::vector<command_outcome>> outcomes =
-      std::vector<command_outcome>{};  // see actors/schema_log.hpp
-  bool records_come_first = false;     // they hold the group of a new queue
+  // actors/schema_log.hpp tells what an outcome is.
+  result<std::vector<command_outcome>> outcomes = std::vector<command_outcome>{};
+  bool records_come_first = false;  // they hold the group of a new queue
 };
 
 class schema {
@@ -201,8 +201,8 @@ private:
   access_registry access_;
   std::map<node_number, std::size_t> queue_counts_;
   std::map<group_id, std::size_t> group_loads_;  // counts their queues
-  std::map<std::pair<std::string, connection_id>, std::map<mailbox_id, std::string>>
-      owned_;  // by vhost and owner
+  // The key is the virtual host and the owner.
+  std::map<std::pair<std::string, connection_id>, std::map<mailbox_id, std::string>> owned_;
 };
 
 }  // namespace posthorn::cluster

@@ -72,8 +72,8 @@ struct channel_traffic {
   publish_ledger published;
   delivery_ledger delivered;
   std::vector<channel_holder> holders;  // the index is what the ledger of deliveries knows
-  std::shared_ptr<channel_limit>
-      limit;                   // all consumers of classic queues share it; null: there never was one
+  // All consumers of classic queues share this limit. Null: there never was one.
+  std::shared_ptr<channel_limit> limit;
   std::uint64_t answered = 0;  // deliveries that count in the limit, which has not heard of the answers yet
 };
 
@@ -241,8 +241,8 @@ private:
   std::uint16_t last_incarnation_ = 0;
   std::unordered_map<consumer_id, holder_position> holders_;
   std::vector<consumer_id> owed_;  // consumers that are owed credit
-  std::vector<std::uint16_t>
-      answering_;  // incarnations of channels whose limits have not heard of all answers
+  // The limits of these incarnations of channels have not heard of all answers.
+  std::vector<std::uint16_t> answering_;
 
   std::vector<parcel> parcels_;  // the first `parcel_count_` are filled; the others keep their memory
   std::size_t parcel_count_ = 0;

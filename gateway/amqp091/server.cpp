@@ -95,8 +95,8 @@ struct server::impl {
   struct listening_socket {
     tcp::acceptor acceptor;
     bool tls_only = false;
-    boost::asio::steady_timer
-        retry;  // one for each socket: with a shared one, a socket would end another's wait, which would never accept again
+    // Each socket has its own timer: with a shared one, a socket would end another's wait, which would never accept again.
+    boost::asio::steady_timer retry;
     bool is_failing = false;  // which is in the log
   };
   std::vector<listening_socket> acceptors;

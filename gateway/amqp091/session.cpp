@@ -509,8 +509,8 @@ void session::answer(const request& r, reply& message) {
     return;
   }
   if (r.about == id_of<method::connection_close>) {
-    return connection_
-        .on_client_close();  // the input stops at the close, which is read again and answered then
+    // The input stops at the close, which is read again and answered then.
+    return connection_.on_client_close();
   }
   if (r.about == id_of<method::channel_close>) return send(r.channel, method::channel_close_ok{});
   auto* c = find_channel(r.channel);

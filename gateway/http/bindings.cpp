@@ -52,8 +52,8 @@ binding_definition given_to(const std::string& queue) {
 
 // A binding in a list refers to the snapshot of its virtual host.
 struct listed_binding {
-  std::tuple<std::string_view, bool, std::string_view, std::string_view>
-      order;  // source, to a queue, destination, key
+  // Bindings are sorted by source, whether they lead to a queue, destination and key.
+  std::tuple<std::string_view, bool, std::string_view, std::string_view> order;
   const topology* where;
   const binding_definition* declared;  // null: it is that of the default exchange
 };

@@ -51,14 +51,14 @@ struct queue_summary {
   std::uint64_t messages_delayed = 0;              // came back, and wait for their next try
   std::uint64_t messages_dead_waiting = 0;         // dead letters that no queue has taken yet
   std::uint64_t message_bytes = 0;
-  std::int64_t head_since =
-      0;  // when the message came whose turn is next, in ms since 1970; 0: there is none
+  // The message whose turn is next came then, in milliseconds since 1970; 0: there is none.
+  std::int64_t head_since = 0;
   std::uint64_t consumers = 0;
   std::uint64_t memory = 0;  // bytes that the queue holds in memory
   std::optional<stream_summary> stream;
   std::uint64_t group = 0;  // 0: it is not replicated
-  std::vector<std::string> members{},
-      online{};  // the nodes of its voting replicas, and those of them that run
+  // The members are the nodes of its voting replicas; those of them that run are online.
+  std::vector<std::string> members{}, online{};
 };
 
 // All messages of the node since the start, in the order of its figures.
@@ -123,9 +123,9 @@ struct node_summary {
   std::uint64_t disk_free = 0;
   std::uint64_t disk_free_min = 0;
   bool disk_alarm = false;
-  std::uint64_t messages_memory = 0,
-                publishes_memory = 0;  // of it, messages in queues, and those on their way there
-  std::uint64_t memory_limit = 0;      // 0: none
+  // Messages in queues take so much of the memory, and those on their way there so much.
+  std::uint64_t messages_memory = 0, publishes_memory = 0;
+  std::uint64_t memory_limit = 0;  // 0: none
   bool memory_alarm = false;
   // The process.
   std::uint64_t process_id = 0, processors = 0, files_open = 0, files_max = 0, actors = 0;

@@ -70,8 +70,8 @@ private:
     bool has_news = false;  // something has happened to a child since then
     std::vector<std::uint8_t> octets{};
     std::vector<std::uint64_t> handled_before{};  // by slot, for rates
-    std::map<std::uint32_t, std::string>
-        named{};                       // children that are no groups, where there are few; by slot
+    // Where there are few children that are no groups, their names stand here by slot.
+    std::map<std::uint32_t, std::string> named{};
     std::set<std::string> down{};      // names
     std::vector<live_child> groups{};  // those below
   };

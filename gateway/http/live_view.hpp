@@ -38,8 +38,8 @@ struct live_child {
   std::int64_t failed_at = 0;  // milliseconds since 1970; 0: never
   std::uint64_t waiting = 0;   // messages
   std::uint64_t handled = 0;   // the same, since the start
-  std::string
-      name{};  // as it stands in its path. Of supervisors, of who is down, and where there are few; else empty
+  // Supervisors, actors that are down, and those of which there are few have the name that stands in their path.
+  std::string name{};
 };
 
 struct live_group {

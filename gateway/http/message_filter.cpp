@@ -154,8 +154,8 @@ result<message_filter> message_filter::of(std::string_view text) {
 }
 
 bool message_filter::fits(const message_summary& message) const {
-  std::optional<boost::json::value>
-      body;  // parsed for the first field that is asked for; null: it is no JSON
+  // The body is parsed for the first field that is asked for. Null: it is no JSON.
+  std::optional<boost::json::value> body;
   const auto field = [&](const std::string& pointer) -> const boost::json::value* {
     boost::system::error_code failed;
     if (!body) {

@@ -20,8 +20,8 @@ struct message_summary {
   std::uint64_t place = 0;  // in its queue; it only grows
   std::string exchange, routing_key, type, content_type, message_id;
   std::uint64_t size = 0;  // bytes of the body
-  std::string
-      body;  // as far as it is shown: octets, or JSON made of a Cap'n Proto message that the program knows
+  // The body is here as far as it is shown: octets, or JSON made of a Cap'n Proto message that the program knows.
+  std::string body;
   bool is_printed = false;  // the latter
   bool is_cut = false;      // the body is longer than what stands here
   // A dead letter says why it died, in a word and in words, and which queue or actor gave it up.
@@ -33,8 +33,8 @@ struct message_summary {
   std::uint64_t move = 0;       // the id of the move that sent it last
   std::uint16_t failures = 0;   // deliveries that failed here
   bool redelivered = false;
-  std::optional<std::int64_t>
-      age;  // in milliseconds; a message from before the node's start counts from that start
+  // The age is in milliseconds. A message from before the node's start counts from that start.
+  std::optional<std::int64_t> age;
 };
 
 // A search has come upon these so far.

@@ -32,8 +32,8 @@ enum class tls_verify : std::uint8_t { none, peer, required };
 enum class tls_login : std::uint8_t { common_name, distinguished_name, san_dns, san_email, san_uri };
 
 struct tls_settings {
-  std::string
-      certificate{};  // file, in PEM: the node's, and those between it and its root. Empty: there is no TLS
+  // This file has, in PEM, the node's certificate and those between it and its root. Empty: there is no TLS.
+  std::string certificate{};
   std::string key{};  // file, in PEM, without a passphrase
   std::string ca{};   // file, in PEM: whose clients' certificates are good
   tls_verify verify = tls_verify::none;

@@ -28,8 +28,8 @@ public:
 private:
   struct asked_node {
     std::uint64_t version = 0;  // the proxies show its queues up to here
-    std::vector<std::function<void()>> present,
-        next;  // wait for the question that is under way, and for the one after it
+    // The present ones wait for the question that is under way, the next ones for the one after it.
+    std::vector<std::function<void()>> present, next;
   };
 
   void ask(node_number who);

@@ -49,8 +49,8 @@ struct amqp_address {
   std::string user = "guest";
   std::string password = "guest";
   std::string vhost = "/";
-  std::chrono::milliseconds answer_time{
-      30'000};                             // for which an answer, or the connection itself, is waited for
+  // The client waits so long for an answer, or for the connection itself.
+  std::chrono::milliseconds answer_time{30'000};
   const interruption* ended_by = nullptr;  // ends every wait soon; outlives all that use the address
   std::chrono::seconds heartbeat{0};       // whoever asks for them has to send them
   socket_cover::maker cover{};             // null: the socket is used as it is

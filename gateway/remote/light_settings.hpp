@@ -29,8 +29,8 @@ struct light_settings {
   std::chrono::milliseconds silence_max{5000};
   // A message, a declaration or the start of a consumer is tried for so long, at whichever nodes.
   std::chrono::milliseconds deadline{60'000};
-  std::size_t waiting_max =
-      10'000;  // messages that are unconfirmed or unanswered; one more is `overloaded` at once
+  // So many messages may be unconfirmed or unanswered; one more is `overloaded` at once.
+  std::size_t waiting_max = 10'000;
   std::size_t waiting_size_max = std::size_t{64} << 20;  // the same for their bytes; one alone may have more
   // Hears a sentence when a node is reached or lost, and when a consumer is interrupted. It runs on the client's thread, and must
   // neither wait nor throw.

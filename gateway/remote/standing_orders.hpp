@@ -40,8 +40,8 @@ public:
     std::function<void(std::uint16_t, amqp091::buffer&)> write;  // appends its methods for a channel
     bool consumes = false;
     time_point deadline;
-    std::function<void(result<void>)>
-        tell;  // once: the broker has agreed for the first time, or it has ended before
+    // This is called once: when the broker agrees for the first time, or when the order ends before that.
+    std::function<void(result<void>)> tell;
   };
 
   static constexpr std::uint16_t first_channel = 2;

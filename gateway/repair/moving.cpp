@@ -64,8 +64,8 @@ class move_chooser {
 public:
   struct way {
     envelope_ptr copy{};
-    std::vector<queue_ptr>
-        queues{};  // none: the copy's key names a durable actor, or the queue for parked messages
+    // Empty: the copy's key names a durable actor, or the queue for parked messages.
+    std::vector<queue_ptr> queues{};
   };
 
   move_chooser(const queue_handle& source, const http::move_order& order, bin_id move)

@@ -29,8 +29,8 @@ struct backup_member {
 struct backup_plan {
   std::vector<std::vector<std::string>> parts;  // of each member, in the members' order
   std::size_t group_count = 0;
-  std::vector<std::string>
-      gaps;  // one sentence for each node or group that is out of reach, and has anything
+  // Each node or group that is out of reach, and has anything, gets one sentence.
+  std::vector<std::string> gaps;
   std::vector<group_id> leaderless;  // an election would close the gaps of these
 };
 

@@ -13,8 +13,8 @@ namespace posthorn {
 
 struct process_memory {
   std::uint64_t resident = 0;  // bytes
-  std::uint64_t anonymous =
-      0;  // of them, those that no file stands behind: without the pages of a mapped store
+  // No file stands behind so many of those bytes: the pages of a mapped store are not among them.
+  std::uint64_t anonymous = 0;
 
   // From the text of /proc/PID/status.
   static result<process_memory> from_status(std::string_view text);

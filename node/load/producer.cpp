@@ -18,8 +18,8 @@ using steady = std::chrono::steady_clock;
 
 namespace {
 
-constexpr std::size_t header_size_at =
-    amqp::frame_header_size + 4;  // class and weight come before the body's size
+// Class and weight come before the body's size.
+constexpr std::size_t header_size_at = amqp::frame_header_size + 4;
 constexpr std::uint16_t any_channel = 1;
 constexpr std::uint64_t messages_per_time = 16;
 constexpr std::size_t bytes_per_time = 4096;

@@ -46,8 +46,8 @@ struct settings {
   bool restarts = false;          // of the actor around the mailbox
   bool crashes = true;
   unsigned priority_percent = 0;  // of the messages have a priority
-  unsigned known_percent =
-      0;  // of the messages were in a queue before, and came from there with what it had counted
+  // So many percent of the messages were in a queue before, and came from there with what it had counted.
+  unsigned known_percent = 0;
   bool consumer_priorities = false;
   bool others_store = false;  // messages with sequences that were given away
   bool heard_late = false;    // and the mailbox hears of it when it has done something else in between

@@ -56,8 +56,8 @@ private:
   std::vector<std::uint64_t> published_;  // the ids of its messages; their numbers count from 1
   std::map<consumer_id, taker> takers_;
   std::map<request_token, std::function<void(const reply&)>> asked_;
-  std::map<group_id, ms>
-      uncommitted_since_;  // it got the oldest message then that it has answered since its last commit
+  // The client got the oldest message then that it has answered since its last commit.
+  std::map<group_id, ms> uncommitted_since_;
   request_token last_token_ = 0;
   amqp091::withheld_deliveries withheld_;
 };

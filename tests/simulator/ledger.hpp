@@ -26,8 +26,8 @@ struct taker {
   bool acknowledges = true, fetches = false;
   std::shared_ptr<queue_port> port{};  // it keeps this one when its queue gets replicas
   bool is_open = true, cancels = false;
-  std::multimap<sequence, std::uint64_t>
-      held{};  // the ids of its messages; after a cut it may have one twice
+  // These are the ids of its messages; after a cut it may have one twice.
+  std::multimap<sequence, std::uint64_t> held{};
   std::map<sequence, ms> got_at{};
   ms closed_at{-1};
   sequence last{};  // it got this one last, of those that came without a mark

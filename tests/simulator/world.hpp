@@ -94,8 +94,8 @@ public:
   ms down_after{5000};
   std::function<void(process&)> on_ready, on_ending;
   ms disks_troubled_at{-1}, unquiet_at{0};
-  std::map<std::string, std::size_t>
-      elections;  // has the winners by their lines in the log, which name group and term
+  // The winners stand here by their lines in the log, which name group and term.
+  std::map<std::string, std::size_t> elections;
 
   // It returns false if the time is over first.
   bool run_until(ms limit, const std::function<bool()>& is_done);
