@@ -1,4 +1,4 @@
-"""Writes what scripts have measured into docs/performance.md and docs/curves.md, between markers that say who wrote it."""
+"""Writes what scripts have measured into the pages of docs/, between markers that say who wrote it."""
 import datetime
 import os
 import platform
