@@ -262,6 +262,13 @@ void node_cluster::survey(std::function<void()> done) {
   });
 }
 
+void node_cluster::after(std::chrono::milliseconds delay, std::function<void()> done) {
+  const auto wait = [&network = state_->part.network(), delay](const state::outcome& told) {
+    network.after(delay, [told] { told({}); });
+  };
+  state_->order(wait, [done = std::move(done)](const result<void>&) { done(); });
+}
+
 bool node_cluster::keep_fresh() {
   const auto now = state_->running.context().now();
   if (now - state_->survey_began_at >= survey_interval) {

@@ -54,6 +54,7 @@ public:
   [[nodiscard]] std::optional<node_number> home_of_actor(const std::string& name) const override;
   [[nodiscard]] std::string metrics() const override;
   void survey(std::function<void()> done) override;
+  void after(std::chrono::milliseconds delay, std::function<void()> done) override;
   bool keep_fresh() override;
   void pass(node_number to, http::passed_call what, std::chrono::milliseconds within,
             std::function<void(result<http::response>)> answer) override;

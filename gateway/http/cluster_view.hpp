@@ -149,6 +149,8 @@ public:
 
   // Asks all running nodes. When `done` is called, their reports and the figures of their queues are no older than this call.
   virtual void survey(std::function<void()> done) = 0;
+  // Calls `done` when the time is over, or sooner if a door closes.
+  virtual void after(std::chrono::milliseconds delay, std::function<void()> done) = 0;
   // Starts a survey if the last one is a second old. False: the figures are too old to be shown until it is over.
   virtual bool keep_fresh() = 0;
   // An error names the node, and says why it has not answered.

@@ -135,6 +135,13 @@ result<group_summary> group_named_by(const call& asked) {
                "there is no group " + std::to_string(id->value) + ": `posthorn cluster status` lists them"};
 }
 
+bool can_hand_over_soon(const group_summary& group, const call& asked) {
+  const auto now = asked.node.cluster->summary();
+  const auto runs = [](const member_summary* one) { return one != nullptr && one->is_running; };
+  return runs(now.find(text_in(*json_body(asked.request), "to").value_or(""))) &&
+         group.has_majority_of([&](const auto& replica) { return runs(now.find(replica.node)); });
+}
+
 void transfer_lead(const call& asked, const responder& answer) {
   auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr)

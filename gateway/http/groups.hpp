@@ -22,5 +22,7 @@ void add_replicas(queue_summary& queue, const cluster_summary& cluster);
 [[nodiscard]] std::vector<problem_summary> problems_of_groups(const cluster_summary& cluster);
 // Finds the group that the body of a call names, by its id or by one of its queues. The node is a member of a cluster.
 [[nodiscard]] result<group_summary> group_named_by(const call& asked);
+// Says whether the node that the call names as the next leader runs, and a majority of the group, so that waiting may help.
+[[nodiscard]] bool can_hand_over_soon(const group_summary& group, const call& asked);
 
 }  // namespace posthorn::http

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -21,19 +22,23 @@ namespace {
 
 namespace json = boost::json;
 
-// Keeps a copy of the call. What it returns runs the handler on the HTTP server's threads, and may be called on any.
-std::function<void(responder)> postponed(const route& line, const call& asked) {
-  return [&line, &node = asked.node, kept = std::make_shared<const request>(asked.request),
+// The order for a group's leader is repeated with this pause, and so long. The command line waits 30 s for an answer.
+constexpr std::chrono::milliseconds repeat_pause{500}, repeat_time_max{15'000};
+
+// Keeps a copy of the call. The result runs the handler on the HTTP server's threads, and may be called on any.
+template <class Handler>
+std::function<void(responder)> postponed(Handler run, const call& asked) {
+  return [run, &node = asked.node, kept = std::make_shared<const request>(asked.request),
           values = asked.values, who = asked.who, later = asked.later, samples = asked.samples,
           imports = asked.imports](responder answer) {
-    (*later)([&line, &node, kept, values, who, later, samples, imports, answer = std::move(answer)] {
-      line.run({node, *kept, values, who, node.administration.access(), later, samples, imports}, answer);
+    (*later)([run, &node, kept, values, who, later, samples, imports, answer = std::move(answer)] {
+      run({node, *kept, values, who, node.administration.access(), later, samples, imports}, answer);
     });
   };
 }
 
 void run_after_survey(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
-  cluster.survey([&cluster, run = postponed(line, asked), answer] {
+  cluster.survey([&cluster, run = postponed(line.run, asked), answer] {
     std::vector<std::string> missing;
     for (const auto& one : cluster.summary().members) {
       if (one.report) continue;
@@ -105,7 +110,7 @@ void run_at(found_home home, const route& line, const call& asked, const respond
   const auto within =
       line.where == answered::home_or_here ? 2 * cluster_view::list_time : cluster_view::order_time;
   cluster.pass(*home, {asked.who->name, asked.request}, within,
-               [answer, here = line.where == answered::home_or_here ? postponed(line, asked)
+               [answer, here = line.where == answered::home_or_here ? postponed(line.run, asked)
                                                                     : nullptr](result<response> told) {
                  if (told) return answer(std::move(*told));
                  if (!here) return answer(error_response(503, told.error().text));
@@ -114,6 +119,30 @@ void run_at(found_home home, const route& line, const call& asked, const respond
                    answer(std::move(own));
                  });
                });
+}
+
+// One slow sync or an election fails a hand-over. It does no harm to ask twice, so the operator need not.
+void run_at_group_leader(const route& line, std::chrono::steady_clock::time_point give_up_at,
+                         const call& asked, const responder& answer) {
+  const auto group = group_named_by(asked);
+  if (!group) return line.run(asked, answer);
+  if (std::chrono::steady_clock::now() >= give_up_at || !can_hand_over_soon(*group, asked))
+    return run_at(group->leader, line, asked, answer);
+  const auto again = postponed(
+      [&line, give_up_at](const call& same, const responder& told) {
+        run_at_group_leader(line, give_up_at, same, told);
+      },
+      asked);
+  // The pause begins on the server's threads, which no longer run when its door has closed.
+  const auto again_after_pause = postponed(
+      [again](const call& same, const responder& told) {
+        same.node.cluster->after(repeat_pause, [again, told] { again(told); });
+      },
+      asked);
+  run_at(group->leader, line, asked, [again_after_pause, answer](response told) {
+    if (told.status == 503) return again_after_pause(answer);
+    answer(std::move(told));
+  });
 }
 
 // RabbitMQ shows so little of a node that does not answer.
@@ -239,10 +268,8 @@ void run_in_its_place(const route& line, const call& asked, const responder& ans
     case answered::surveyed: return run_after_survey(*cluster, line, asked, answer);
     case answered::home:
     case answered::home_or_here: return run_at(home_named_by(asked), line, asked, answer);
-    case answered::group_leader: {
-      const auto group = group_named_by(asked);
-      return run_at(group ? group->leader : std::nullopt, line, asked, answer);
-    }
+    case answered::group_leader:
+      return run_at_group_leader(line, std::chrono::steady_clock::now() + repeat_time_max, asked, answer);
     case answered::named_node: return run_at_named_node(line, asked, answer);
     case answered::everywhere:
     case answered::joined: return run_on_all(*cluster, line, asked, answer);

@@ -71,7 +71,7 @@ enum class answered : std::uint8_t {
   surveyed,      // the same, after the other nodes have told their figures
   home,          // by the node where the queue, exchange or actor lives that the call names
   home_or_here,  // the same; but here, if that node does not answer
-  group_leader,  // by the leader of the group that the body names
+  group_leader,  // by the leader of the group that the body names; repeated while that says 503
   named_node,    // by the node that the path or the body names
   everywhere,    // by all nodes; an answer other than 404 counts
   joined,        // by all nodes, whose lists become one

@@ -1,5 +1,6 @@
 """Operators see and steer replicated queues through any node, whoever leads them."""
 import re
+from concurrent import futures
 
 from behaviours_stage import confirming
 from cluster_management import columns, declare_on, fetched, fill, formed, metric
@@ -81,6 +82,28 @@ def test_a_lead_is_handed_over_or_the_answer_says_why_not(t):
     mq1.api("PUT", "users/watcher", {"password": "watcher", "tags": "monitoring"}, 201)
     mq1.api("POST", "cluster/transfer", {"queue": "work", "to": "mq1"}, 401, user="watcher:watcher")
     require("alone" in member.api(t.node(), "POST", "cluster/transfer", {"group": 1, "to": "mq1"}, 409)["reason"], "a node alone")
+
+
+def test_a_hand_over_waits_for_a_slow_successor_but_not_for_ever(t):
+    mq1, mq2, mq3 = formed(t, down_after=60)
+    replicated_on(mq1, "work")
+
+    def order(to, status):
+        return mq3.api("POST", "cluster/transfer", {"queue": "work", "to": to.name}, status)
+    mq2.freeze()
+    require("ask again" in order(mq2, 503)["reason"], "the last refusal is passed on")
+    with futures.ThreadPoolExecutor(1) as pool:
+        moved = pool.submit(order, mq2, 204)
+        is_answered = futures.wait([moved], 2).done
+        mq2.thaw()
+        moved.result()
+    require(not is_answered, "the answer waits until the successor leads")
+    poll("it leads", lambda: shown(mq2, "work")["leader"] == "mq2")
+
+    mq1.terminate()
+    poll("it is missed", lambda: [each["running"] for each in mq3.api("GET", "nodes")] == [False, True, True])
+    with futures.ThreadPoolExecutor(1) as pool:
+        pool.submit(order, mq1, 503).result(10)  # Nobody waits for a node that is down.
 
 
 def test_messages_are_seen_moved_and_brought_back_under_another_leader(t):
