@@ -55,6 +55,7 @@ ROWS = [
       for name, size in (("64 KiB", 64 << 10), ("1 MiB", MIB), ("16 MiB", 16 * MIB))),
     Row("beside a backup: p99 above the disk's", loads.beside_a_backup, "ms", 10, is_for_peer=False),
     Row("ten consumers replay a stream", loads.replays, "/s", 1_500_000, rounds_max=1),
+    Row("a replay from a cold disk", functools.partial(loads.replays, is_cold=True), "/s", 1_500_000, is_for_peer=False, rounds_max=1),
     Row("topic into 1,000 queues", loads.topic_fan_out, "µs", 0.5, ("classic",)),
 ]
 

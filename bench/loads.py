@@ -183,13 +183,21 @@ class stream_reader(consumer):
         self.sock.setblocking(False)
 
 
-def replays(broker: Broker) -> Rounds:
+def drop_store_from_memory(broker: Broker) -> None:
+    """Pages that a running node has read stay."""
+    with open(os.path.join(broker.node.data_dir, "data.mdb"), "rb") as store:
+        os.posix_fadvise(store.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def replays(broker: Broker, is_cold: bool = False) -> Rounds:
     """Gives deliveries per second, for ten readers of the first third of a stream, while a producer adds 1,000 messages a second."""
     count, load = int(10_000_000 * broker.share ** 2), broker.bench("--queue-type", "stream", "--name", "stream", "--consumers", 0, "--size", 100)
     with queues_of(broker, ["stream-0"], {"x-queue-type": "stream"}):
         subprocess.run([*load, "--count", str(count), "--confirm", "10000"], capture_output=True, check=True)
 
         def measure() -> float:
+            if is_cold:
+                drop_store_from_memory(broker)
             wanted = 10 * count // 3
             readers, took = [stream_reader(broker.node.port, "stream-0") for _ in range(10)], []
             until_interrupted([*load, "--rate", "1000"], lambda: took.append(raw_load.run([], readers, wanted, whole=False)))
@@ -211,8 +219,7 @@ def starts(broker: Broker) -> Iterator[Callable[[bool], float]]:
             return began
         node.terminate(60)
         if is_cold:
-            with open(os.path.join(node.data_dir, "data.mdb"), "rb") as store:
-                os.posix_fadvise(store.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            drop_store_from_memory(broker)
         node.start(600)
         return node.started_at
 

@@ -1,5 +1,6 @@
 #include "persist/message_record.hpp"
 
+#include "persist/pages_ahead.hpp"
 #include "persist/record.hpp"
 #include "persist/shared_bodies.hpp"
 
@@ -207,6 +208,7 @@ result<message_record> read_message(cursor& messages, const cursor::item& own) {
   const std::unique_ptr<std::byte[]> all{new std::byte[total]};  // not zeroed: it may be large
   std::memcpy(all.get(), first->bytes.data(), first->bytes.size());
   auto size = first->bytes.size();
+  pages_ahead ahead;
   for (std::uint32_t number = 1; size < total; ++number) {
     const auto item = messages.next();
     if (!item) return item.error();
@@ -217,6 +219,7 @@ result<message_record> read_message(cursor& messages, const cursor::item& own) {
       if (auto back = *item ? messages.previous() : messages.last(); !back) return back.error();
       return corrupted("its part " + std::to_string(number) + " is missing");
     }
+    ahead.on_value((*item)->value);
     const auto bytes = read_plain_record((*item)->value, seed_of(mailbox, at, number));
     if (!bytes) return corrupted("its part " + std::to_string(number) + ": " + bytes.error().text);
     if (bytes->empty() || bytes->size() > total - size) {

@@ -1,5 +1,7 @@
 #include "persist/replica_view.hpp"
 
+#include "persist/pages_ahead.hpp"
+
 #include <algorithm>
 
 namespace posthorn {
@@ -55,6 +57,7 @@ result<void> replica_view::walk(sequence_range where, const sequence_set& erased
   const auto& young = unwritten_.messages;
   auto next =
       std::partition_point(young.begin(), young.end(), [&](const auto& one) { return one.at < where.first; });
+  pages_ahead ahead;
   auto item = c->seek(message_key{id_, where.first});
   while (item) {
     if (*item && (*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
@@ -74,6 +77,7 @@ result<void> replica_view::walk(sequence_range where, const sequence_set& erased
       continue;
     }
     if (!is_replaced && (*item)->key.size() == message_key::size) {
+      ahead.on_value((*item)->value);
       auto message = read_message(*c, **item);
       if (!message) {
         return corrupted("message " + std::to_string(at.value) + " of mailbox " + std::to_string(id_.value) +

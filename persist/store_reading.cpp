@@ -3,6 +3,7 @@
 
 #include "persist/keys.hpp"
 #include "persist/message_record.hpp"
+#include "persist/pages_ahead.hpp"
 #include "persist/replicas.hpp"
 
 #include <string>
@@ -85,10 +86,12 @@ result<std::vector<loaded_message>> store::load(mailbox_id mailbox, const load_r
   const auto add_recent = [&](const journal_append& a) {
     if (has_room()) add(a.at, a.message, a.expires_at);
   };
+  pages_ahead ahead;
   auto item = c->seek(message_key{mailbox, request.where.first});
   for (; item && *item && has_room(); item = c->next()) {
     const auto at = message_key::sequence_of((*item)->key);
     if (message_key::mailbox_of((*item)->key) != mailbox || request.where.last < at) break;
+    ahead.on_value((*item)->value);
     if ((*item)->key.size() != message_key::size || lies_in(*erasures, at) || recent.has_erased(at)) continue;
     if (recent.visit_before(at, add_recent) || !has_room()) continue;
     auto r = read_message(*c, **item);

@@ -1,6 +1,8 @@
 #include "persist/read_ahead.hpp"
 #include "tests/persist/scratch.hpp"
 
+#include <catch2/generators/catch_generators.hpp>
+
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -59,6 +61,37 @@ TEST_CASE("a cold store is not read page by page at the start", "[recovery]") {
   const auto before = disk_reads();
   CHECK(recover(*s).message_count == message_count);
   CHECK(disk_reads() - before < pages / 8);
+}
+
+TEST_CASE("a cold backlog is not read page by page", "[recovery]") {
+  const std::size_t body_size = GENERATE(100U, 1500U, 20'000U, 300'000U);
+  CAPTURE(body_size);
+  const scratch_directory directory;
+  const std::uint64_t count_at_once = 2'000'000 / (body_size + 100), count = 8 * count_at_once;
+  {
+    const auto s = open_store(directory);
+    REQUIRE(write(*s, {a_queue({1}, "q")}).has_value());
+    for (std::uint64_t first = 1; first < count; first += count_at_once) {
+      journal_batch batch;
+      for (auto at = first; at < first + count_at_once; ++at)
+        batch.appends.push_back(append(at, std::string(body_size, 'x')));
+      REQUIRE(write(*s, {1}, std::move(batch)).has_value());
+    }
+    REQUIRE(s->empty_log().has_value());
+  }
+  if (!drop_from_memory(directory.path() / "data.mdb")) {
+    WARN("this file system keeps its files in memory");
+    return;
+  }
+  const auto s = open_store(directory);
+  const auto before = disk_reads();
+  for (std::uint64_t next = 1; next <= count;) {
+    const auto chunk = s->load({1}, {{{next}, {count}}, load_request::count_most, load_request::size_most});
+    REQUIRE(chunk.has_value());
+    next += chunk->size();
+  }
+  const auto pages = static_cast<long>(count * (body_size + 100) / 4096);
+  CHECK(disk_reads() - before < pages / 4);
 }
 
 TEST_CASE("whoever waits for the start hears how far it is", "[recovery]") {
