@@ -22,7 +22,8 @@ void fill(const scratch_directory& directory) {
     journal_batch batch;
     for (std::uint64_t at = first; at < first + 2000; ++at)
       batch.appends.push_back(append(at, std::string(1500, 'x')));
-    REQUIRE(write(*s, {1}, std::move(batch)).has_value());
+    const auto written = write(*s, {1}, std::move(batch));
+    REQUIRE(written.has_value());
   }
 }
 
@@ -75,7 +76,8 @@ TEST_CASE("a cold backlog is not read page by page", "[recovery]") {
       journal_batch batch;
       for (auto at = first; at < first + count_at_once; ++at)
         batch.appends.push_back(append(at, std::string(body_size, 'x')));
-      REQUIRE(write(*s, {1}, std::move(batch)).has_value());
+      const auto written = write(*s, {1}, std::move(batch));
+      REQUIRE(written.has_value());
     }
     REQUIRE(s->empty_log().has_value());
   }
