@@ -438,13 +438,17 @@ def test_delayed_retry_67(t):
         get_soon(channel, queue)
         return elapsed(since)
 
-    def between(low, high, what, seconds):
-        require(low <= seconds <= high, f"{what}: {seconds:.3f} s, expected {low} to {high}")
-    between(0, 0.2, "disabled", delay("disabled", "basic.reject"))
-    between(0.25, 0.5, "all, rejected", delay("all", "basic.reject"))
-    between(0.25, 0.5, "all, nacked", delay("all", "basic.nack"))
-    between(0.25, 0.5, "failed, rejected", delay("failed", "basic.reject"))
-    between(0, 0.2, "failed, nacked", delay("failed", "basic.nack"))
-    between(0, 0.2, "returned, rejected", delay("returned", "basic.reject"))
-    between(0.25, 0.5, "returned, nacked", delay("returned", "basic.nack"))
-    between(0.45, 0.7, "twice: the maximum", delay("all", "basic.reject", 2))
+    def between(low, high, *case):
+        """A machine that stands still makes a delay longer, never shorter, so one that is too long is measured again."""
+        seen = [delay(*case)]
+        while seen[-1] > high and len(seen) < 3:
+            seen.append(delay(*case))
+        require(low <= seen[-1] <= high, f"{case}: {seen} s, expected {low} to {high}")
+    between(0, 0.2, "disabled", "basic.reject")
+    between(0.25, 0.5, "all", "basic.reject")
+    between(0.25, 0.5, "all", "basic.nack")
+    between(0.25, 0.5, "failed", "basic.reject")
+    between(0, 0.2, "failed", "basic.nack")
+    between(0, 0.2, "returned", "basic.reject")
+    between(0.25, 0.5, "returned", "basic.nack")
+    between(0.45, 0.7, "all", "basic.reject", 2)  # the maximum

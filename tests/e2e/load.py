@@ -19,7 +19,7 @@ MAGIC = b"PHrn"
 HEADER = struct.Struct(">4sIQI")  # magic, producer, number, checksum of the rest
 SETTLED_SAFELY = 0.2  # an acknowledgement this old at the kill must hold
 # It waits for the commit that is under way and for its own. A disk that takes as long as this for one sync leaves the
-# broker no way to keep that time: such a round says nothing of late acknowledgements, and another one is run for it.
+# broker no way to keep that time, nor does a machine that stands still: such a round says nothing of late acknowledgements, and another one is run for it.
 DISK_STOOD_STILL = SETTLED_SAFELY / 2
 POOL = random.Random(7).randbytes(1 << 20)
 
@@ -278,16 +278,24 @@ def last_commit(book, killed_at):
 
 
 class disk_probe(threading.Thread):
-    """Syncs a small file of its own beside the store, over and over: what the disk itself takes, whatever the broker does."""
+    """Syncs a small file of its own beside the store, over and over: how long the disk or the whole machine stands still."""
 
     def __init__(self, directory):
         super().__init__(daemon=True)
         self.path, self.syncs, self.stopping = os.path.join(directory, "probe"), [], threading.Event()
+        self.delays = []  # from when each pause should have ended until it did
         self.start()
+
+    def _pause(self, seconds):
+        """False: the probe is to stop."""
+        due = time.monotonic() + seconds
+        goes_on = not self.stopping.wait(seconds)
+        self.delays.append((due, max(due, time.monotonic())))
+        return goes_on
 
     def run(self):
         file = os.open(self.path, os.O_RDWR | os.O_CREAT, 0o600)
-        while not self.stopping.wait(0.02):
+        while self._pause(0.02):
             began = time.monotonic()
             os.pwrite(file, b"x" * 4096, 0)
             os.fdatasync(file)
@@ -295,11 +303,11 @@ class disk_probe(threading.Thread):
         os.close(file)
 
     def finish(self, killed_at):
-        """Seconds of the slowest sync of the last second before the kill; what it took after the kill does not count."""
+        """Seconds of the slowest sync or delay of the last second before the kill; what it took after the kill does not count."""
         self.stopping.set()
         self.join(30)
-        return max((min(ended, killed_at) - began for began, ended in self.syncs if ended > killed_at - 1 and began < killed_at),
-                   default=0.0)
+        return max((min(ended, killed_at) - began for began, ended in self.syncs + self.delays
+                    if ended > killed_at - 1 and began < killed_at), default=0.0)
 
 
 def describe(book, queue, lost, found, killed_at):
