@@ -62,6 +62,8 @@ def closes(code, text, kind="channel", within=None):
 class node:
     """One posthornd process on its own data directory and ports."""
 
+    layers = {}  # The environment of every node has these, unless its test preloads another layer.
+
     def __init__(self, binary, directory, environment=None, options=(), amqp_host="127.0.0.1", command_prefix=()):
         self.binary, self.directory = binary, directory
         self.data_dir = os.path.join(directory, "data")
@@ -84,7 +86,7 @@ class node:
     def spawn(self):
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env={**os.environ, **self.environment})
+                                            env={**os.environ, **self.layers, **self.environment})
         self.started_at = time.monotonic()
         return self
 

@@ -51,6 +51,7 @@ class suite:
         self.directory = tempfile.mkdtemp(prefix="posthorn-e2e-shared-")
         self.shared = None
         self.built = {}
+        harness.node.layers = {"LD_PRELOAD": self.jitter()} if options.jitter else {}
 
     def shared_node(self):
         if self.peer:
@@ -84,6 +85,9 @@ class suite:
 
     def clockshift(self):
         return self.native("clockshift.so", self.options.clockshift, "../clockshift/clockshift.cpp", "-shared", "-fPIC", "-ldl")
+
+    def jitter(self):
+        return self.native("jitter.so", None, "../jitter/jitter.cpp", "-shared", "-fPIC", "-ldl")
 
     def close(self):
         if self.shared is not None:
@@ -125,8 +129,8 @@ def run_one(running, name, function):
             if tail:
                 print(f"--- last lines of {each.log_path}\n{tail.rstrip()}\n---")
         given = running.options
-        more = [" --across" * given.across, " --replicated" * given.replicated, f" --rounds {given.rounds}" * bool(given.rounds),
-                *(f" --failure {kind}" for kind in given.failure)]
+        more = [" --across" * given.across, " --replicated" * given.replicated, " --jitter" * given.jitter,
+                f" --rounds {given.rounds}" * bool(given.rounds), *(f" --failure {kind}" for kind in given.failure)]
         print(f"      replay: --filter {name} --seed {running.seed}{''.join(more)}", flush=True)
     context.close()
     if running.shared is not None and running.shared.exited():
@@ -206,6 +210,7 @@ def main():
     parser.add_argument("--list", action="store_true", help="print the tests' names")
     parser.add_argument("--across", action="store_true", help="clients are on one node of a cluster, and queues on another")
     parser.add_argument("--replicated", action="store_true", help="the node is one of three, which replicate quorum queues and streams")
+    parser.add_argument("--jitter", action="store_true", help="the threads of every node are held up at random, which shows races")
     parser.add_argument("--failure", action="append", default=[], metavar="KIND", help="only these kinds of failure in cluster_rounds")
     parser.add_argument("--share", type=int, default=1, metavar="N", help="only every Nth test; the seed says which")
     parser.add_argument("--always", action="append", default=[], metavar="NAME", help="these belong to every share")
