@@ -78,8 +78,11 @@ public:
     orders_.run();
     tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=starting anew");
     door_.close();
-    boost::asio::post(outside_, [this] { outside_.stop(); });
+    outside_.stop();
     outside.join();
+    // The answer to start_app may still wait in the strand of its connection.
+    outside_.restart();
+    outside_.poll();
     return is_signalled_ ? std::optional{to_int(exit_code::ok)} : std::nullopt;
   }
 

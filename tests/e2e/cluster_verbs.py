@@ -262,3 +262,12 @@ def test_drain_closes_the_clients_and_moves_the_leads_until_revive(t):
     typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq9 revive", 70, "no member is called")
     typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq1 revive", 0, "mq1 is in service")
     equal((maintenance()["mq1"], mq1.connect().channel().count("tasks")[0]), ("not under maintenance", 0))
+
+
+def test_orders_that_end_the_management_port_are_answered_first(t):
+    """The answer and the end of the port come from different threads, which are held up at random here."""
+    node = cluster(t, 1, start=False)[0]
+    node.environment["LD_PRELOAD"] = t.suite.jitter()
+    node.start()
+    for _ in range(t.rounds(30)):
+        typed(t, node, "rabbitmqctl stop_app; rabbitmqctl start_app", 0, "mq1 runs")
