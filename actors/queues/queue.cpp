@@ -46,6 +46,8 @@ public:
     while (auto next = requests_->take_next(first_awaited())) handle_any(*next);
   }
   void on_idle() override {
+    if (!ended_.empty()) [[unlikely]]
+      release_ended();
     if (is_retiring() && !removed_) [[unlikely]]
       retire();
   }
@@ -61,21 +63,10 @@ public:
     run();
     on_idle();  // a retirement may have waited only for the end of the writer's pause
   }
+  // The news of a connection's end does not pass through the inbox, where its last answers may still wait.
   void on_down(const caf::down_msg& down) override {
-    // The connection's last answers must not come behind its end.
-    if (requests_) {
-      while (auto next = requests_->take_next(sequence_end)) handle_any(*next);
-    }
-    const auto consumers = peers_.remove(down);
-    if (!consumers) return;
-    for (const auto id : *consumers) {
-      if (watched_.by == id) watched_ = {};
-      noted_.give_back(id, box_);
-      box_.release(id, fx(), blame::yes, node_.now());
-      if (exclusive_consumer_ == id) exclusive_consumer_.reset();
-    }
-    run();
-    remove_if_unused();
+    ended_.push_back({down, port_.status.handled + port_.in.depth()});
+    on_idle();
   }
 
 private:
@@ -262,6 +253,28 @@ private:
 
   void handle(release_holders& message) {
     for (const auto id : message.holders) release(id);
+    run();
+    remove_if_unused();
+  }
+
+  void release_ended() {
+    const bool is_drained = port_.in.depth() == 0;
+    for (const auto& one : std::exchange(ended_, {})) {
+      if (is_drained || port_.status.handled >= one.behind)
+        release_connection(one.down);
+      else
+        ended_.push_back(one);
+    }
+  }
+
+  void release_connection(const caf::down_msg& down) {
+    // A replicated queue may have held its last answers back.
+    if (requests_) {
+      while (auto next = requests_->take_next(sequence_end)) handle_any(*next);
+    }
+    const auto consumers = peers_.remove(down);
+    if (!consumers) return;
+    for (const auto id : *consumers) release(id);
     run();
     remove_if_unused();
   }
@@ -476,6 +489,11 @@ private:
     std::int64_t waited = 0;  // before it was handed out, in milliseconds
   };
   watched_delivery watched_;
+  struct ended_connection {
+    caf::down_msg down;
+    std::uint64_t behind = 0;  // it counts when the actor has handled so many messages
+  };
+  std::vector<ended_connection> ended_;
   std::vector<waiting_request> deletions_, cancellations_;
   bool removal_asked_ = false;
 };

@@ -1,6 +1,7 @@
 // The broker while its actors are killed and restarted, and the rules of its queues: what is settled, answered and
 // delivered stays as if nothing had happened.
 #include "tests/actors/probed_broker.hpp"
+#include "tests/actors/virtual_broker.hpp"
 
 #include <future>
 #include <set>
@@ -398,6 +399,42 @@ TEST_CASE("what many connections held comes back when all of them end at once", 
   const auto first = c.take(1);
   CHECK(first.front().to == stays);
   CHECK(eventually([&] { return q->held == 1 && q->ready == count - 1; }));
+}
+
+TEST_CASE("the last answers of a connection count, however many messages wait before them", "[restart]") {
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    INFO("seed " << seed);
+    virtual_broker b{seed};
+    client other{b.node.broker()};
+    const auto q = b.declare("q");
+    b.consume_from(q);
+    b.c->publish(q, 3);
+    auto held = b.taken();
+    REQUIRE(held.size() == 3);
+    held.pop_back();
+    for (int n = 0; n < 500; ++n) other.ask(q, inspect_queue{});
+    b.c->answer_for(q, held);
+    b.c->leave();
+    b.node.run();
+    CHECK(q->consumers == 0);
+    CHECK(q->held == 0);
+    CHECK(q->ready == 1);
+  }
+}
+
+TEST_CASE("a queue is unused from the moment at which its consumer's connection is killed",
+          "[restart][rules]") {
+  virtual_broker b;
+  b.consume_from(b.declare("q", table("x-expires", 1000)));
+  const auto is_there = [&] {
+    return b.node.broker().find_vhost("/")->snapshot()->find_queue("q") != nullptr;
+  };
+  b.node.advance(std::chrono::seconds{5});
+  b.c->leave(caf::exit_reason::kill);
+  b.node.advance(std::chrono::milliseconds{900});
+  CHECK(is_there());
+  b.node.advance(std::chrono::milliseconds{200});
+  CHECK_FALSE(is_there());
 }
 
 // --- rules of queues ------------------------------------------------------------------------------------------------
