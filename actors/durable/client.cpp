@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <random>
 #include <unordered_map>
 
@@ -47,7 +48,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
   };
   struct asked {
     std::promise<result<envelope_ptr>> answered;
-    std::multimap<clock_time, std::string>::iterator deadline;
+    std::optional<std::multimap<clock_time, std::string>::iterator> deadline;
     std::string to;
     std::chrono::milliseconds timeout{};
   };
@@ -176,6 +177,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
                                         std::chrono::milliseconds timeout) {
     std::string question;
     std::future<result<envelope_ptr>> out;
+    const auto due = node.system().clock().now() + timeout;
     {
       const std::lock_guard guard{mutex};
       question = std::to_string(++last_question);
@@ -183,12 +185,16 @@ struct client::state : std::enable_shared_from_this<client::state> {
       entry.to = to;
       entry.timeout = timeout;
       out = entry.answered.get_future();
-      entry.deadline = deadlines.emplace(node.system().clock().now() + timeout, question);
-      arm();
     }
     auto sent = publish("", to, m, name, question);
     if (sent.wait_for(std::chrono::seconds{0}) == std::future_status::ready) {
       if (auto done = sent.get(); !done) answer(question, done.error());
+    }
+    // The deadline is set last, so that it cannot overtake a refusal.
+    const std::lock_guard guard{mutex};
+    if (const auto open = asking.find(question); open != asking.end()) {
+      open->second.deadline = deadlines.emplace(due, question);
+      arm();
     }
     return out;
   }
@@ -210,7 +216,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
   void answer_locked(const std::string& question, result<envelope_ptr> what) {
     const auto found = asking.find(question);
     if (found == asking.end()) return;  // its deadline has passed
-    deadlines.erase(found->second.deadline);
+    if (const auto& deadline = found->second.deadline) deadlines.erase(*deadline);
     found->second.answered.set_value(std::move(what));
     asking.erase(found);
   }

@@ -199,4 +199,15 @@ TEST_CASE("several questions wait at once, each with its own deadline", "[bound]
   CHECK_FALSE(n.running->ask_later<bank::Ask>("nobody", timeout, nothing).get());
 }
 
+TEST_CASE("a question to nobody is refused, however short its deadline", "[bound]") {
+  a_node n;
+  const std::string slow_to_copy(16 << 20, 'x');
+  for (int round = 0; round < 5; ++round) {
+    const auto none =
+        n.running->ask_later<bank::Transfer>("nobody/1", 0ms, [&](auto m) { m.setTo(slow_to_copy); }).get();
+    REQUIRE_FALSE(none);
+    CHECK(none.error().code == errc::refused);
+  }
+}
+
 }  // namespace bound_actor_test
