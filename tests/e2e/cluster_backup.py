@@ -10,7 +10,7 @@ import time
 
 from behaviours_stage import bodies, confirming, got, open_channel, publish
 from cluster_harness import cluster
-from cluster_outbox import post
+from cluster_outbox import OUTLASTS_A_CUT, post
 from cluster_recover import five_with, recover, wait_in_step, wait_standing
 from cluster_standby import add_standbys, start_following
 from cluster_turns import ledger_nodes, runner_of
@@ -266,7 +266,7 @@ def test_what_waits_in_outboxes_is_delivered_by_both_kinds_of_copy(t):
 
 
 def test_a_message_that_is_in_its_outbox_and_has_arrived_comes_once(t):
-    way = post(t, False, out={})
+    way = post(t, False, OUTLASTS_A_CUT, out={})
     way.send("out", 1)
     way.settle("out")
     way.group.relays.cut(way.receiver, way.sender, one_way=True)

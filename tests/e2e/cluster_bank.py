@@ -2,6 +2,7 @@
 import collections
 import json
 import os
+import re
 import shutil
 import subprocess
 
@@ -71,8 +72,10 @@ def spread(group):
 
 def test_every_cent_is_kept_under_kill_9(t):
     group = branches(t)
-    equal(sorted(groups_of(group).values()), sorted(NAMES), "the leaders of the groups")
-    equal([runner_of(group, name).name for name in NAMES], list(NAMES), "where the branches run")
+    equal(len(groups_of(group)), len(NAMES), "the groups")
+    # A node that is still adding its branch gives the lead to one that has added it already.
+    require(all(re.search(r"group \d+: this node leads,", each.log()) for each in group), "a branch has not begun on its own node")
+    spread(group)
     books, kills = teller(t, group), collections.Counter()
     books.begin()
     for number in range(t.rounds(len(FAILURES))):

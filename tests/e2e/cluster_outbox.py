@@ -8,13 +8,14 @@ from harness import equal, poll, require, skip
 from replicas import QUORUM, lead_from
 
 WAITS_MS = 20
+OUTLASTS_A_CUT = 20  # A link that may be silent for so many seconds stays up while a test sends through its cut.
 
 
 class post:
     """Numbered messages are published on the sender, and wait there a moment. Their key names a queue of the receiver."""
 
-    def __init__(self, t, is_delayed, **queues):
-        self.t, self.group = t, cluster(t, 2, down_after=2, relayed=True)
+    def __init__(self, t, is_delayed, down_after=2, **queues):
+        self.t, self.group = t, cluster(t, 2, down_after=down_after, relayed=True)
         self.sender, self.receiver = self.group
         self.sent = dict.fromkeys(queues, 0)
         self.headers = {"x-delay": WAITS_MS} if is_delayed else None
@@ -74,7 +75,7 @@ def random_kills(t, is_delayed):
 
 def kills_before_the_answer(t, is_delayed):
     """The receiver has messages of which the sender has not heard so. The sender has to send them again."""
-    way = post(t, is_delayed, out={})
+    way = post(t, is_delayed, OUTLASTS_A_CUT, out={})
     for victims in ([way.sender], [way.receiver], way.group):
         way.send("out", 1)
         way.settle("out")

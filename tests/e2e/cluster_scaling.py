@@ -27,12 +27,13 @@ def leads_may_move(load):
 
 
 @contextlib.contextmanager
-def away(load, node):
-    """Only within this may the clients of that node be interrupted, and nobody else ever."""
+def away(load, node, end):
+    """`end` ends the node. Only within this may the clients of that node be interrupted, and nobody else ever."""
     since = time.monotonic()
     load.go_on()
     it = outage((node.name,), since - 0.2, time.monotonic(), is_fatal=True)
     load.outages.append(it)
+    end()
     it.in_force = time.monotonic()
     yield
     it.mended = time.monotonic()
@@ -97,8 +98,7 @@ def restart_in_turn(t, group, binary):
             command(node, "drain")
             require(node.name not in leads_at(node), f"{node} leads after its drain")
         poll(f"{node} may stop", lambda node=node: is_not_critical(node), WITHIN)
-        with away(load, node):
-            equal(node.terminate(WITHIN)[0], 0, f"the exit code of {node}")
+        with away(load, node, lambda node=node: equal(node.terminate(WITHIN)[0], 0, f"the exit code of {node}")):
             load.go_on([each for each in group if each is not node])
             if node.binary != binary:
                 node.binary = binary
@@ -149,8 +149,7 @@ def test_a_wiped_node_is_filled_again(t):
     channel.confirm(timeout=WITHIN)
     wait_whole(group)
     load = crowd(t, some([mq1, mq2]))
-    with away(load, mq3):
-        mq3.wipe()
+    with away(load, mq3, mq3.wipe):
         since = time.monotonic()
         mq3.start(WITHIN)
         wait_whole(group)

@@ -1349,7 +1349,7 @@ def test_sigterm_in_the_midst_of_the_fire(t):
         running = load.run_of_load(book, node, chance, number)
         killer.start()
         poll("enough was confirmed", lambda: book.confirmed_count() > wanted or book.problems, 30)
-        ended_at = time.monotonic()
+        ended_at = book.stop_asked_at = time.monotonic()
         code, took = node.terminate()
         slowest = max(slowest, took)
         running.finish()

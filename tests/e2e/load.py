@@ -4,6 +4,7 @@ The ledger stands outside of the broker. It counts a message as promised when it
 its acknowledgement had been handed to the kernel. Times are of the monotonic clock.
 """
 import json
+import math
 import os
 import random
 import shutil
@@ -88,6 +89,7 @@ class ledger:
         self.late = []  # acknowledgements that should have held, of the check under way
         self.logged = 0  # commits in the logs that were damaged on purpose
         self.repeated = 0  # rounds with late acknowledgements in which the disk stood still
+        self.stop_asked_at = math.inf  # when SIGTERM was sent in the round under way
         self.problems = []
         self.lock = threading.Lock()
 
@@ -240,7 +242,9 @@ class consumer(threading.Thread):
         elif queue not in book.producers[origin][number].queues:
             book.problem(f"{queue}: {name} was delivered but not routed there")
         book.delivered[queue].add(name)
-        if name in book.settled[queue]:
+        settled_at = book.settled[queue].get(name)
+        # A node that stops closes its connections one by one, and drops an acknowledgement that crosses the close.
+        if settled_at is not None and not (message.redelivered and settled_at > book.stop_asked_at - SETTLED_SAFELY):
             book.problem(f"{queue}: {name} was delivered again after it had been acknowledged")
         if not message.redelivered:
             if number <= last.get(origin, -1):
@@ -399,7 +403,7 @@ class run_of_load:
     """Producers and consumers together, from their start to the broker's end."""
 
     def __init__(self, book, node, chance, round_number, producers=3, consume=True, on_confirm=None, **options):
-        self.book = book
+        self.book, book.stop_asked_at = book, math.inf
         self.producers = [producer(book, node.connect(), round_number * 10 + n, random.Random(chance.random()),
                                    on_confirm=on_confirm, **options) for n in range(producers)]
         self.consumers = []
