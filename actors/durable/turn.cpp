@@ -65,6 +65,13 @@ bool is_full_for(const journal& from, const queue_port& to) {
   return led && led->is_full();
 }
 
+// An actor that cannot be read counts as one that is there.
+bool is_stored_actor(const node_context& node, std::string_view name) {
+  if (name.find('/') == std::string_view::npos) return false;
+  const auto stored = node.store.read_state(actor_registry::path_of(name));
+  return stored ? stored->has_value() : stored.error().code != errc::refused;
+}
+
 }  // namespace
 
 std::string raw_turn::idempotency_key() const {
@@ -118,6 +125,11 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
   p_.node.mark_fan_out(message, targets.size());
   p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
   if (targets.empty() && must_exist) throw turn_error{p_.node.actors->why_nowhere(to).text};
+  // After a start, those who answer may run before the program has added the kind of those who asked.
+  if (targets.empty() && message->exchange().empty() && is_stored_actor(p_.node, to)) {
+    throw turn_error{"a message is for actor '" + std::string{to} +
+                     "', whose kind this program does not have yet: add the kind"};
+  }
   for (auto port : targets) {
     if (must_exist && is_full_for(p_.writes, *port)) {
       throw turn_error{"the mailbox of '" + std::string{to} +

@@ -7,6 +7,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <string>
 #include <thread>
@@ -121,6 +122,38 @@ TEST_CASE("what is published to an actor of an unknown kind is refused, not lost
   n.open();
   REQUIRE(n.publish("amq.direct", "anna", 5));
   CHECK(n.balance("account/anna") == 5);
+}
+
+TEST_CASE("the result of an activity waits until the kind of whoever started it is added", "[bound]") {
+  const auto orders = durable<bank::Account>("order")
+                          .on<bank::Deposit>([](turn<bank::Account>& t, bank::Deposit::Reader) {
+                            t.start<bank::Ask>("clerk", [](auto) {});
+                          })
+                          .on<bank::Balance>([](turn<bank::Account>& t, bank::Balance::Reader m) {
+                            t.state().setBalance(t.state().getBalance() + m.getAmount());
+                          })
+                          .on<bank::Ask>([](turn<bank::Account>& t, bank::Ask::Reader) {
+                            t.reply<bank::Balance>([&](auto m) { m.setAmount(t.state().getBalance()); });
+                          });
+  std::atomic<bool> is_ill = true;
+  std::atomic<int> failures = 0, answers = 0;
+  const auto clerk = activity<bank::Ask, bank::Balance>("clerk", [&](activity_call&, bank::Ask::Reader,
+                                                                     bank::Balance::Builder out) {
+                       ++(is_ill ? failures : answers);
+                       if (is_ill) throw std::runtime_error{"it is ill"};
+                       out.setAmount(42);
+                     }).supervision({.back_off = {.maximum = 100ms}});
+  a_node n;
+  REQUIRE(n.running->add(clerk));
+  REQUIRE(n.running->add(orders));
+  REQUIRE(n.running->send<bank::Deposit>("order/1", [](auto) {}).get());
+  REQUIRE(n.eventually([&] { return failures > 0; }));
+  n.open();
+  is_ill = false;
+  REQUIRE(n.running->add(clerk));
+  CHECK(n.eventually([&] { return answers > 1; }));
+  REQUIRE(n.running->add(orders));
+  CHECK(n.eventually([&] { return n.balance("order/1") == 42; }));
 }
 
 TEST_CASE("a turn publishes to the actors that are bound, awake or asleep", "[bound]") {
