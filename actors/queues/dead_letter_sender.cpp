@@ -107,7 +107,14 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
     if (target != nullptr) targets.push_back(target);
   };
   for (const auto& to : queues) {
-    if (!would_cycle(**copy, to->name, dead.why)) add(node_.actors->port_for(*to));
+    if (would_cycle(**copy, to->name, dead.why)) continue;
+    const auto target = node_.actors->port_for(*to);
+    if (!target && !all_or_none && !std::exchange(has_told_of_kind_, true)) {
+      node_.log(node_context::severity::warning,
+                "dead letters of " + port_.described + " for actor '" + to->name +
+                    "' are dropped while this program lacks its kind: the strategy at-least-once keeps them");
+    }
+    add(target);
   }
   if (queues.empty() && rules.dead_letter_exchange->empty() &&
       !would_cycle(**copy, (*copy)->routing_key(), dead.why)) {

@@ -36,7 +36,8 @@ private:
   node_context& node_;
   mailbox& box_;
   const batch_writer& writer_;
-  bool lacks_way_ = false;                 // a dead letter was kept for want of a way, and the log says so
+  bool lacks_way_ = false;         // a dead letter was kept for want of a way, and the log says so
+  bool has_told_of_kind_ = false;  // the log says that letters for an actor without its kind are dropped
   std::map<sequence, std::string> texts_;  // why letters died that wait for a way
 };
 

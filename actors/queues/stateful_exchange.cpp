@@ -29,6 +29,8 @@ constexpr std::size_t looked_at_max = 256;
 
 // The clock may be set: nothing is waited for longer than this without another look at it.
 constexpr std::int64_t look_delay = 60'000;  // milliseconds
+// After a start, the program has so long to add the kinds of the actors that are bound.
+constexpr std::int64_t kinds_wait_max = 30'000, kinds_look_delay = 100;  // milliseconds
 // Beside batch_writer::retry_tick.
 constexpr std::uint64_t go_on_tick = 2, first_due_tick = 3;
 
@@ -184,9 +186,14 @@ private:
 
   // --- messages go on ---
 
+  struct destinations {
+    std::vector<std::shared_ptr<queue_port>> ports;
+    std::string without_kind;  // an actor that is bound, and whose kind the program lacks
+  };
+
   // The queues that it goes to from here; each of them with the port that takes it.
-  std::vector<std::shared_ptr<queue_port>> targets_of(const envelope_ptr& message) {
-    std::vector<std::shared_ptr<queue_port>> out;
+  destinations targets_of(const envelope_ptr& message) {
+    destinations out;
     const auto vhost = origin_.vhost.lock();
     if (!vhost) return out;
     const auto where = vhost->snapshot();
@@ -202,7 +209,11 @@ private:
     outgoing_.note_passage(vhost, histories, message);
     for (const auto& queue : queues) {
       if (queue->port == nullptr) continue;
-      if (auto port = node_.actors->port_for(*queue)) out.push_back(std::move(port));
+      if (auto port = node_.actors->port_for(*queue)) {
+        out.ports.push_back(std::move(port));
+      } else {
+        out.without_kind = queue->name;
+      }
     }
     return out;
   }
@@ -218,8 +229,9 @@ private:
 
   // At once: with the next batch.
   void pass(const envelope_ptr& message, const publish& p, std::int64_t now) {
-    const auto targets = targets_of(message);
+    const auto [targets, without_kind] = targets_of(message);
     const bool is_refused =
+        !without_kind.empty() ||
         std::any_of(targets.begin(), targets.end(), [](const auto& to) { return to->is_full(); });
     if (is_refused) return settle(p, true);
     // A message that went nowhere is not remembered.
@@ -228,8 +240,31 @@ private:
     passing_.push_back(p);
   }
 
+  [[nodiscard]] bool lacks_kinds() const {
+    const auto vhost = origin_.vhost.lock();
+    bool lacks = false;
+    if (!vhost) return lacks;
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+      lacks = lacks || (queue->of_actor && !node_.actors->knows(queue->name));
+    });
+    return lacks;
+  }
+
+  // Messages that fell due while the node was down would go on before the program has added its kinds of actors.
+  bool waits_for_kinds(std::int64_t now) {
+    if (now >= waits_for_kinds_until_ || waiting_.next_due().value_or(now + 1) > now) return false;
+    if (now < next_look_) return true;
+    if (lacks_kinds()) {
+      next_look_ = now + kinds_look_delay;
+      return true;
+    }
+    waits_for_kinds_until_ = 0;
+    return false;
+  }
+
   // Sends on the messages that are due, as many as go into a batch.
   void take_due(std::int64_t now) {
+    if (waits_for_kinds(now)) return;
     std::size_t count = 0, size = 0;
     while (count < due_count_max && size < due_size_max) {
       auto taken = waiting_.take_due(now, 1, fx_);
@@ -245,7 +280,14 @@ private:
         continue;
       }
       (*next)->set_trace_mark(due.message->trace_mark());
-      send_on(*next, targets_of(*next), now);
+      const auto [targets, without_kind] = targets_of(*next);
+      if (!without_kind.empty() && !std::exchange(has_told_of_kind_, true)) {
+        node_.log(
+            node_context::severity::warning,
+            "messages of " + port_.described + " for actor '" + without_kind +
+                "' are dropped, because this program lacks its kind: add the kind, or unbind the actor");
+      }
+      send_on(*next, targets, now);
     }
   }
 
@@ -469,7 +511,7 @@ private:
     if (!clearing_.empty() && !std::exchange(is_going_on_, true)) self_->send(self_, tick{go_on_tick});
     const auto due = waiting_.next_due();
     if (!due || !writer_.is_free()) return;
-    const auto next = std::min(std::max(*due, now), now + look_delay);
+    const auto next = std::min(std::max({*due, now, next_look_}), now + look_delay);
     if (armed_for_ != 0 && armed_for_ <= next) return;
     armed_for_ = next;
     self_->delayed_send(self_, std::chrono::milliseconds{next - now}, tick{first_due_tick + ++timer_});
@@ -511,6 +553,8 @@ private:
   std::int64_t armed_for_ = 0;  // milliseconds since 1970; 0: it is not
   bool is_going_on_ = false;    // a tick goes on with what an operator cancels
   bool is_removed_ = false, is_gone_ = false;
+  std::int64_t waits_for_kinds_until_ = node_.now() + kinds_wait_max, next_look_ = 0;
+  bool has_told_of_kind_ = false;
 };
 
 error not_there() { return {errc::unreachable, "there is no such exchange (any more)"}; }

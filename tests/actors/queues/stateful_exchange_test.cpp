@@ -2,10 +2,13 @@
 // and what is published again is there once.
 #include "actors/queues/stateful_exchange.hpp"
 
+#include "actors/durable/actor_registry.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/test_node.hpp"
+#include "bank.capnp.h"
 #include "mailbox/deduplication.hpp"
 #include "mailbox/properties.hpp"
+#include "posthorn/durable.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -266,6 +269,44 @@ TEST_CASE("delayed messages are routed by the bindings of then", "[delayed]") {
   node.advance(1s);
   CHECK(c.bodies("q") == strings{"1"});
   CHECK(c.bodies("rest") == strings{"2"});
+}
+
+TEST_CASE("delayed messages wait after a start until a bound actor has its kind", "[delayed]") {
+  std::string log;
+  raw_test_node node{{.log = [&log](auto, const std::string& text) { log += text; }}};
+  const auto actors = [&]() -> actor_registry& { return *node.broker().context().actors; };
+  const auto accounts =
+      durable<bank::Account>("account").on<bank::Deposit>([](turn<bank::Account>&, bank::Deposit::Reader) {});
+  REQUIRE(actors().add({accounts.kind()}).has_value());
+  {
+    customer c{node};
+    c.delays_for_q();
+    c.exchange("once", "x-message-deduplication", remembering(true));
+    const auto anna = actors().definition_of("account/anna");
+    for (const auto* from : {"later", "once"})
+      REQUIRE(c.tell(posthorn::bind{{}, destination_kind::queue, from, "account/anna", "k", {}, {}, anna})
+                  .empty());
+    c.publish("later", "k", "due", delayed_by(1000));
+    node.run();
+  }
+  node.crash_and_restart(5s);
+  node.advance(2s);
+  customer c{node};
+  CHECK(c.list("later")->size() == 1);
+  const auto undelayed = c.publish("once", "k", "now", known_as("first"));
+  node.run();
+  CHECK(c.is_refused(undelayed));
+  SECTION("the kind is added") {
+    REQUIRE(actors().add({accounts.kind()}).has_value());
+    node.advance(100ms);
+    CHECK(actors().find_awake("account/anna") != nullptr);
+    CHECK(log.find("are dropped") == std::string::npos);
+  }
+  SECTION("it never is") {
+    node.advance(30s);
+    CHECK(log.find("for actor 'account/anna' are dropped") != std::string::npos);
+  }
+  CHECK(c.bodies("q") == strings{"due"});
 }
 
 TEST_CASE("a delay of 2^62 ms waits, is listed, and is cancelled", "[delayed]") {
