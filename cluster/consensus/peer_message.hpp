@@ -8,7 +8,7 @@
 namespace posthorn::cluster {
 
 // This grows with each new kind of entry or frame. One is used only when the roster says that all members know it.
-inline constexpr std::uint16_t member_protocol = 3;
+inline constexpr std::uint16_t member_protocol = 4;
 // Members know standbys from this version on.
 inline constexpr std::uint16_t standby_protocol = 3;
 
