@@ -179,7 +179,7 @@ private:
     auto opened = around_->open_links(settings_, identity_of(**directory), log_);
     if (!opened) return opened.error();
     links_ = std::move(*opened);
-    schema_ = shared_schema::make(*links_, log_, settings_.groups_per_node);
+    schema_ = shared_schema::make(*links_, log_, settings_);
     queues_ = std::make_unique<remote_queues>(node, *links_, *schema_);
     const auto writer = around_->start_writer(*directory, *links_, log_, node.on_fatal);
     schema_group::parts with{.network = *links_,

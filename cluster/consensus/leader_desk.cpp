@@ -71,6 +71,9 @@ std::optional<std::string> leader_desk::admit(const request& asked, const view& 
   if (!at.group.can_change_replicas()) return std::nullopt;
   if (at.table.next_number().value > node_number_max)
     return "the cluster has had " + std::to_string(node_number_max + 1) + " members, and can admit no more";
+  if (asked.start.protocol < at.protocol_min)
+    return "all members of the cluster run a newer version (protocol " + std::to_string(at.protocol_min) +
+           ") than this node (protocol " + std::to_string(asked.start.protocol) + "): upgrade this node";
   if (auto why = standby_obstacle(asked.start, at.table)) return why;
   auto next = at.group.replicas();
   if (const auto* namesake = at.table.find(asked.start.name)) {

@@ -18,6 +18,7 @@ public:
     const member_table& table;
     const std::map<store_id, node_identity>& peers;
     time now;
+    std::uint16_t protocol_min = 0;  // a new member needs at least this protocol
   };
   struct refusal {
     store_id to{};

@@ -68,6 +68,8 @@ public:
   virtual void on_started(std::uint64_t index, const member& who) = 0;
   // A member has left or was forgotten. If a new store has come under its name, that one is `successor`.
   virtual void on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor) = 0;
+  // The value depends on this member protocol, so the leader admits no node that has an older one.
+  [[nodiscard]] virtual std::uint16_t protocol() const noexcept { return 0; }
   [[nodiscard]] virtual std::string snapshot() const = 0;
   virtual result<void> restore(std::uint64_t index, std::string_view snapshot) = 0;
 

@@ -97,7 +97,9 @@ private:
   void answer_removals(const std::function<bool(const removal&)>& which, const result<void>& answer);
   void carry_out(consensus& raft);
   [[nodiscard]] bool has_started() const noexcept;
-  [[nodiscard]] leader_desk::view view_of(consensus& raft) { return {raft, table_, peers_, now()}; }
+  [[nodiscard]] leader_desk::view view_of(consensus& raft) {
+    return {raft, table_, peers_, now(), with_.machine.protocol()};
+  }
   [[nodiscard]] time now() const { return with_.network.now(); }
 
   // These are fixed after the start.

@@ -41,12 +41,12 @@ result<schema> schema::of(schema_image image) {
 
 schema_effects schema::apply(std::uint64_t index, const schema_change& change, node_number from) {
   schema_effects out;
+  image_.index = index;
   if (is_founded() || std::holds_alternative<schema_image>(change)) {
     std::visit([&](const auto& one) { this->change(one, from, out); }, change);
   } else {
     out.outcomes = overloaded("the cluster has no schema yet");
   }
-  image_.index = index;
   return out;
 }
 
@@ -57,6 +57,7 @@ void schema::change(const schema_image& founding, node_number, schema_effects& o
     out.outcomes = founded.error();
     return;
   }
+  founded->image_.index = image_.index;
   founded->image_.access_version = 1;
   founded->image_.members = image_.members;
   *this = std::move(*founded);
@@ -163,7 +164,8 @@ command_outcome schema::carry_out(shared_vhost& in, topology_command command, co
   auto refused = decide(in.where, rules.get(), command, made);
   if (made.empty()) return {std::move(refused)};
   if (declared != nullptr && !declared->stays_here) place(in, std::get<queue_added>(made.front()), by, out);
-  if (exchange != nullptr && !exchange->durable) in.transients[exchange->name] = {from};
+  if (exchange != nullptr && !exchange->durable && image_.protocol < leasing_protocol)
+    in.transients[exchange->name] = {from};
   if (binding != nullptr && binding->kind == destination_kind::queue) {
     const auto& queue = **in.where.find_queue(binding->destination);
     const auto source = in.transients.find(binding->source);

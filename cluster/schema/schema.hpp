@@ -22,7 +22,13 @@
 
 namespace posthorn::cluster {
 
-// A transient exchange lives as long as the incarnation that declared it, or one whose queues are bound to it.
+// The newest member protocol that a `protocol_change` of this version may name.
+inline constexpr std::uint16_t schema_protocol_max = 4;
+// From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
+inline constexpr std::uint16_t leasing_protocol = 4;
+
+// Before `leasing_protocol`, a transient exchange lives as long as the incarnation that declared it, or one
+// whose queues are bound to it.
 struct transient_exchange {
   std::optional<node_number> declarer{};  // nothing: that incarnation is gone
   std::set<node_number> bound{};          // queues of these nodes were bound since they last started
@@ -37,6 +43,8 @@ struct schema_member {
   bool keeps_queues = true;
   std::uint64_t store = 0;  // may be unknown until the schema replicates
   bool is_standby = false;
+  // The index from which its latest incarnation serves clients; 0 if it does not yet. See `serving_change`.
+  std::uint64_t serves_since = 0;
 };
 
 // A snapshot holds this. As a change, it founds the schema with what the first node has.
@@ -49,6 +57,9 @@ struct schema_image {
   std::map<std::string, shared_vhost> vhosts{};
   bool replicates = false;  // all members know journal groups
   std::uint64_t last_group = 0;
+  // All members know this protocol, and an older node cannot be one. 0 before the first `protocol_change`.
+  // A rule that an older node would apply differently must depend on this value and on nothing else.
+  std::uint16_t protocol = 0;
 };
 
 struct access_change {
@@ -96,8 +107,20 @@ struct recovery_change {
   std::vector<mailbox> mailboxes{};
 };
 
+// The proposing node has seen that all members know this protocol. The schema's protocol never decreases.
+struct protocol_change {
+  std::uint16_t protocol = 0;
+};
+
+// The proposing node has started and is about to serve clients. If no other node still serves, the whole
+// cluster was stopped, and its non-durable exchanges are deleted.
+struct serving_change {
+  std::vector<node_number> stopped{};  // the incarnations of these members that served have ended
+  std::uint64_t seen_index = 0;        // `stopped` does not cover an incarnation that began to serve later
+};
+
 using schema_change = std::variant<schema_image, access_change, vhost_change, replication_change,
-                                   departure_change, recovery_change>;
+                                   departure_change, recovery_change, protocol_change, serving_change>;
 
 // A node follows the topologies first, and then the records: a virtual host is empty before it goes, and a node that knows
 // an adopting group knows all of its queues.
@@ -161,6 +184,8 @@ private:
   void count_queue(const std::string& vhost, const queue_definition& queue);
 
   // schema_members.cpp has these.
+  void change(const protocol_change& asked, node_number from, schema_effects& out);
+  void change(const serving_change& asked, node_number from, schema_effects& out);
   void end_incarnation(shared_vhost& in, node_number who, schema_effects& out);
   // Takes a queue or an exchange away, and puts it back with a new mailbox and its bindings.
   void renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out,

@@ -14,6 +14,10 @@ namespace posthorn::cluster {
 
 namespace {
 
+// Versions before protocol 4 ignore the image's `protocol`, and would go on by their own rules. They stop at
+// a record without a text, and print its name.
+constexpr std::string_view newer_version_record = "(upgrade this node: its cluster runs a newer version)";
+
 // --- writing ----------------------------------------------------------------------------------------------------
 
 unsigned length_of(const auto& all) { return static_cast<unsigned>(all.size()); }
@@ -112,13 +116,17 @@ void put_image(wire::SharedImage::Builder to, const schema_image& image) {
   to.setLastBinding(image.last_binding);
   to.setReplicates(image.replicates);
   to.setLastGroup(image.last_group);
+  to.setProtocol(image.protocol);
   put_each(to.initMembers(length_of(image.members)), image.members, [](auto one, const auto& node) {
     one.setNumber(node.first.value);
     one.setKeepsQueues(node.second.keeps_queues);
     one.setStandby(node.second.is_standby);
     one.setStore(node.second.store);
+    one.setServesSince(node.second.serves_since);
   });
-  put_each(to.initRecords(length_of(image.records)), image.records, [](auto one, const auto& record) {
+  auto records = to.initRecords(length_of(image.records) + (image.protocol != 0 ? 1U : 0U));
+  if (image.protocol != 0) records[length_of(image.records)].setName(as_data(newer_version_record));
+  put_each(records, image.records, [](auto one, const auto& record) {
     one.setName(as_data(record.first));
     one.setText(as_data(record.second));
   });
@@ -167,6 +175,16 @@ void put_change(wire::SharedChange::Builder root, const replication_change& chan
 }
 
 void put_change(wire::SharedChange::Builder root, const departure_change&) { root.setDeparture(); }
+
+void put_change(wire::SharedChange::Builder root, const protocol_change& change) {
+  root.setProtocol(change.protocol);
+}
+
+void put_change(wire::SharedChange::Builder root, const serving_change& change) {
+  auto to = root.initServing();
+  put_ids(to.initStopped(length_of(change.stopped)), change.stopped);
+  to.setSeenIndex(change.seen_index);
+}
 
 void put_change(wire::SharedChange::Builder root, const recovery_change& change) {
   auto to = root.initRecovery();
@@ -290,14 +308,22 @@ shared_vhost vhost_in(wire::SharedImage::Vhost::Reader from) {
   return out;
 }
 
+std::uint16_t known_protocol(std::uint16_t protocol) {
+  KJ_REQUIRE(protocol <= schema_protocol_max, "the cluster runs a newer version: upgrade this node");
+  return protocol;
+}
+
 schema_image image_in(wire::SharedImage::Reader from) {
   schema_image out{from.getIndex(), from.getAccessVersion(), from.getLastMailbox(), from.getLastBinding()};
   for (const auto one : from.getMembers())
-    out.members[{one.getNumber()}] = {one.getKeepsQueues(), one.getStore(), one.getStandby()};
+    out.members[{one.getNumber()}] = {one.getKeepsQueues(), one.getStore(), one.getStandby(),
+                                      one.getServesSince()};
   out.replicates = from.getReplicates();
   out.last_group = from.getLastGroup();
   for (const auto one : from.getRecords())
     out.records.emplace(text_of(one.getName()), text_of(one.getText()));
+  out.protocol = known_protocol(from.getProtocol());
+  if (out.protocol != 0) out.records.erase(std::string{newer_version_record});
   for (const auto one : from.getVhosts()) out.vhosts.emplace(text_of(one.getName()), vhost_in(one));
   return out;
 }
@@ -326,6 +352,12 @@ schema_change change_in(wire::SharedChange::Reader root) {
   if (root.isRecovery()) return recovery_in(root.getRecovery());
   if (root.isFounding()) return image_in(root.getFounding());
   if (root.isDeparture()) return departure_change{};
+  if (root.isProtocol()) return protocol_change{known_protocol(root.getProtocol())};
+  if (root.isServing()) {
+    serving_change out{{}, root.getServing().getSeenIndex()};
+    for (const auto node : root.getServing().getStopped()) out.stopped.push_back({node});
+    return out;
+  }
   if (const bool is_spread = root.isSpreadReplication(); is_spread || root.isReplication()) {
     replication_change out;
     if (is_spread) out.group_count = std::max(1U, root.getSpreadReplication().getGroupCount());

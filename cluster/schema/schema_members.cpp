@@ -28,6 +28,35 @@ bool leads_to_queues_of(const topology& where, const exchange_state& exchange,
 
 }  // namespace
 
+void schema::change(const protocol_change& asked, node_number, schema_effects&) {
+  if (image_.protocol < leasing_protocol && asked.protocol >= leasing_protocol) {
+    for (auto& [name, in] : image_.vhosts) in.transients.clear();
+    for (auto& [number, one] : image_.members) one.serves_since = one.is_standby ? 0 : image_.index;
+  }
+  image_.protocol = std::max(image_.protocol, asked.protocol);
+}
+
+void schema::change(const serving_change& asked, node_number from, schema_effects& out) {
+  const auto own = image_.members.find(from);
+  if (own == image_.members.end() || own->second.is_standby || own->second.serves_since != 0) return;
+  bool has_survivor = false;
+  for (auto& [number, one] : image_.members) {
+    if (one.serves_since <= asked.seen_index &&
+        std::find(asked.stopped.begin(), asked.stopped.end(), number) != asked.stopped.end())
+      one.serves_since = 0;
+    has_survivor = has_survivor || one.serves_since != 0;
+  }
+  own->second.serves_since = image_.index;
+  if (has_survivor) return;
+  for (auto& [name, in] : image_.vhosts) {
+    topology::changes made;
+    for (const auto& exchange : declared_exchanges(in.where)) {
+      if (!exchange.durable) in.where.on(delete_exchange{exchange.name}, made);
+    }
+    note(in, made, out);
+  }
+}
+
 schema_effects schema::on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted) {
   schema_effects out;
   image_.index = index;

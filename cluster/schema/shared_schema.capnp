@@ -66,12 +66,14 @@ struct SharedImage {  # holds the whole schema, with every list in a fixed order
   vhosts @6 :List(Vhost);
   replicates @7 :Bool;
   lastGroup @8 :UInt64;
+  protocol @9 :UInt16;  # unless it is 0, `records` ends with one that versions before protocol 4 reject
 
   struct Member {
     number @0 :UInt64;
     keepsQueues @1 :Bool;
     store @2 :UInt64;
     standby @3 :Bool;
+    servesSince @4 :UInt64;
   }
   struct Vhost {
     name @0 :Data;
@@ -97,8 +99,14 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     departure @4 :Void;                        # needs protocol 2
     recovery @5 :Recovery;                     # needs protocol 3
     spreadReplication @6 :SpreadReplication;   # needs protocol 3
+    protocol @7 :UInt16;                       # needs the protocol that it names, 4 or later
+    serving @8 :Serving;                       # needs protocol 4
   }
 
+  struct Serving {
+    stopped @0 :List(UInt64);
+    seenIndex @1 :UInt64;
+  }
   struct Recovery {
     step @0 :UInt8;
     group @1 :UInt64;

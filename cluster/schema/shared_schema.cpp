@@ -3,6 +3,7 @@
 #include "access/access_record.hpp"
 #include "actors/broker.hpp"
 #include "actors/schema_log.hpp"
+#include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"
 #include "cluster/schema/schema_follower.hpp"
 #include "cluster/schema/shared_histories.hpp"
@@ -53,6 +54,11 @@ std::vector<group_definition> groups_in(const access_registry& access) {
   return out;
 }
 
+std::size_t listed_count_of(const cluster_settings& settings) {
+  const bool discovers = settings.nodes.empty() && !settings.discovery.source.empty();
+  return discovers ? settings.discovery.expected_nodes : settings.nodes.size();
+}
+
 bool may_change_policies(const schema_effects& effects) {
   return std::any_of(effects.records.begin(), effects.records.end(),
                      [](const access_record& one) { return one.name.starts_with(record_kind::vhost); });
@@ -77,8 +83,11 @@ struct open_change {
 
 class running_schema final : public shared_schema, private schema_log {
 public:
-  running_schema(links& network, logger log, unsigned groups_per_node)
-      : network_{network}, log_{std::move(log)}, groups_per_node_{groups_per_node} {
+  running_schema(links& network, logger log, const cluster_settings& settings)
+      : network_{network},
+        log_{std::move(log)},
+        groups_per_node_{settings.groups_per_node},
+        listed_count_{listed_count_of(settings)} {
     network_.listen(topic::schema,
                     {.on_frame = [this](node_number from, const frame& sent) { on_progress(from, sent); },
                      .on_up =
@@ -177,6 +186,8 @@ public:
     if (std::holds_alternative<schema_image>(*change) && !effects.outcomes)
       return give_up("the cluster's schema cannot be founded", effects.outcomes.error());
     on_decided(ticket, {effects.outcomes, index});
+    protocol_ = truth_.image().protocol;
+    if (ticket == protocol_ticket_) protocol_ticket_ = 0;
     if (std::holds_alternative<replication_change>(*change)) {
       if (ticket != 0) {
         replication_ticket_ = 0;
@@ -213,6 +224,7 @@ public:
     follow(std::move(effects), role_without_asker());
   }
 
+  std::uint16_t protocol() const noexcept override { return protocol_; }
   std::string snapshot() const override { return encode_schema(truth_); }
 
   // The snapshot has its own index: the group's may be that of an entry which no schema sees, and no node would ever reach it.
@@ -220,6 +232,7 @@ public:
     auto restored = decode_schema(snapshot);
     if (!restored) return restored.error();
     truth_ = std::move(*restored);
+    protocol_ = truth_.image().protocol;
     may_replicate_more_ = true;
     if (follower_) {
       log_(severity::info, "this node was far behind, and takes the cluster's schema from a snapshot");
@@ -232,6 +245,8 @@ public:
 
   void on_current() override {
     is_current_ = true;
+    current_at_ = network_.now();
+    network_.after(listed_nodes_wait_max, [this] { go_on(); });
     go_on_soon();
   }
 
@@ -240,6 +255,12 @@ public:
       return network_.after(error_delay, [this] {
         replication_ticket_ = 0;
         may_replicate_more_ = true;
+        go_on();
+      });
+    }
+    if (ticket == protocol_ticket_) {
+      return network_.after(error_delay, [this] {
+        protocol_ticket_ = 0;
         go_on();
       });
     }
@@ -337,11 +358,13 @@ private:
     }
     const bool follows = follower_ && !has_left_;
     if (follows) {
+      propose_protocol();
       propose_replication();
       follower_->go_on();
       if (follower_->followed_index() > followed_) on_grown();
       // The first clients of a node find its mailboxes in their groups.
-      if (on_current_ && followed_ != 0 && replication_ticket_ == 0 && followed_ >= replication_index_)
+      if (on_current_ && followed_ != 0 && protocol_ticket_ == 0 && replication_ticket_ == 0 &&
+          followed_ >= replication_index_)
         std::exchange(on_current_, nullptr)();
     }
     propose_held();
@@ -408,6 +431,13 @@ private:
     std::erase_if(fit,
                   [this](node_number one) { return std::count(drained_.begin(), drained_.end(), one) != 0; });
     return !fit.empty() ? fit : !up.empty() ? up : down;
+  }
+
+  void propose_protocol() {
+    if (protocol_ticket_ != 0 || protocol_ == schema_protocol_max) return;
+    const auto change =
+        protocol_to_propose(truth_.image(), *group_->members(), listed_count_, network_.now() - current_at_);
+    if (change) protocol_ticket_ = group_->propose(encode_change(*change));
   }
 
   // Each node asks for the adoption of its own mailboxes, so that none gets a group whose only founder is away.
@@ -483,6 +513,7 @@ private:
   links& network_;
   logger log_;
   const unsigned groups_per_node_;
+  const std::size_t listed_count_;
   std::function<bool(node_number)> is_heard_;
   std::vector<node_number> drained_;
   schema_group* group_ = nullptr;
@@ -493,7 +524,9 @@ private:
   schema truth_;
   bool is_current_ = false, has_left_ = false;
   std::optional<std::string> fault_;  // the process ends with this as soon as it has a broker
-  std::uint64_t founding_ticket_ = 0;
+  std::uint64_t founding_ticket_ = 0, protocol_ticket_ = 0;
+  std::atomic<std::uint16_t> protocol_{0};  // copies the schema's, for other threads
+  milliseconds current_at_{0};
 
   std::vector<std::function<void(std::vector<group_definition>)>> on_groups_;
   std::optional<std::vector<group_definition>> told_groups_;
@@ -515,8 +548,9 @@ private:
 
 }  // namespace
 
-std::unique_ptr<shared_schema> shared_schema::make(links& network, logger log, unsigned groups_per_node) {
-  return std::make_unique<running_schema>(network, std::move(log), groups_per_node);
+std::unique_ptr<shared_schema> shared_schema::make(links& network, logger log,
+                                                   const cluster_settings& settings) {
+  return std::make_unique<running_schema>(network, std::move(log), settings);
 }
 
 }  // namespace posthorn::cluster

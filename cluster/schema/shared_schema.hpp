@@ -26,7 +26,7 @@ struct recovery_change;
 class shared_schema : public state_machine {
 public:
   // Both are called before the cluster's thread starts.
-  static std::unique_ptr<shared_schema> make(links& network, logger log, unsigned groups_per_node);
+  static std::unique_ptr<shared_schema> make(links& network, logger log, const cluster_settings& settings);
   // No change waits for a node of which `is_heard` says false.
   virtual void use(schema_group& group, std::function<bool(node_number)> is_heard) = 0;
 
@@ -36,6 +36,9 @@ public:
   virtual void attach(broker& running, std::function<void()> on_current) = 0;
   // The cluster's thread has stopped, and the broker is about to: every handle of an actor is let go. On the caller's thread.
   virtual void detach() = 0;
+
+  // `protocol()` of the state machine is the member protocol that all members know for good, and may be called
+  // from any thread. It is 0 until the log says 4 or more.
 
   // No client of this node has seen a change behind this index.
   [[nodiscard]] virtual std::uint64_t known_index() const noexcept = 0;
