@@ -5,6 +5,7 @@
 // Errors      a broker that cannot start says why in one sentence.
 #pragma once
 
+#include "access/login_origin.hpp"
 #include "access/password.hpp"
 #include "actors/access_registry.hpp"
 #include "actors/node_context.hpp"
@@ -124,8 +125,8 @@ public:
   // The user guest may log in from this machine only [amqp 69]. Checking a password takes tens of milliseconds on a thread
   // of its own: the answer comes there, or at once on this thread, if the user has shown the password lately. Nobody is
   // answered after `stop`.
-  void authenticate(std::string user, secret password, bool from_loopback,
-                    std::function<void(login)> answer) const;
+  void authenticate(std::string user, secret password, bool from_loopback, std::function<void(login)> answer,
+                    login_origin from = {}) const;
   // The same for a user whom the client's certificate names, so that no password is needed.
   [[nodiscard]] login authenticate_certified(std::string_view user, bool from_loopback) const;
 

@@ -61,18 +61,20 @@ result<access_registry> broker::first_access(const recovered_store& recovered) {
 }
 
 void broker::authenticate(std::string user, secret password, bool from_loopback,
-                          std::function<void(login)> answer) const {
+                          std::function<void(login)> answer, login_origin from) const {
   const bool is_far = !from_loopback && user == guest;
-  logins_->check(std::move(user), std::move(password),
-                 [answer = std::move(answer), is_far](password_checker::verdict verdict) {
-                   switch (verdict) {
-                     case password_checker::verdict::accepted:
-                       return answer(is_far ? login::loopback_only : login::accepted);
-                     case password_checker::verdict::refused: return answer(login::refused);
-                     case password_checker::verdict::overloaded: break;
-                   }
-                   answer(login::overloaded);
-                 });
+  logins_->check(
+      std::move(user), std::move(password),
+      [answer = std::move(answer), is_far](password_checker::verdict verdict) {
+        switch (verdict) {
+          case password_checker::verdict::accepted:
+            return answer(is_far ? login::loopback_only : login::accepted);
+          case password_checker::verdict::refused: return answer(login::refused);
+          case password_checker::verdict::overloaded: break;
+        }
+        answer(login::overloaded);
+      },
+      std::move(from));
 }
 
 broker::login broker::authenticate_certified(std::string_view user, bool from_loopback) const {

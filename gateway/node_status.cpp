@@ -170,14 +170,16 @@ http::login to_http(broker::login verdict) {
 }  // namespace
 
 void node_status::check_login(std::string user, std::string password, bool remote_is_loopback,
-                              std::function<void(http::login)> answer) const {
+                              std::function<void(http::login)> answer, login_origin from) const {
   broker* const running = broker_;
   if (running == nullptr) return answer(http::login::refused);
-  running->authenticate(std::move(user), secret{std::move(password)}, remote_is_loopback,
-                        [answer = std::move(answer), running](broker::login verdict) {
-                          running->context().figures.http_logins.add(verdict == broker::login::accepted);
-                          answer(to_http(verdict));
-                        });
+  running->authenticate(
+      std::move(user), secret{std::move(password)}, remote_is_loopback,
+      [answer = std::move(answer), running](broker::login verdict) {
+        running->context().figures.http_logins.add(verdict == broker::login::accepted);
+        answer(to_http(verdict));
+      },
+      std::move(from));
 }
 
 http::login node_status::check_certified(std::string_view user, bool remote_is_loopback) const {

@@ -58,7 +58,7 @@ public:
   [[nodiscard]] std::string node_name() const override { return node_name_; }
   [[nodiscard]] std::string oldest_node_name() const override;
   void check_login(std::string user, std::string password, bool remote_is_loopback,
-                   std::function<void(http::login)> answer) const override;
+                   std::function<void(http::login)> answer, login_origin from) const override;
   [[nodiscard]] http::login check_certified(std::string_view user, bool remote_is_loopback) const override;
   [[nodiscard]] http::vhost_totals_summary vhost_totals(std::string_view vhost) const override;
   [[nodiscard]] std::string settings_text() const override { return settings_; }

@@ -76,12 +76,14 @@ void stopped_door::on_request(const http::request& asked, const http::responder&
       return told(http::refusal_from_elsewhere(asked));
   }
   if (!who->password) return on_login(who->user, /*is_true=*/true, asked, told);
-  logins_.check(who->user, secret{*who->password},
-                [this, name = who->user, asked, told](password_checker::verdict verdict) {
-                  if (verdict == password_checker::verdict::overloaded)
-                    return told(*http::refusal_of(http::login::overloaded, name));
-                  on_login(name, verdict == password_checker::verdict::accepted, asked, told);
-                });
+  logins_.check(
+      who->user, secret{*who->password},
+      [this, name = who->user, asked, told](password_checker::verdict verdict) {
+        if (verdict == password_checker::verdict::overloaded)
+          return told(*http::refusal_of(http::login::overloaded, name));
+        on_login(name, verdict == password_checker::verdict::accepted, asked, told);
+      },
+      http::login_origin_of(asked));
 }
 
 void stopped_door::on_login(const std::string& name, bool is_true, const http::request& asked,

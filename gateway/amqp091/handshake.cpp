@@ -138,9 +138,14 @@ void handshake::log_in(std::string_view mechanism, std::string_view response) {
   }
   if (!understood) return on_login(reply_of(broker::login::refused));
   step_ = step::login;
+  awaits_login_ = std::make_shared<bool>();
+  const auto& peer = connection_.peer();
+  login_origin from{peer.substr(0, peer.rfind(':')),
+                    [waiting = std::weak_ptr<void>{awaits_login_}] { return waiting.expired(); }};
   node.authenticate(
       terms_.user, secret{std::move(password)}, connection_.is_from_loopback(),
-      [to = connection_.self()](broker::login verdict) { caf::anon_send(to, reply_of(verdict)); });
+      [to = connection_.self()](broker::login verdict) { caf::anon_send(to, reply_of(verdict)); },
+      std::move(from));
 }
 
 void handshake::on_login(const reply& message) {

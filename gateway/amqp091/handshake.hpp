@@ -69,6 +69,8 @@ private:
   client_terms terms_;
   std::string mechanism_;
   bool wants_failure_close_ = false;  // it understands our close after a login that was refused
+  // This ends with the handshake, which shows the password checker that the client no longer waits.
+  std::shared_ptr<void> awaits_login_;
 };
 
 }  // namespace posthorn::amqp091

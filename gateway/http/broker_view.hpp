@@ -3,6 +3,7 @@
 // Threads   plain values; the interface is called on the HTTP server's threads, several at a time.
 #pragma once
 
+#include "access/login_origin.hpp"
 #include "gateway/http/figure.hpp"
 
 #include <boost/json/value.hpp>
@@ -206,7 +207,7 @@ public:
   [[nodiscard]] virtual std::string oldest_node_name() const { return node_name(); }
   // The answer comes on any thread, or at once.
   virtual void check_login(std::string user, std::string password, bool remote_is_loopback,
-                           std::function<void(login)> answer) const = 0;
+                           std::function<void(login)> answer, login_origin from) const = 0;
   // Checks a user whose certificate has shown who it is.
   [[nodiscard]] virtual login check_certified(std::string_view /*user*/, bool /*remote_is_loopback*/) const {
     return login::refused;

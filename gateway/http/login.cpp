@@ -25,6 +25,14 @@ std::optional<claim> claim_of(const request& asked) {
   return claim{std::move(given->user), std::move(given->password)};
 }
 
+login_origin login_origin_of(const request& asked) {
+  namespace ip = boost::asio::ip;
+  const auto& from = asked.remote;
+  const bool is_mapped = from.is_v6() && from.to_v6().is_v4_mapped();
+  return {is_mapped ? ip::make_address_v4(ip::v4_mapped, from.to_v6()).to_string() : from.to_string(),
+          asked.is_gone};
+}
+
 response unauthorized(std::string_view reason) {
   auto answer = error_response(401, reason);
   answer.headers.emplace_back("WWW-Authenticate", "Basic realm=\"Posthorn\"");
@@ -41,7 +49,7 @@ void log_in(const broker_view& broker, const claim& who, const request& asked,
     answer(refusal_of(verdict, name));
   };
   if (!who.password) return tell(broker.check_certified(who.user, is_local));
-  broker.check_login(who.user, *who.password, is_local, std::move(tell));
+  broker.check_login(who.user, *who.password, is_local, std::move(tell), login_origin_of(asked));
 }
 
 }  // namespace posthorn::http

@@ -23,6 +23,8 @@ struct claim {
 // Nothing: the request shows nobody.
 [[nodiscard]] std::optional<claim> claim_of(const request& asked);
 
+[[nodiscard]] login_origin login_origin_of(const request& asked);
+
 // 401, with which a browser asks for a user and a password.
 [[nodiscard]] response unauthorized(std::string_view reason);
 

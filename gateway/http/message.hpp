@@ -38,6 +38,8 @@ struct request {
   std::string web_socket_key{};   // of a client that asks for a WebSocket; else empty
   std::string web_socket_protocols{};     // that it speaks
   std::string accept{}, if_none_match{};  // the headers' values, or empty
+  bool is_forwarded_https = false;        // A proxy says that its client uses HTTPS.
+  std::function<bool()> is_gone{};  // Returns true once the client has disconnected. Any thread; may be null.
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

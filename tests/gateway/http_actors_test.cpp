@@ -18,8 +18,8 @@ namespace json = boost::json;
 
 class guarded_broker : public open_broker {
 public:
-  void check_login(std::string user, std::string password, bool,
-                   std::function<void(login)> answer) const override {
+  void check_login(std::string user, std::string password, bool, std::function<void(login)> answer,
+                   login_origin) const override {
     answer(user == "guest" && password == "guest" ? login::accepted : login::refused);
   }
 };

@@ -99,7 +99,8 @@ public:
   }
   std::optional<queue_summary> show_queue(std::string_view, std::string_view) const override { return {}; }
   node_summary overview(const std::function<bool(std::string_view)>&) const override { return {}; }
-  void check_login(std::string, std::string, bool, std::function<void(login)> answer) const override {
+  void check_login(std::string, std::string, bool, std::function<void(login)> answer,
+                   login_origin) const override {
     answer(login::accepted);
   }
   std::optional<std::string> unhealthy_reason() const override { return {}; }

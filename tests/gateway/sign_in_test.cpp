@@ -15,8 +15,8 @@ namespace {
 
 // guest/guest and monitor/m may come in; with a pass, who is there.
 struct guarded_broker : open_broker {
-  void check_login(std::string user, std::string password, bool is_local,
-                   std::function<void(login)> answer) const override {
+  void check_login(std::string user, std::string password, bool is_local, std::function<void(login)> answer,
+                   login_origin) const override {
     if (user == "guest" && !is_local) return answer(login::loopback_only);
     const bool is_right = (user == "guest" && password == "guest") ||
                           (user == "monitor" && password == "m") || (user == "nobody" && password == "n");

@@ -68,8 +68,8 @@ public:
     node.messages_ready = 1234;
     return node;
   }
-  void check_login(std::string user, std::string, bool,
-                   std::function<void(http::login)> answer) const override {
+  void check_login(std::string user, std::string, bool, std::function<void(http::login)> answer,
+                   login_origin) const override {
     answer(user == "guest" ? http::login::accepted : http::login::refused);
   }
   std::optional<std::string> unhealthy_reason() const override { return {}; }
