@@ -1,5 +1,6 @@
 // All that a node counts and measures.
 #include "actors/broker.hpp"
+#include "actors/connection_failures.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/working_port.hpp"
@@ -20,6 +21,7 @@
 namespace posthorn {
 
 node_counters::node_counters(caf::actor_system& system) {
+  connection_failure_counter(system);
   auto& registry = system.metrics();
   const auto counter = [&](std::string_view name, std::string_view help, std::string_view unit = "1") {
     return registry.counter_singleton("posthorn", name, help, unit, true);

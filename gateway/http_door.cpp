@@ -1,10 +1,12 @@
 #include "gateway/http_door.hpp"
 
 #include "actors/broker.hpp"
+#include "actors/connection_failures.hpp"
 #include "gateway/http/live_door.hpp"
 #include "gateway/http/management.hpp"
 #include "gateway/http/pages.hpp"
 #include "gateway/http/server.hpp"
+#include "gateway/net/event_loop.hpp"
 #include "gateway/node_administration.hpp"
 #include "gateway/node_clients.hpp"
 #include "gateway/node_cluster.hpp"
@@ -54,6 +56,14 @@ struct http_door::impl {
     if (thread.joinable()) thread.join();
     if (peers) peers->close(status);
     if (is_inner) peers->detach();
+  }
+
+  void start_thread() {
+    thread = std::thread{[this] {
+      net::run_event_loop(io, [this](const std::string& what) {
+        report_connection_failure(node, "an HTTP connection", what);
+      });
+    }};
   }
 
   // Makes the management API, and lets it answer other nodes, too.
@@ -115,7 +125,7 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
       return listening.error();
     }
   }
-  made->thread = std::thread{[io = &made->io] { io->run(); }};
+  made->start_thread();
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
 }
 
@@ -125,7 +135,7 @@ std::unique_ptr<http_door> http_door::for_other_nodes(broker& node, cluster::clu
   auto made = std::make_unique<impl>(node, nullptr, others);
   made->is_inner = true;
   made->open(nullptr);
-  made->thread = std::thread{[io = &made->io] { io->run(); }};
+  made->start_thread();
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
 }
 

@@ -1,12 +1,14 @@
 #include "node/run.hpp"
 
 #include "actors/broker.hpp"
+#include "actors/connection_failures.hpp"
 #include "actors/node_events.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/http/live_door.hpp"
 #include "gateway/http/management.hpp"
 #include "gateway/http/pages.hpp"
 #include "gateway/http/server.hpp"
+#include "gateway/net/event_loop.hpp"
 #include "gateway/node_administration.hpp"
 #include "gateway/node_clients.hpp"
 #include "gateway/node_cluster.hpp"
@@ -129,7 +131,9 @@ public:
     if (const auto code = start_metrics(management); code != exit_code::ok) return to_int(code);
     wait_for_signal();
     start_.begin();
-    outside_thread_ = std::thread{[this] { outside_.run(); }};
+    outside_thread_ = std::thread{[this] {
+      net::run_event_loop(outside_, [this](const std::string& what) { on_http_exception(what); });
+    }};
 
     if (const auto code = start_broker(); code != exit_code::ok) return to_int(code);
     if (membership_.is_removed()) return to_int(stop());
@@ -324,14 +328,21 @@ private:
     });
   }
 
+  void on_http_exception(const std::string& what) {
+    const std::string which = "an HTTP connection";
+    if (is_starting_ || !is_watching_)
+      return log_.write(log_level::error, connection_failure_line(which, what));
+    report_connection_failure(broker_->context(), which, what);
+  }
+
   void wait_for_signal() {
     signals_.async_wait([this](boost::system::error_code aborted, int signal) {
       if (aborted) return;
+      wait_for_signal();
       if (signal == SIGHUP)
         reload();
       else
         on_stop_signal(signal);
-      wait_for_signal();
     });
   }
 

@@ -2,6 +2,7 @@
 
 #include "cluster/links/loop.hpp"
 #include "cluster/links/stranger.hpp"
+#include "mailbox/exception_text.hpp"
 
 #include <boost/asio/post.hpp>
 
@@ -25,6 +26,18 @@ connection::connection(connection_context& context, tcp::socket socket,
       on_outcome_{std::move(on_outcome)},
       tls_{context.proof, lane_wanted.has_value()} {}
 
+template <class Work>
+void connection::guarded(Work&& work) {
+  try {
+    std::forward<Work>(work)();
+  } catch (...) {
+    // The owner failed while it cleaned up after this connection, so there is nothing left to close.
+    if (phase_ == phase::closed) throw;
+    const auto why = "an internal error: " + current_exception_text();
+    fail(phase_ == phase::carrying ? corrupted(why) : refused(why));
+  }
+}
+
 void connection::dial(const tcp::endpoint& to) {
   // The port that the system picks for this end may be one on which a node is about to listen.
   boost::system::error_code ignored;
@@ -43,6 +56,10 @@ void connection::dial(const tcp::endpoint& to) {
 }
 
 void connection::begin() {
+  guarded([this] { begin_handshake(); });
+}
+
+void connection::begin_handshake() {
   boost::system::error_code failure;
   socket_.non_blocking(true, failure);
   if (!failure) socket_.set_option(tcp::no_delay{true}, failure);
@@ -58,7 +75,7 @@ void connection::begin() {
 void connection::wait_for_octets() {
   if (phase_ == phase::closed) return;
   socket_.async_wait(tcp::socket::wait_read, [self = shared_from_this()](boost::system::error_code) {
-    self->receive();
+    self->guarded([&] { self->receive(); });
     self->wait_for_octets();
   });
 }
@@ -144,7 +161,8 @@ void connection::say(const greeting& message) {
 
 void connection::flush_soon() {
   if (std::exchange(will_flush_, true)) return;
-  boost::asio::post(socket_.get_executor(), [self = shared_from_this()] { self->flush(); });
+  boost::asio::post(socket_.get_executor(),
+                    [self = shared_from_this()] { self->guarded([&] { self->flush(); }); });
 }
 
 void connection::flush() {
@@ -171,8 +189,9 @@ void connection::flush() {
   output_sent_ += size;
   if (output_sent_ < output.size()) {
     will_flush_ = true;
-    socket_.async_wait(tcp::socket::wait_write,
-                       [self = shared_from_this()](boost::system::error_code) { self->flush(); });
+    socket_.async_wait(tcp::socket::wait_write, [self = shared_from_this()](boost::system::error_code) {
+      self->guarded([&] { self->flush(); });
+    });
     return;
   }
   output.clear();
@@ -186,7 +205,7 @@ void connection::pass_time(std::chrono::microseconds passed, std::chrono::micros
   age_ += passed;
   silence_ += passed;
   // The other side is not judged by what this side has not read yet.
-  if (silence_ > silence_max && has_begun_) receive();
+  if (silence_ > silence_max && has_begun_) guarded([this] { receive(); });
   if (silence_ > silence_max || (is_shaking_hands() && age_ > handshake_time_max))
     fail({errc::unreachable, "it does not answer"});
 }

@@ -5,6 +5,9 @@
 //
 // A connection that lingers has said its last words and reads on, because a close with unread octets could destroy them.
 //
+// An exception, also one that the owner throws, closes the connection. If the connection carried a lane, the session ends
+// with it, because frames may have been lost.
+//
 // Ownership   shared with its waits for the socket. It tells its owner nothing after `linger` or `close`.
 // Threads     the cluster's.
 #pragma once
@@ -80,6 +83,9 @@ public:
 private:
   enum class phase : std::uint8_t { securing, agreeing, lingering, carrying, closed };
 
+  template <class Work>
+  void guarded(Work&& work);
+  void begin_handshake();
   void wait_for_octets();
   void receive();
   bool turns_stranger_away(std::span<const std::byte> first);

@@ -24,6 +24,13 @@ constexpr auto stop_bulk_time = 400ms, stop_time_max = 480ms;
 
 std::size_t lane_of(topic which) { return is_bulk(which) ? bulk_lane : small_lane; }
 
+// An exception that interrupts Raft may leave a vote, a log or the applied state half changed. Like a broken invariant of the
+// store, it ends the process, which recovers from disk. Any other exception only ends the session.
+template <class Listener, class Sender>
+void pass_to_raft(const Listener& listener, Sender from, frame what) noexcept {
+  listener(from, std::move(what));
+}
+
 std::uint64_t draw_process() {
   std::random_device chance;
   return std::uint64_t{chance()} << 32U | chance() | 1U;
@@ -239,12 +246,15 @@ private:
   void on_frame(peer& from, addressed_frame& what) {
     if (what.channel == notice_channel) return on_notice(from, what.content);
     if (what.channel == peer_channel) {
-      if (peer_listener_.on_frame) peer_listener_.on_frame(from.who.node.store, std::move(what.content));
+      if (peer_listener_.on_frame)
+        pass_to_raft(peer_listener_.on_frame, from.who.node.store, std::move(what.content));
       return;
     }
     const auto found = listeners_.find(static_cast<topic>(what.channel));
-    if (from.now.is_up && found != listeners_.end() && found->second.on_frame)
-      found->second.on_frame(*from.now.number, std::move(what.content));
+    if (!from.now.is_up || found == listeners_.end() || !found->second.on_frame) return;
+    if (found->first == topic::groups || found->first == topic::copies)
+      return pass_to_raft(found->second.on_frame, *from.now.number, std::move(what.content));
+    found->second.on_frame(*from.now.number, std::move(what.content));
   }
 
   // The notices of two lanes may overtake each other, so none takes back what another has said.

@@ -1,10 +1,13 @@
 #include "gateway/amqp091/connection.hpp"
 
+#include "actors/connection_failures.hpp"
+
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 
 namespace posthorn::amqp091 {
 
@@ -15,6 +18,16 @@ constexpr std::size_t inbox_capacity_max = 64;
 constexpr auto closing_timeout = std::chrono::seconds{5};
 // How long a failed login without `authentication_failure_close` keeps its socket [amqp 69].
 constexpr auto failed_login_delay = std::chrono::seconds{3};
+
+// An exception may interrupt the encoding of a frame. Output that was written before ends with a complete frame.
+void drop_incomplete_frame(buffer& out) {
+  const auto all = std::as_bytes(std::span{out});
+  constexpr auto any_size = std::numeric_limits<std::uint32_t>::max();
+  std::size_t complete = 0;
+  for (frame f; decode_frame(all.subspan(complete), any_size, f) == frame_status::complete;)
+    complete += f.size;
+  out.resize(complete);
+}
 
 }  // namespace
 
@@ -34,8 +47,14 @@ connection::connection(server_context& server, io_worker& worker, net::transport
 connection::~connection() = default;
 
 void connection::start(std::string_view first, std::chrono::steady_clock::time_point deadline) {
+  guarded([&] { begin(first, deadline); });
+}
+
+void connection::begin(std::string_view first, std::chrono::steady_clock::time_point deadline) {
   auto& system = server_.node.system();
   companion_ = system.spawn<caf::actor_companion>();
+  server_.connections.fetch_add(1, std::memory_order_relaxed);
+  server_.node.context().counters.connections_opened->inc();
   self_ = caf::actor_cast<connection_actor>(companion_);
   auto* companion = caf::actor_cast<caf::actor_companion*>(companion_);
   companion->on_enqueue([weak = weak_from_this()](caf::mailbox_element_ptr element) {
@@ -56,6 +75,10 @@ void connection::start(std::string_view first, std::chrono::steady_clock::time_p
         close(reply_code::connection_forced, message.reason, {});
       },
   });
+  companion->set_exception_handler([this](caf::scheduled_actor*, std::exception_ptr& thrown) {
+    thrown_ = thrown;
+    return failure_of(thrown);
+  });
   // On this thread, for messages are handled here. Its own end comes as `gone` before.
   companion->on_exit([this] { killed_ = !is_gone(); });
   child_definition child;
@@ -66,8 +89,6 @@ void connection::start(std::string_view first, std::chrono::steady_clock::time_p
     caf::anon_send(self, close_connection{"broker forced connection closure with reason 'shutdown'"});
   };
   server_.connections_supervisor->adopt(std::move(child), companion_);
-  server_.connections.fetch_add(1, std::memory_order_relaxed);
-  server_.node.context().counters.connections_opened->inc();
   arm_timer(std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now()));
   if (first.empty()) return arm_read();
   socket_.hears_client();
@@ -79,7 +100,7 @@ void connection::abandon() {
   end("the node stops");
   // The exit message of its actor is there.
   do {
-    drain_inbox();
+    guarded([this] { drain_inbox(); });
   } while (drained_ < draining_.size());
 }
 
@@ -94,6 +115,30 @@ void connection::evict(const broker::eviction& who) {
 
 void connection::log(node_context::severity level, const std::string& text) const {
   server_.node.context().log(level, text);
+}
+
+// --- exceptions ---------------------------------------------------------------------------------------------------
+
+void connection::fail(const std::string& what) {
+  report_connection_failure(server_.node.context(), "connection " + peer_, what);
+  if (is_gone()) return;
+  // The supervisor records the crash, and the queues that monitor the companion requeue its deliveries.
+  if (companion_)
+    caf::anon_send(companion_, caf::exit_msg{{}, caf::make_error(caf::sec::runtime_error, what)});
+  if (const auto* who = std::get_if<admission>(&next_))
+    server_.counts.leave(who->vhost->name(), who->terms.user);
+  const auto* opening = in<handshake>();
+  const bool expects_frames = in<closing>() == nullptr && (opening == nullptr || !opening->awaits_header());
+  if (auto* open = in<session>()) open->abandon("its connection failed");
+  phase_ = closing{};
+  if (expects_frames) {
+    drop_incomplete_frame(socket_.out());
+    const auto text = reply_text(reply_code::internal_error, "the node's log has the reason");
+    send(0, method::connection_close{reply_code::internal_error, text, 0, 0});
+  }
+  end("an internal error", expects_frames);
+  // The exception may have interrupted a drain, and the companion still has to handle its exit message.
+  drain_inbox_soon();
 }
 
 // --- phases -------------------------------------------------------------------------------------------------------
@@ -121,12 +166,19 @@ void connection::change_phase() {
 
 void connection::enter_session(admission who) {
   heartbeat_ = who.terms.heartbeat;
-  const auto& open = phase_.emplace<session>(*this, std::move(who));
+  // The handshake has counted the connection, and only a complete session takes that back.
+  const std::string vhost{who.vhost->name()}, user{who.terms.user};
+  try {
+    phase_.emplace<session>(*this, std::move(who));
+  } catch (...) {
+    server_.counts.leave(vhost, user);
+    throw;
+  }
   send(0, method::connection_open_ok{});
   socket_.hears_client();
   socket_.cancel_timer();
   if (heartbeat_.count() != 0) arm_timer(heartbeat_ / 2);
-  log(node_context::severity::debug, "connection " + peer_ + " opened by user '" + open.user() + "'");
+  log(node_context::severity::debug, "connection " + peer_ + " opened by user '" + user + "'");
 }
 
 void connection::close(reply_code code, std::string_view text, method_id about) {
@@ -185,7 +237,7 @@ void connection::end_broken(io_worker& worker) {
   for (std::size_t n = 0; n < io_worker::broken_at_once && !worker.broken.empty(); ++n) {
     const auto [broken, why] = std::move(worker.broken.front());
     worker.broken.pop_front();
-    broken->end(why);
+    broken->guarded([&one = *broken, &reason = why] { one.end(reason); });
   }
   if (!worker.broken.empty()) boost::asio::post(worker.io, [&worker] { end_broken(worker); });
 }
@@ -200,7 +252,8 @@ bool connection::may_read() noexcept {
 
 void connection::arm_read() {
   if (socket_.is_reading() || !may_read()) return;
-  socket_.wait_to_read([self = shared_from_this()](const auto& failed) { self->on_readable(failed); });
+  socket_.wait_to_read(
+      [self = shared_from_this()](const auto& failed) { self->guarded([&] { self->on_readable(failed); }); });
 }
 
 void connection::on_readable(const boost::system::error_code& failed) {
@@ -233,7 +286,7 @@ void connection::consume_input(bytes chunk) {
     self->yielded_ = false;
     if (self->is_gone()) return;
     self->begin_turn();
-    self->consume_input({});
+    self->guarded([&] { self->consume_input({}); });
   });
 }
 
@@ -338,9 +391,11 @@ void connection::write_out() {
   if (failed == boost::asio::error::would_block) {
     socket_.wait_to_write([self = shared_from_this()](const auto& error) {
       if (self->is_gone()) return;
-      if (error) return self->end(error.message());
-      self->write_out();
-      if (!self->is_gone()) self->arm_read();
+      self->guarded([&] {
+        if (error) return self->end(error.message());
+        self->write_out();
+        if (!self->is_gone()) self->arm_read();
+      });
     });
     return;
   }
@@ -357,7 +412,11 @@ void connection::enter_inbox(caf::mailbox_element_ptr element) {
     inbox_.push_back(std::move(element));
     if (std::exchange(inbox_scheduled_, true)) return;
   }
-  boost::asio::post(worker_.io, [self = shared_from_this()] { self->drain_inbox(); });
+  drain_inbox_soon();
+}
+
+void connection::drain_inbox_soon() {
+  boost::asio::post(worker_.io, [self = shared_from_this()] { self->guarded([&] { self->drain_inbox(); }); });
 }
 
 void connection::drain_inbox() {
@@ -380,6 +439,8 @@ void connection::drain_inbox() {
   while (drained_ < draining_.size() && !worker_.turn.is_over()) {
     const auto element = std::move(draining_[drained_++]);
     companion->activate(server_.node.system().dummy_execution_unit(), *element);
+    if (thrown_) [[unlikely]]
+      std::rethrow_exception(std::exchange(thrown_, nullptr));
     if (is_leaving()) [[unlikely]]
       change_phase();
     worker_.turn.spend(1);
@@ -387,9 +448,7 @@ void connection::drain_inbox() {
   if (drained_ < draining_.size()) {
     server_.turns_cut.fetch_add(1, std::memory_order_relaxed);
     const std::lock_guard guard{inbox_mutex_};
-    if (!std::exchange(inbox_scheduled_, true)) {
-      boost::asio::post(worker_.io, [self = shared_from_this()] { self->drain_inbox(); });
-    }
+    if (!std::exchange(inbox_scheduled_, true)) drain_inbox_soon();
   } else {
     draining_.clear();
     drained_ = 0;
@@ -421,7 +480,7 @@ void connection::begin_turn() { worker_.turn.begin(server_.settings.turn_max); }
 
 void connection::arm_timer(std::chrono::milliseconds after) {
   socket_.call_after(after, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->on_timer();
+    if (const auto self = weak.lock()) self->guarded([&] { self->on_timer(); });
   });
 }
 
@@ -452,9 +511,11 @@ void connection::continue_commit_later() {
     auto* open = self->in<session>();
     if (open == nullptr) return;
     self->begin_turn();
-    open->resume_commit();
-    if (self->is_leaving()) self->change_phase();
-    self->resume_input();
+    self->guarded([&] {
+      open->resume_commit();
+      if (self->is_leaving()) self->change_phase();
+      self->resume_input();
+    });
   });
 }
 
@@ -464,8 +525,10 @@ void connection::send_refusals_after(std::chrono::milliseconds delay) {
     const auto self = weak.lock();
     auto* open = self ? self->template in<session>() : nullptr;
     if (open == nullptr) return;
-    open->send_refusals();
-    self->write_out();
+    self->guarded([&] {
+      open->send_refusals();
+      self->write_out();
+    });
   });
 }
 
@@ -477,7 +540,7 @@ void connection::ask_quota_after(std::chrono::nanoseconds delay) {
     if (open == nullptr) return;
     open->on_quota_time();
     self->begin_turn();
-    self->resume_input();
+    self->guarded([&] { self->resume_input(); });
   });
 }
 
@@ -494,7 +557,7 @@ void connection::on_room(publish_budget& of) {
   if (auto* open = in<session>()) open->begin_room(of);
   if (!is_gone()) {
     begin_turn();
-    resume_input();
+    guarded([this] { resume_input(); });
   }
   if (auto* open = in<session>()) open->end_room();
   of.done();

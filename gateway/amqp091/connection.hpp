@@ -16,6 +16,8 @@
 //           the server
 // Turns     A connection gives the thread to others when its time is over (time_slice.hpp), in the midst of its input or
 //           of the messages of its actor; it sends what it has, and goes on after them. It reads no more meanwhile.
+// Failure   An exception closes this connection alone, with 541 INTERNAL_ERROR. Every event of the I/O thread enters through
+//           `guarded`.
 // Limits    The socket is not read while a phase or the output says so: client_socket.hpp, session.hpp.
 #pragma once
 
@@ -23,10 +25,12 @@
 #include "gateway/amqp091/handshake.hpp"
 #include "gateway/amqp091/server_context.hpp"
 #include "gateway/amqp091/session.hpp"
+#include "mailbox/exception_text.hpp"
 
 #include <caf/actor_companion.hpp>
 
 #include <chrono>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -123,7 +127,20 @@ private:
   }
   [[nodiscard]] bool is_gone() const noexcept { return std::holds_alternative<gone>(phase_); }
 
+  // --- exceptions ---
+  template <class Work>
+  void guarded(Work&& work) {
+    try {
+      std::forward<Work>(work)();
+    } catch (...) {
+      fail(current_exception_text());
+    }
+  }
+  // Closes the connection without relying on the state that the exception left behind.
+  void fail(const std::string& what);
+
   // --- phases ---
+  void begin(std::string_view first, std::chrono::steady_clock::time_point deadline);
   void change_phase();
   void enter_session(admission who);
   void enter_closing(closing how, std::chrono::milliseconds timeout);
@@ -152,6 +169,7 @@ private:
 
   // --- the actor's messages ---
   void enter_inbox(caf::mailbox_element_ptr element);
+  void drain_inbox_soon();
   void drain_inbox();
   void on_reply(reply& message);
 
@@ -179,6 +197,7 @@ private:
   caf::actor companion_;
   connection_actor self_;  // the same, as queues see it
   std::function<void(connection&)> on_gone_;
+  std::exception_ptr thrown_;  // CAF caught this exception in a handler of the companion
 
   client_socket socket_;
   std::uint32_t frame_max_ = 8192;  // until it is negotiated

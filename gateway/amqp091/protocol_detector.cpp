@@ -1,6 +1,8 @@
 #include "gateway/amqp091/protocol_detector.hpp"
 
+#include "actors/connection_failures.hpp"
 #include "gateway/amqp091/proxy_protocol.hpp"
+#include "mailbox/exception_text.hpp"
 
 #include <span>
 #include <utility>
@@ -39,6 +41,15 @@ protocol_detector::protocol_detector(server_context& server, io_worker& worker, 
 
 protocol_detector::~protocol_detector() = default;
 
+void protocol_detector::guarded(const std::function<void()>& work) {
+  try {
+    work();
+  } catch (...) {
+    report_connection_failure(server_.node.context(), "connection " + from_.name, current_exception_text());
+    end();
+  }
+}
+
 void protocol_detector::start() {
   boost::system::error_code failed;
   const auto remote = bytes_.remote(failed);
@@ -54,7 +65,7 @@ void protocol_detector::start() {
     self->refuse(is_idle ? node_context::severity::debug : node_context::severity::info,
                  is_idle ? "it sent nothing in time" : "the handshake was not finished in time");
   });
-  wait_to_read();
+  guarded([this] { wait_to_read(); });
 }
 
 void protocol_detector::abandon() {
@@ -62,7 +73,8 @@ void protocol_detector::abandon() {
 }
 
 void protocol_detector::wait_to_read() {
-  bytes_.wait_to_read([self = shared_from_this()](const auto& failed) { self->on_readable(failed); });
+  bytes_.wait_to_read(
+      [self = shared_from_this()](const auto& failed) { self->guarded([&] { self->on_readable(failed); }); });
 }
 
 void protocol_detector::on_readable(const boost::system::error_code& failed) {
@@ -142,7 +154,8 @@ void protocol_detector::begin_tls() {
                   "it speaks TLS, for which this node has no certificate: set tls.certificate and tls.key");
   }
   bytes_.begin_tls(std::move(context), std::exchange(octets_, {}));
-  bytes_.greet([self = shared_from_this()](const auto& failed) { self->on_greeted(failed); });
+  bytes_.greet(
+      [self = shared_from_this()](const auto& failed) { self->guarded([&] { self->on_greeted(failed); }); });
 }
 
 void protocol_detector::on_greeted(const boost::system::error_code& failed) {

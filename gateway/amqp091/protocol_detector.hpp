@@ -47,6 +47,8 @@ public:
   void abandon();
 
 private:
+  // Runs one event. An exception closes the socket.
+  void guarded(const std::function<void()>& work);
   void wait_to_read();
   void on_readable(const boost::system::error_code& failed);
   void look();

@@ -133,6 +133,19 @@ queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
   return p;
 }
 
+void queue_traffic::drop_gathered() noexcept {
+  parcels_.clear();
+  parcel_count_ = turns_gathered_ = 0;
+  parcel_index_.clear();
+  answering_.clear();
+}
+
+void queue_traffic::leave_budget() {
+  count_in_flight();
+  budget_.leave(std::exchange(in_flight_, 0));
+  in_flight_counted_ = 0;
+}
+
 void queue_traffic::send() {
   if (parcel_count_ == 0) return;
   const woken_together queues;

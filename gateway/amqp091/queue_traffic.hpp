@@ -201,6 +201,10 @@ public:
 
   // Sends all that was gathered.
   void send();
+  // Discards all that was gathered.
+  void drop_gathered() noexcept;
+  // Returns to the node's budget what the publishes of channels that could not be closed still take of it.
+  void leave_budget();
   // Whether sending costs little beside the time in which this was gathered. Asked once after each part of a chunk of input
   // that is taken in several turns.
   [[nodiscard]] bool is_worth_sending() noexcept {

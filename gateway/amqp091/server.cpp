@@ -1,10 +1,12 @@
 #include "gateway/amqp091/server.hpp"
 
+#include "actors/connection_failures.hpp"
 #include "actors/runtime/processors.hpp"
 #include "actors/runtime/run_here.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/protocol_detector.hpp"
 #include "gateway/version.hpp"
+#include "mailbox/exception_text.hpp"
 
 #include <boost/asio.hpp>
 #include <caf/actor_companion.hpp>
@@ -58,13 +60,18 @@ constexpr auto accept_retry_delay = std::chrono::milliseconds{100};
 constexpr int certificate_days_few = 14;
 
 // An I/O thread. Whom a connection wakes it runs itself, behind each event, unless it had no rest for many events.
-void serve(boost::asio::io_context& io, caf::actor_system& system) {
+void serve(boost::asio::io_context& io, node_context& node) {
   constexpr int many = 16;
   for (int without_rest = 0; !io.stopped(); ++without_rest) {
-    const run_here woken{system, without_rest < many};
-    if (io.poll_one() != 0) continue;
-    without_rest = 0;
-    if (io.run_one() == 0) return;
+    const run_here woken{node.system, without_rest < many};
+    try {
+      if (io.poll_one() != 0) continue;
+      without_rest = 0;
+      if (io.run_one() == 0) return;
+    } catch (...) {
+      // Connections catch their own exceptions. This one came from a handler that owned a socket outside of a connection.
+      report_connection_failure(node, "an AMQP connection", current_exception_text());
+    }
   }
 }
 
@@ -320,7 +327,7 @@ result<std::unique_ptr<server>> server::listen(broker& node, const server_settin
   const unsigned threads = settings.threads != 0 ? settings.threads : std::max(1U, processors_at_hand() / 2);
   for (unsigned i = 0; i < threads; ++i) made->workers.push_back(std::make_unique<impl::worker>());
   for (auto& w : made->workers) {
-    w->thread = std::thread{[io = &w->shared.io, &system = node.system()] { serve(*io, system); }};
+    w->thread = std::thread{[io = &w->shared.io, &shared = node.context()] { serve(*io, shared); }};
   }
   made->join_tree();
   made->acceptor_thread = std::thread{[io = &made->acceptor_io] { io->run(); }};

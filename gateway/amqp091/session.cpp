@@ -2,6 +2,7 @@
 #include "gateway/amqp091/session.hpp"
 
 #include "gateway/amqp091/connection.hpp"
+#include "mailbox/exception_text.hpp"
 
 #include <algorithm>
 #include <type_traits>
@@ -187,12 +188,33 @@ void session::on_close() {
 }
 
 request_token session::end(bool waits, std::string_view why) {
-  server_.counts.leave(vhost_->name(), terms_.user);
+  if (std::exchange(is_counted_, false)) server_.counts.leave(vhost_->name(), terms_.user);
   const auto token = waits && has_exclusive_ ? requests_.new_token() : request_token{0};
   release_everything(token, why);
   send_refusals();
   tell("connection.closed");
   return token;
+}
+
+void session::abandon(std::string_view why) {
+  // Each step runs even if an earlier one fails in the same way as the connection did.
+  const auto attempt = [this](const auto& step) {
+    traffic_.drop_gathered();
+    passed_.clear();
+    uncounted_ = {};
+    try {
+      step();
+    } catch (...) {
+      connection_.log(node_context::severity::debug,
+                      "connection " + peer_ + " failed again while it closed: " + current_exception_text());
+    }
+  };
+  for (const auto& entry : channels_) attempt([&] { release(*entry.second, why); });
+  traffic_.leave_budget();
+  count_closed_channels(channels_.size());
+  channels_.clear();
+  refusals_.clear();
+  attempt([&] { end(false, why); });
 }
 
 bool session::is_evicted_by(const broker::eviction& who) const {

@@ -97,6 +97,9 @@ public:
   // Ends everything. With `waits`, and if queues have to go with the connection, gives the token with which the vhost
   // answers when they are gone; else 0.
   request_token end(bool waits, std::string_view why);
+  // Ends everything after an exception, which may have interrupted `end`, too. Publishes and acknowledgements that were not
+  // sent to their queues yet are dropped, because they may be incomplete.
+  void abandon(std::string_view why);
   [[nodiscard]] bool is_evicted_by(const broker::eviction& who) const;
   // The last look was `passed` milliseconds ago; 0: so lately that its rates still hold.
   void describe(client_report& to, std::int64_t passed) const;
@@ -269,6 +272,7 @@ private:
   std::uint16_t closed_last_ = 0;  // a channel that the client closed, and cannot have heard of it
   buffer refusals_;                // frames that `refuse_later` holds back
   request_queue requests_;
+  bool is_counted_ = true;                    // in the connection limits of its user and its virtual host
   bool has_exclusive_ = false;                // some queue may have to go with this connection
   std::vector<remember::passage_of> passed_;  // messages that exchanges with a history have to know
   std::uint64_t routed_ = 0;                  // messages that were not known to go where others went

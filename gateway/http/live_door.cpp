@@ -107,6 +107,8 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
   void wake(std::chrono::milliseconds within);
   void set_timer(std::chrono::milliseconds after);
   void tick();
+  // Closes the sockets that a failed tick was serving. The caller rethrows, and the event loop reports the exception.
+  void cut_after_exception();
   void tell(visitor& who, std::int64_t now, std::int64_t date);
   void look_for_gone_users();
   void ask_clients();
@@ -121,6 +123,7 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
   std::vector<std::shared_ptr<visitor>> visitors;
   std::shared_ptr<live_news> news = std::make_shared<live_news>();
   std::shared_ptr<void> following;  // null: nobody looks at actors
+  std::shared_ptr<visitor> served;  // null while a tick works for all visitors
   std::int64_t looked_for_users_at = 0;
   bool is_ticking = false;
   std::atomic<std::size_t> count = 0;  // of sockets, and of those that are about to be one
@@ -130,7 +133,6 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
 void live_door_state::open(net::transport bytes, std::string first, const request& asked,
                            std::shared_ptr<visitor> who) {
   if (is_stopped) return;
-  visitors.push_back(who);
   const std::weak_ptr<visitor> weak = who;
   const auto with = [self = weak_from_this(), weak](auto what) {
     return [self, weak, what](const std::string& text) {
@@ -139,11 +141,17 @@ void live_door_state::open(net::transport bytes, std::string first, const reques
       if (alive && its) what(*alive, its, text);
     };
   };
-  who->socket = live_socket::open(
-      std::move(bytes), std::move(first), asked, live_door::protocol,
-      {.on_open = with([](auto& all, const auto& its, const std::string&) { all.greet(*its); }),
-       .on_text = with([](auto& all, const auto& its, const std::string& text) { all.hear(*its, text); }),
-       .on_end = with([](auto& all, const auto& its, const std::string&) { all.forget(its); })});
+  try {
+    who->socket = live_socket::open(
+        std::move(bytes), std::move(first), asked, live_door::protocol,
+        {.on_open = with([](auto& all, const auto& its, const std::string&) { all.greet(*its); }),
+         .on_text = with([](auto& all, const auto& its, const std::string& text) { all.hear(*its, text); }),
+         .on_end = with([](auto& all, const auto& its, const std::string&) { all.forget(its); })});
+    visitors.push_back(std::move(who));
+  } catch (...) {
+    --count;
+    throw;
+  }
 }
 
 void live_door_state::greet(const visitor& who) const {
@@ -196,8 +204,20 @@ void live_door_state::set_timer(std::chrono::milliseconds after) {
   timer.expires_after(after);
   timer.async_wait([weak = weak_from_this()](boost::system::error_code cancelled) {
     const auto self = weak.lock();
-    if (!cancelled && self && !self->is_stopped) self->tick();
+    if (cancelled || !self || self->is_stopped) return;
+    try {
+      self->tick();
+    } catch (...) {
+      self->cut_after_exception();
+      throw;
+    }
   });
+}
+
+void live_door_state::cut_after_exception() {
+  const auto one = std::exchange(served, nullptr);
+  for (const auto& each : one ? std::vector{one} : visitors) each->socket->cut();
+  set_timer(live_tick);
 }
 
 bool live_door_state::is_wanted() const {
@@ -219,7 +239,11 @@ void live_door_state::tick() {
     look_for_gone_users();
   }
   const auto all = visitors;  // one that ends meanwhile leaves the list
-  for (const auto& each : all) tell(*each, now, date);
+  for (const auto& each : all) {
+    served = each;
+    tell(*each, now, date);
+  }
+  served = nullptr;
   if (pictures.follows_actors() != (following != nullptr)) {
     following = following ? nullptr : live.follow([to = news](const std::string& path) { to->add(path); });
   }

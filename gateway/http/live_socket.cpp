@@ -33,6 +33,8 @@ public:
 
   executor_type get_executor() { return its_->bytes.get_executor(); }
   void close() { its_->bytes.close(); }
+  // `call` runs when a completion handler throws. The exception then continues to the event loop, which reports it.
+  void on_exception(std::function<void()> call) { its_->on_exception = std::move(call); }
   void finish() {
     its_->bytes.finish_sending();
     its_->bytes.close();
@@ -65,8 +67,19 @@ private:
   struct octets : std::enable_shared_from_this<octets> {
     octets(net::transport b, std::string f) : bytes{std::move(b)}, first{std::move(f)} {}
 
+    template <class Work>
+    void guarded(const Work& work) {
+      try {
+        work();
+      } catch (...) {
+        if (on_exception) on_exception();
+        throw;
+      }
+    }
     void tell(heard to, beast::error_code failed, std::size_t size) {
-      asio::post(bytes.get_executor(), [to = std::move(to), failed, size] { to(failed, size); });
+      asio::post(bytes.get_executor(), [self = shared_from_this(), to = std::move(to), failed, size] {
+        self->guarded([&] { to(failed, size); });
+      });
     }
     void read(asio::mutable_buffer into, heard to) {
       if (!first.empty()) {
@@ -79,8 +92,7 @@ private:
       if (failed != asio::error::would_block) return tell(std::move(to), failed, size);
       bytes.wait_to_read(
           [self = shared_from_this(), into, to = std::move(to)](beast::error_code ended) mutable {
-            if (ended) return to(ended, 0);
-            self->read(into, std::move(to));
+            self->guarded([&] { ended ? to(ended, 0) : self->read(into, std::move(to)); });
           });
     }
     void write(heard to) {
@@ -88,14 +100,14 @@ private:
       const auto size = bytes.write_some(std::span<const char>{out}, failed);
       if (failed != asio::error::would_block) return tell(std::move(to), failed, size);
       bytes.wait_to_write([self = shared_from_this(), to = std::move(to)](beast::error_code ended) mutable {
-        if (ended) return to(ended, 0);
-        self->write(std::move(to));
+        self->guarded([&] { ended ? to(ended, 0) : self->write(std::move(to)); });
       });
     }
 
     net::transport bytes;
     std::string first;  // that was read before
     std::string out;    // that is being sent
+    std::function<void()> on_exception;
   };
 
   template <class Buffers>
@@ -140,6 +152,9 @@ public:
   }
 
   void start(const request& asked, const std::string& protocol) {
+    stream_.next_layer().on_exception([weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->end(internal_error);
+    });
     stream_.set_option(websocket::stream_base::decorator([protocol](websocket::response_type& answer) {
       answer.set(beast::http::field::server, "Posthorn");
       answer.set(beast::http::field::sec_websocket_protocol, protocol);
@@ -153,9 +168,11 @@ public:
     stream_.async_accept(wanted, [self = shared_from_this()](beast::error_code failed) {
       if (failed) return self->end(failed.message());
       self->is_open_ = true;
-      self->ears_.on_open({});
-      self->read();
-      self->write();
+      self->guarded([&] {
+        self->ears_.on_open({});
+        self->read();
+        self->write();
+      });
     });
   }
 
@@ -182,18 +199,33 @@ public:
   void cut() override { stream_.next_layer().close(); }
 
 private:
+  static constexpr const char* internal_error = "an internal error";
+
+  // Beast may post a completion handler instead of calling it from the stream's, so each needs its own guard.
+  template <class Work>
+  void guarded(const Work& work) {
+    try {
+      work();
+    } catch (...) {
+      end(internal_error);
+      throw;
+    }
+  }
+  void on_message() {
+    const auto octets = in_.data();
+    std::string text{static_cast<const char*>(octets.data()), octets.size()};
+    const bool is_text = stream_.got_text();
+    in_.consume(in_.size());
+    if (!is_text)
+      close(websocket::close_code::unknown_data, "texts are taken here, and no binary messages");
+    else if (!goodbye_)
+      ears_.on_text(std::move(text));
+    read();
+  }
   void read() {
     stream_.async_read(in_, [self = shared_from_this()](beast::error_code failed, std::size_t) {
       if (failed) return self->end(failed.message());
-      const auto octets = self->in_.data();
-      std::string text{static_cast<const char*>(octets.data()), octets.size()};
-      const bool is_text = self->stream_.got_text();
-      self->in_.consume(self->in_.size());
-      if (!is_text)
-        self->close(websocket::close_code::unknown_data, "texts are taken here, and no binary messages");
-      else if (!self->goodbye_)
-        self->ears_.on_text(std::move(text));
-      self->read();
+      self->guarded([&] { self->on_message(); });
     });
   }
   void write() {
@@ -215,7 +247,7 @@ private:
                           if (failed) return self->end(failed.message());
                           self->unsent_ -= self->waiting_.front().octets.size();
                           self->waiting_.pop_front();
-                          self->write();
+                          self->guarded([&] { self->write(); });
                         });
   }
   void end(const std::string& why) {

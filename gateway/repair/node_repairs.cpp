@@ -1,9 +1,11 @@
 #include "gateway/repair/node_repairs.hpp"
 
+#include "actors/connection_failures.hpp"
 #include "gateway/node_status.hpp"
 #include "gateway/repair/looking.hpp"
 #include "gateway/repair/moving.hpp"
 #include "gateway/repair/undoing.hpp"
+#include "mailbox/exception_text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -36,7 +38,15 @@ void node_repairs::stop() {
 }
 
 result<void> node_repairs::start_errand(std::function<void()> errand) {
-  return broker_ == nullptr ? not_yet() : errands_.start(std::move(errand));
+  if (broker_ == nullptr) return not_yet();
+  // The job holds the responder of its HTTP request, so the connection closes when the job ends without a response.
+  return errands_.start([&node = broker_.load()->context(), errand = std::move(errand)] {
+    try {
+      errand();
+    } catch (...) {
+      report_connection_failure(node, "an HTTP connection", current_exception_text());
+    }
+  });
 }
 
 result<queue_handle> node_repairs::open(const http::message_choice& which) const {
