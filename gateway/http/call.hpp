@@ -19,6 +19,8 @@
 #include "gateway/http/samples.hpp"
 #include "gateway/http/topology_view.hpp"
 
+#include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -54,6 +56,12 @@ struct node_parts {
   const stream_view* streams = nullptr;    // null: there are no streams to be seen
   cluster_view* cluster = nullptr;         // null: the node is alone
   membership_view* membership = nullptr;   // null: the node cannot join or leave a cluster
+  std::uint32_t frame_max = 131072;  // The largest frame that AMQP clients can negotiate; 0 if unlimited.
+
+  // AMQP sends the properties of a message in one frame, with 20 bytes around them.
+  [[nodiscard]] std::size_t properties_size_max() const noexcept {
+    return (frame_max == 0 ? UINT32_MAX : frame_max) - 20U;
+  }
 };
 
 // Runs something on the HTTP server's threads.

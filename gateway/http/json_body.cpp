@@ -12,8 +12,33 @@ namespace posthorn::http {
 
 namespace json = boost::json;
 
+namespace {
+
+// Every value inside an array or an object follows a comma or an opening bracket.
+std::size_t json_values_in(std::string_view text) {
+  std::size_t count = 0;
+  bool is_in_string = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '"') {
+      is_in_string = !is_in_string;
+    } else if (is_in_string) {
+      if (c == '\\') ++at;
+    } else if (c == ',' || c == '[' || c == '{') {
+      ++count;
+    }
+  }
+  return count;
+}
+
+}  // namespace
+
 result<json::object> json_body(const request& asked) {
   if (asked.body.empty() || asked.body == "undefined") return json::object{};
+  if (asked.body.size() > json_values_max && json_values_in(asked.body) > json_values_max) {
+    return refused("the body contains more than " + std::to_string(json_values_max) +
+                   " JSON values: send large data as a string");
+  }
   auto parsed = json_value(asked.body);
   if (!parsed) return refused("the body is not JSON: " + parsed.error().text);
   if (parsed->is_null()) return json::object{};

@@ -8,6 +8,7 @@
 
 #include <boost/json/object.hpp>
 
+#include <cstddef>
 #include <initializer_list>
 #include <optional>
 #include <string>
@@ -16,7 +17,10 @@
 
 namespace posthorn::http {
 
-// A request without a body stands for an empty object.
+// A parsed value takes up to 50 times the bytes of its text, so the size of a body alone does not bound its memory.
+inline constexpr std::size_t json_values_max = 250'000;
+
+// A request without a body stands for an empty object. A body with more than `json_values_max` values is refused unparsed.
 [[nodiscard]] result<boost::json::object> json_body(const request& asked);
 
 // Nothing: the field is missing, or no text.

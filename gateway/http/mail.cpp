@@ -16,6 +16,7 @@
 #include "gateway/http/query.hpp"
 #include "gateway/http/routing_plan.hpp"
 #include "gateway/http/topology_order.hpp"
+#include "mailbox/envelope.hpp"
 #include "mailbox/readable_text.hpp"
 
 #include <boost/json/array.hpp>
@@ -157,6 +158,14 @@ result<publish_order> publish_order_of(const call& asked) {
   if (!given->is_object() && !is_empty_list) return refused("the field 'properties' is no object");
   auto properties = is_empty_list ? basic_properties{} : properties_of(given->get_object());
   if (!properties) return properties.error();
+  std::string encoded;
+  encode_properties(*properties, encoded);
+  if (const auto size_max = std::min(asked.node.properties_size_max(), envelope::properties_size_max);
+      encoded.size() > size_max) {
+    return refused("the properties take " + std::to_string(encoded.size()) +
+                   " bytes, but an AMQP frame holds only " + std::to_string(size_max) +
+                   ": move large headers into the payload, or raise amqp.frame_max");
+  }
   if ((*texts)[0].size() > short_text_max) return refused("the field 'routing_key' has more than 255 octets");
   auto payload = payload_of((*texts)[1], (*texts)[2]);
   if (!payload) return payload.error();

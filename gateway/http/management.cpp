@@ -12,6 +12,7 @@
 #include "gateway/http/running_imports.hpp"
 #include "gateway/http/samples.hpp"
 #include "gateway/http/sign_in.hpp"
+#include "gateway/http/topology_order.hpp"
 #include "mailbox/readable_text.hpp"
 
 #include <boost/json/parse.hpp>
@@ -265,6 +266,30 @@ response methods_of(const request& asked) {
   return {204, {}, {}, {{"Allow", allowed + "OPTIONS"}}};
 }
 
+// Checks the permissions that the path alone asks for, so that only a permitted user makes the node read a large body.
+admission admission_of(const node_parts& node, const std::string& name, const route_match& found,
+                       const request& head) {
+  auto access = node.administration.access();
+  auto who = access ? access->users().find(name) : nullptr;
+  if (!who) return {.refusal = unauthorized("wrong user or password")};
+  if (found.line->body == body_rule::file) {
+    if (who->may_administer()) return {.may_be_large = true};
+    return {.refusal = error_response(401, "not allowed: the user has not the tag administrator")};
+  }
+  const call one{node, head, found.values, std::move(who), std::move(access)};
+  auto refused = refusal_of(found.who, one);
+  if (const auto* const queue = one.find("queue"); !refused && queue != nullptr)
+    refused = refusal_to_see(one, one["vhost"], *queue);
+  if (const auto* const exchange = one.find("exchange"); !refused && exchange != nullptr) {
+    const vhost_access may{one.access->users().permissions(name, one["vhost"])};
+    if (const auto no = may.publish(exchange_in_path(*exchange))) {
+      if (parameter_in(head.query, "plan")) return {};  // A plan needs no permission to write.
+      refused = refusal_response(*no);
+    }
+  }
+  return {.may_be_large = !refused, .refusal = std::move(refused)};
+}
+
 }  // namespace
 
 deferring_handler make_management(const node_parts& node, run_later later, allowed_origins origins,
@@ -295,6 +320,7 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
     const auto path = path_segments(head.path);
     if (!path || path->empty() || path->front() != "api") return answer({});
     const auto found = find_route(all_routes(), head.method, *path);
+    if (found.who == who_may::anybody) return answer({});
     const auto rule = found.line == nullptr ? body_rule::any : found.line->body;
     const bool takes_file = rule == body_rule::file;
     const auto by_post = find_route(all_routes(), "POST", *path);
@@ -310,17 +336,17 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
     const auto refuse = audited(node.administration, who->user, head,
                                 [answer](response why) { answer({.refusal = std::move(why)}); });
     if (is_from_elsewhere(head, origins)) return refuse(refusal_from_elsewhere(head));
-    log_in(node.broker, *who, head,
-           [node, later, name = who->user, rule, answer, refuse](std::optional<response> refused) {
-             if (refused) return refuse(std::move(*refused));
-             if (rule != body_rule::file) return answer({.may_be_large = rule == body_rule::large});
-             later([node, name, answer, refuse] {
-               const auto access = node.administration.access();
-               const auto user = access ? access->users().find(name) : nullptr;
-               if (user && user->may_administer()) return answer({.may_be_large = true});
-               refuse(error_response(401, "not allowed: the user has not the tag administrator"));
-             });
-           });
+    log_in(
+        node.broker, *who, head,
+        [node, later, name = who->user, rule, found, head, answer, refuse](std::optional<response> refused) {
+          if (refused) return refuse(std::move(*refused));
+          if (rule != body_rule::file && rule != body_rule::large) return answer({});
+          later([node, name, found, head, answer, refuse] {
+            auto given = admission_of(node, name, found, head);
+            if (given.refusal) return refuse(std::move(*given.refusal));
+            answer(std::move(given));
+          });
+        });
   };
 }
 

@@ -96,6 +96,7 @@ void order_move(const call& asked, const responder& answer, move_kind kind) {
   wanted->order.which.vhost = asked["vhost"];
   wanted->order.which.queue = asked["queue"];
   wanted->order.user = asked.who->name;
+  wanted->order.changes.properties_size_max = asked.node.properties_size_max();
   if (auto no = refusal_to_send_on(asked, wanted->order)) return answer(std::move(*no));
   run_move(asked, answer, std::move(*wanted));
 }

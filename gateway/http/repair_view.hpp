@@ -37,6 +37,8 @@ struct message_changes {
   // Pointers into a JSON body, each with its new value as JSON; a field without one is removed.
   std::vector<std::pair<std::string, std::optional<std::string>>> fields;
   std::optional<std::string> body;
+  std::size_t properties_size_max =
+      SIZE_MAX;  // `set_headers` may not grow the properties beyond this many bytes.
 };
 
 enum class move_kind : std::uint8_t { send_back, move, park, empty, remove, undo };

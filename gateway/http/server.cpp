@@ -10,6 +10,8 @@
 #include <boost/beast/core/error.hpp>
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <list>
 #include <mutex>
 #include <optional>
@@ -66,6 +68,8 @@ struct server_state : std::enable_shared_from_this<server_state> {
   result<void> listen(std::string_view host, std::uint16_t port, bool tls_only);
   void accept(listener& from);
   void open(net::transport bytes, session::origin from, std::string_view first);
+  // Evicts a connection if a new one needs its slot. Returns false if the new one has to be a reserve connection.
+  bool make_room();
   void stop();
   [[nodiscard]] std::vector<tcp::endpoint> endpoints(bool tls_only) const;
 
@@ -73,6 +77,9 @@ struct server_state : std::enable_shared_from_this<server_state> {
   const std::shared_ptr<session_context> shared;
   mutable std::mutex mutex;  // guards the list, whose members never move
   std::list<listener> listeners;
+  // `shared->mutex` guards these two.
+  std::uint64_t opened_count = 0;
+  std::chrono::steady_clock::time_point warns_again_at{};
 };
 
 result<void> server_state::listen(std::string_view host, std::uint16_t port, bool tls_only) {
@@ -165,20 +172,56 @@ void server_state::accept(listener& from) {
           }));
 }
 
-void server_state::open(net::transport bytes, session::origin from, std::string_view first) {
+bool server_state::make_room() {
   auto& all = *shared;
-  std::size_t count = 0;
+  const auto now = std::chrono::steady_clock::now();
+  std::shared_ptr<session> evicted;  // Its destructor takes the mutex, so it outlives the lock.
+  bool has_room = true, warns = false;
   {
     const std::lock_guard lock{all.mutex};
-    count = all.sessions.size();
+    if (all.sessions.size() < all.limits.connections_max) return true;
+    std::size_t regular_count = 0, reserve_count = 0;
+    decltype(all.sessions)::value_type *idlest = nullptr, *oldest_reserve = nullptr;
+    for (auto& one : all.sessions) {
+      if (one.second.is_evicted) continue;
+      if (one.second.is_reserve) {
+        ++reserve_count;
+        if (oldest_reserve == nullptr || one.second.number < oldest_reserve->second.number)
+          oldest_reserve = &one;
+      } else {
+        ++regular_count;
+        if (one.first->idle_from() <= (idlest == nullptr ? now : idlest->first->idle_from())) idlest = &one;
+      }
+    }
+    if (regular_count < all.limits.connections_max) return true;
+    has_room = idlest != nullptr;
+    auto* victim = idlest;
+    if (!has_room && reserve_count >= all.limits.reserve_connections_max) victim = oldest_reserve;
+    if (victim != nullptr) {
+      victim->second.is_evicted = true;
+      evicted = victim->first->weak_from_this().lock();
+    }
+    warns = now >= warns_again_at;
+    if (warns) warns_again_at = now + std::chrono::minutes{1};
   }
-  // Somewhat beyond the limit others are still told why they are not served; then they are only closed.
-  if (count >= all.limits.connections_max + 16) return;
-  from.is_welcome = count < all.limits.connections_max;
+  if (evicted) evicted->evict();
+  if (warns) {
+    all.log(
+        "too many HTTP connections: the limit is " + std::to_string(all.limits.connections_max) +
+        ". Idle connections are closed first; while none is idle, new ones get 503 except for health checks "
+        "and metrics. Make the clients' connection pools smaller");
+  }
+  return has_room;
+}
+
+void server_state::open(net::transport bytes, session::origin from, std::string_view first) {
+  auto& all = *shared;
+  const bool is_reserve = !make_room();
+  from.is_reserve = is_reserve;
   auto opened = std::make_shared<session>(std::move(bytes), shared, std::move(from), first);
   {
     const std::lock_guard lock{all.mutex};
-    all.sessions.insert(opened.get());
+    all.sessions.emplace(opened.get(), connection_slot{++opened_count, is_reserve});
   }
   opened->start();
   if (all.is_stopped) opened->cut();  // `stop` may have looked just before it was in the list
@@ -199,7 +242,7 @@ void server_state::stop() {
   std::vector<std::shared_ptr<session>> open;
   {
     const std::lock_guard lock{shared->mutex};
-    for (auto* one : shared->sessions) {
+    for (const auto& [one, slot] : shared->sessions) {
       // One that is just ending can no longer be held, and need not be cut.
       if (auto held = one->weak_from_this().lock()) open.push_back(std::move(held));
     }

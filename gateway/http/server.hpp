@@ -26,11 +26,14 @@
 namespace posthorn::http {
 
 struct server_limits {
-  std::uint32_t header_size_max = 8U << 10U;              // beyond: 431
-  std::uint64_t body_size_max = 64U << 10U;               // beyond: 413, unless the gate lets it in
-  std::uint64_t large_body_size_max = 16U << 20U;         // of a body that it lets in
-  std::size_t large_bodies_max = 2;                       // at a time; beyond: 503
-  std::size_t connections_max = 256;                      // beyond: 503, then closed
+  std::uint32_t header_size_max = 8U << 10U;  // beyond: 431; also of a chunk's size line with the trailers
+  std::uint64_t body_size_max = 64U << 10U;   // beyond: 413, unless the gate lets it in
+  std::uint64_t large_body_size_max = 16U << 20U;  // of a body that it lets in
+  std::size_t large_bodies_max = 2;                // at a time; beyond: 503
+  // At this limit a new connection replaces the one that has been idle longest. If none is idle, it is a reserve
+  // connection: it gets one response, which is 503 unless it asks for a health check or for metrics.
+  std::size_t connections_max = 256;
+  std::size_t reserve_connections_max = 64;               // beyond: the oldest reserve connection is closed
   std::chrono::milliseconds idle_timeout{30'000};         // a connection kept alive, without a request
   std::chrono::milliseconds request_timeout{10'000};      // from its first byte to the end of the answer
   std::chrono::milliseconds large_body_timeout{120'000};  // the same, with a large body
@@ -43,8 +46,8 @@ struct admission {
   std::optional<response> refusal{};  // its answer already: the body is not read
 };
 
-// Decides when the header of a large request has come, or of one whose client waits for leave to send the body, with a
-// request that has none yet. Answers once, on any thread. Without a gate, nobody may send more than others.
+// Decides, from the header alone, on a request that announces a large body, whose chunks have grown large, or whose client
+// waits for 100 Continue. Answers once, on any thread. Without a gate, nobody may send more than others.
 using body_gate = std::function<void(const request& head, std::function<void(admission)> answer)>;
 
 // Takes a line for the log, about a client that was refused before it could ask anything. Called on any thread.

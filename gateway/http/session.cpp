@@ -24,8 +24,15 @@ using beast::http::field;
 
 namespace {
 
-// A client that is told that it sends too much may send so many bytes more, which are thrown away.
-constexpr std::uint64_t drained_max = 4U << 20U;
+// Many clients read the response only after they have sent the body. So after a refusal the session discards the largest
+// allowed body and this many bytes more.
+constexpr std::uint64_t drained_extra_max = 4U << 20U;
+// A client that has connected, begun a header or been refused counts as idle only after this time.
+constexpr std::chrono::seconds eviction_grace{1};
+constexpr std::chrono::milliseconds hang_up_poll_interval{100};
+constexpr auto time_without_end = std::chrono::steady_clock::time_point::max();
+// Every chunked body ends with at least "0\r\n\r\n". Beast fails an assertion if it is given four of these bytes.
+constexpr std::size_t last_chunk_size_min = 5;
 // A client that sends or takes a large body slower than this, in bytes a second, is cut off.
 constexpr std::uint64_t rate_min = 64U << 10U;
 // The first octet of a TLS record that carries a handshake. No request begins with it.
@@ -39,6 +46,15 @@ std::chrono::milliseconds time_for(std::uint64_t size) {
 }
 
 std::string_view view(beast::string_view text) { return {text.data(), text.size()}; }
+
+// Load balancers, orchestrators and monitoring send these. They take a node that refuses them for dead.
+bool is_probe(const request& asked) {
+  const auto& path = asked.path;
+  return asked.is_read() &&
+         (path == "/" || path == "/healthz" || path == "/metrics" || path.starts_with("/metrics/") ||
+          path.starts_with("/api/health/checks/") || path.starts_with("/api/healthchecks/") ||
+          path.starts_with("/api/aliveness-test/"));
+}
 
 // The answer's first lines, up to the empty one.
 std::string head_text_of(const response& answer, unsigned version, bool keep_alive) {
@@ -59,6 +75,9 @@ std::string head_text_of(const response& answer, unsigned version, bool keep_ali
 std::optional<response> answer_to(beast::error_code failure, std::uint64_t body_size_max) {
   using error = beast::http::error;
   if (failure == error::header_limit) return error_response(431, "the header is too large");
+  if (failure == error::buffer_overflow)
+    return error_response(431,
+                          "the size line of a chunk, or the trailers after the last chunk, are too large");
   if (failure == error::body_limit) {
     return error_response(
         413, "the body is too large: at most " + std::to_string(body_size_max) + " bytes are taken here");
@@ -96,7 +115,8 @@ session::session(net::transport bytes, std::shared_ptr<session_context> owner, o
       owner_{std::move(owner)},
       from_{std::move(from)},
       is_new_{!from_.is_greeted},
-      deadline_{bytes_.get_executor()} {
+      deadline_{bytes_.get_executor()},
+      idle_from_{std::chrono::steady_clock::now() + eviction_grace} {
   buffer_.commit(asio::buffer_copy(buffer_.prepare(first.size()), asio::buffer(first)));
 }
 
@@ -107,35 +127,49 @@ session::~session() {
 }
 
 void session::start() {
-  asio::dispatch(bytes_.get_executor(), [self = shared_from_this()] {
-    // A client that may speak TLS has to say so before it can be told anything.
-    const bool may_be_tls = self->is_new_ && self->owner_->tls.load() != nullptr;
-    if (self->from_.is_welcome || may_be_tls) return self->wait_for_request();
-    self->refuse(error_response(503, "too many connections"));
-  });
+  asio::dispatch(bytes_.get_executor(), [self = shared_from_this()] { self->wait_for_request(); });
 }
 
 void session::cut() {
   asio::post(bytes_.get_executor(), [self = shared_from_this()] { self->bytes_.close(); });
 }
 
+void session::evict() {
+  asio::post(bytes_.get_executor(), [self = shared_from_this()] {
+    self->is_evicted_ = true;
+    if (self->from_.is_reserve || self->idle_from() != time_without_end) self->bytes_.close();
+  });
+}
+
 // The timer is set anew only for an earlier time: a busy client moves its time with each request, and costs no timer.
 void session::give(std::chrono::milliseconds timeout) {
   until_ = std::chrono::steady_clock::now() + timeout;
-  if (!is_timed_ || until_ < deadline_.expiry()) set_timer();
+  if (!is_timed_ || until_ < deadline_.expiry()) set_timer(until_);
 }
 
-void session::rest() { until_ = std::chrono::steady_clock::time_point::max(); }
+void session::rest() {
+  until_ = time_without_end;
+  if (bytes_.has_hung_up()) {
+    *is_gone_ = true;
+    return;
+  }
+  const auto next = std::chrono::steady_clock::now() + hang_up_poll_interval;
+  if (!is_timed_ || next < deadline_.expiry()) set_timer(next);
+}
 
-void session::set_timer() {
+void session::on_timer() {
+  is_timed_ = false;
+  if (until_ == time_without_end) return rest();
+  if (until_ <= std::chrono::steady_clock::now()) return bytes_.close();
+  set_timer(until_);
+}
+
+void session::set_timer(std::chrono::steady_clock::time_point at) {
   is_timed_ = true;
-  deadline_.expires_at(until_);
+  deadline_.expires_at(at);
   deadline_.async_wait([weak = weak_from_this()](error_code cancelled) {
     const auto self = weak.lock();
-    if (cancelled || !self) return;
-    self->is_timed_ = false;
-    if (self->until_ <= std::chrono::steady_clock::now()) return self->bytes_.close();
-    if (self->until_ != std::chrono::steady_clock::time_point::max()) self->set_timer();
+    if (!cancelled && self) self->on_timer();
   });
 }
 
@@ -175,10 +209,34 @@ void session::on_filled(error_code failure) {
     else
       failure = beast::http::error::end_of_stream;
   }
-  while (!failure && !is_enough()) {
-    if (buffer_.size() == 0) return fill(&session::on_filled);
-    buffer_.consume(parser_->put(buffer_.data(), failure));
-    if (failure == beast::http::error::need_more) return fill(&session::on_filled);
+  // Beast has no limit for chunk lines and trailers, and it applies the header's limit to each call separately. So it is
+  // offered a bounded window, and must make progress within it.
+  const auto& limits = owner_->limits;
+  while (!failure) {
+    if (!holds_large_ && parser_->get().body().size() > limits.body_size_max) return ask_gate();
+    if (parser_->get().body().size() > limits.large_body_size_max && holds_large_) {
+      failure = beast::http::error::body_limit;
+      break;
+    }
+    if (is_enough()) break;
+    const bool is_in_header = !parser_->is_header_done();
+    if (buffer_.size() < (!is_in_header && parser_->chunked() ? last_chunk_size_min : 1))
+      return fill(&session::on_filled);
+    // The request line and the header fields each have `header_size_max`.
+    const std::size_t window =
+        is_in_header ? 2 * std::size_t{limits.header_size_max} - header_size_ : limits.header_size_max;
+    const bool fills_window = buffer_.size() >= window;
+    const auto used = parser_->put(asio::buffer(buffer_.data(), window), failure);
+    buffer_.consume(used);
+    if (is_in_header) header_size_ += used;
+    if (failure != beast::http::error::need_more) continue;
+    if (!fills_window) return fill(&session::on_filled);
+    failure = {};
+    if (is_in_header) {
+      failure = beast::http::error::header_limit;
+    } else if (used == 0) {
+      failure = beast::http::error::buffer_overflow;
+    }
   }
   (this->*parsed_)(failure);
 }
@@ -221,7 +279,6 @@ void session::on_octets(error_code failure) {
       return refuse(error_response(400, "this port is for HTTPS: the address begins with https://"));
     }
   }
-  if (!from_.is_welcome) return refuse(error_response(503, "too many connections"));
   read();
 }
 
@@ -251,9 +308,11 @@ void session::on_greeted(error_code failure) {
 // --- reading ------------------------------------------------------------------------------------------------------
 
 void session::read() {
+  idle_from_ = std::chrono::steady_clock::now() + eviction_grace;
+  header_size_ = 0;
   parser_.emplace();
   parser_->header_limit(owner_->limits.header_size_max);
-  parser_->body_limit(boost::none);  // the header decides it
+  parser_->body_limit(boost::none);  // `invite_body` and `on_filled` enforce it
   give(owner_->limits.request_timeout);
   parse(false, &session::on_header);
 }
@@ -261,14 +320,22 @@ void session::read() {
 void session::on_header(error_code failure) {
   if (failure) return on_request(failure);
   const auto small = owner_->limits.body_size_max;
-  if (parser_->is_done()) return invite_body(small);  // there is no body
   const auto& head = parser_->get();
+  idle_from_ = time_without_end;
+  asked_ = head_of(head);
+  if (from_.is_reserve && !is_probe(asked_)) return refuse(error_response(503, "too many connections"));
+  if (parser_->is_done()) return invite_body(small);  // there is no body
   if (auto refused = refusal_of_body(head)) return refuse(std::move(*refused));
   awaits_leave_ = head.version() >= 11 && is_same(view(head[field::expect]), "100-continue");
-  const bool may_be_large = parser_->chunked() || parser_->content_length().value_or(0) > small;
-  if ((!may_be_large && !awaits_leave_) || !owner_->gate || owner_->is_stopped) return invite_body(small);
+  if (awaits_leave_ || parser_->content_length().value_or(0) > small) return ask_gate();
+  invite_body(small);
+}
+
+// A chunked body counts as small until it has outgrown `body_size_max`. Then the gate is asked, in the middle of it.
+void session::ask_gate() {
+  if (!owner_->gate || owner_->is_stopped) return on_admission({});
   rest();  // what the gate asks for may take a while, and nothing is read meanwhile
-  owner_->gate(head_of(head), [self = shared_from_this()](admission given) {
+  owner_->gate(asked_, [self = shared_from_this()](admission given) {
     asio::dispatch(self->bytes_.get_executor(),
                    [self, g = std::move(given)]() mutable { self->on_admission(std::move(g)); });
   });
@@ -277,8 +344,8 @@ void session::on_header(error_code failure) {
 void session::on_admission(admission given) {
   const auto& limits = owner_->limits;
   if (given.refusal) return refuse(std::move(*given.refusal));
-  const bool is_small = !parser_->chunked() && parser_->content_length().value_or(0) <= limits.body_size_max;
-  if (!given.may_be_large || is_small) return invite_body(limits.body_size_max);
+  const auto size = parser_->content_length().value_or(parser_->get().body().size());
+  if (!given.may_be_large || size <= limits.body_size_max) return invite_body(limits.body_size_max);
   if (!enter_gate()) return refuse(error_response(503, "too many large requests at a time: try again"));
   invite_body(limits.large_body_size_max);
 }
@@ -296,7 +363,8 @@ void session::leave_gate() {
 // A client that waits for leave to send the body gets it, or hears at once that it is too large.
 void session::invite_body(std::uint64_t size_max) {
   body_size_max_ = size_max;
-  if (parser_->content_length().value_or(0) > size_max) return on_request(beast::http::error::body_limit);
+  if (parser_->content_length().value_or(parser_->get().body().size()) > size_max)
+    return on_request(beast::http::error::body_limit);
   // One whose body is on its way has not waited.
   if (!std::exchange(awaits_leave_, false) || buffer_.size() > 0) return read_body({});
   give(owner_->limits.request_timeout);
@@ -308,7 +376,6 @@ void session::invite_body(std::uint64_t size_max) {
 
 void session::read_body(error_code failure) {
   if (failure) return;
-  parser_->body_limit(body_size_max_);
   const auto& limits = owner_->limits;
   const auto size = parser_->content_length().value_or(body_size_max_);
   give(holds_large_ ? std::max(limits.large_body_timeout, time_for(size)) : limits.request_timeout);
@@ -349,6 +416,10 @@ request session::head_of(const message_type& message) const {
   asked.certified_user = bytes_.user();
   asked.cookie = view(message[field::cookie]);
   asked.is_from_page = view(message["X-Posthorn"]) == "1";
+  // The first entry is that of the proxy nearest to the client.
+  asked.is_forwarded_https = is_same(view(message["X-Forwarded-Proto"]).substr(0, 5), "https") ||
+                             view(message[field::forwarded]).find("proto=https") != std::string_view::npos;
+  asked.is_gone = [is_gone = is_gone_] { return is_gone->load(); };
   if (beast::websocket::is_upgrade(message)) {
     asked.web_socket_key = view(message[field::sec_websocket_key]);
     asked.web_socket_protocols = view(message[field::sec_websocket_protocol]);
@@ -364,7 +435,7 @@ void session::on_request(error_code failure) {
   if (owner_->is_stopped) return;  // what the handler looks at may be gone
   rest();                          // the handler has limits of its own
   auto message = parser_->release();
-  request asked = head_of(message);
+  request asked = std::exchange(asked_, {});
   asked.body = std::move(message.body());
   const bool keep_alive = message.keep_alive();
   const bool is_head = message.method() == beast::http::verb::head;
@@ -390,7 +461,8 @@ void session::on_request(error_code failure) {
 void session::refuse(response answer) { write(std::move(answer), 11, false, false); }
 
 void session::hand_over(const response& answer) {
-  rest();
+  until_ = time_without_end;
+  deadline_.cancel();
   const auto read = buffer_.data();
   std::string first{static_cast<const char*>(read.data()), read.size()};
   buffer_.clear();
@@ -401,7 +473,7 @@ void session::write(response answer, unsigned version, bool keep_alive, bool is_
   if (answer.takes_over) return hand_over(answer);
   leave_gate();
   give(owner_->limits.request_timeout + time_for(answer.body.size()));
-  stays_open_ = keep_alive && !owner_->is_stopped;
+  stays_open_ = keep_alive && !from_.is_reserve && !owner_->is_stopped;
   head_ = head_text_of(answer, version, stays_open_);
   body_ = is_head || answer.status == 204 ? std::string{} : std::move(answer.body);
   if (head_.size() + body_.size() <= joined_max) head_ += std::exchange(body_, {});
@@ -413,7 +485,10 @@ void session::on_written(error_code failure) {
   if (failure) return;
   head_ = {};  // an idle client keeps nothing of the answer
   body_ = {};
-  if (stays_open_) return wait_for_request();
+  const auto now = std::chrono::steady_clock::now();
+  idle_from_ = stays_open_ ? now : now + eviction_grace;
+  if (stays_open_ && !is_evicted_) return wait_for_request();
+  parser_.reset();
   bytes_.finish_sending();
   buffer_.clear();
   drain({});
@@ -424,7 +499,7 @@ void session::on_written(error_code failure) {
 void session::drain(error_code failure) {
   drained_ += buffer_.size();
   buffer_.clear();
-  if (!failure && drained_ < drained_max) fill(&session::drain);
+  if (!failure && drained_ < owner_->limits.large_body_size_max + drained_extra_max) fill(&session::drain);
 }
 
 }  // namespace posthorn::http

@@ -35,11 +35,18 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_set>
+#include <unordered_map>
 
 namespace posthorn::http {
 
 class session;
+
+// How a session counts against the limits on connections.
+struct connection_slot {
+  std::uint64_t number = 0;  // Later connections have higher numbers.
+  bool is_reserve = false;
+  bool is_evicted = false;  // It is about to close, and no longer counts.
+};
 
 // The sessions of a server share this. It outlives them.
 struct session_context {
@@ -51,7 +58,7 @@ struct session_context {
   std::atomic<std::size_t> large_bodies = 0;  // that sessions hold
   std::atomic<bool> is_stopped = false;
   std::mutex mutex{};  // guards `sessions`
-  std::unordered_set<session*> sessions{};
+  std::unordered_map<session*, connection_slot> sessions{};
 };
 
 class session : public std::enable_shared_from_this<session> {
@@ -60,7 +67,7 @@ public:
     boost::asio::ip::address client;
     std::string name;         // for the log
     bool tls_only = false;    // it came to the port of HTTPS
-    bool is_welcome = true;   // else it is told that there are too many
+    bool is_reserve = false;  // it came beyond `connections_max`, and only a probe is served
     bool is_greeted = false;  // another door has found out that it speaks HTTP
   };
 
@@ -73,6 +80,10 @@ public:
   void start();
   // The server stops. Any thread.
   void cut();
+  // Another client needs the slot. A request that began in the meantime still gets its response. Any thread.
+  void evict();
+  // The session may be evicted from this time on; the maximum while it serves a request. Any thread.
+  [[nodiscard]] std::chrono::steady_clock::time_point idle_from() const { return idle_from_; }
 
 private:
   using parser = boost::beast::http::request_parser<boost::beast::http::string_body>;
@@ -81,9 +92,10 @@ private:
 
   // The client gets this time for what it does next, and is cut off when it is over.
   void give(std::chrono::milliseconds timeout);
-  // The client waits for an answer, and has all the time that this takes.
+  // The client waits for an answer, and has all the time that this takes. The timer polls whether it is still there.
   void rest();
-  void set_timer();
+  void set_timer(std::chrono::steady_clock::time_point at);
+  void on_timer();
 
   // A step that follows when octets have been read or written.
   using step = void (session::*)(error_code failure);
@@ -102,6 +114,7 @@ private:
 
   void read();
   void on_header(error_code failure);
+  void ask_gate();
   void on_admission(admission given);
   bool enter_gate();
   void leave_gate();
@@ -125,15 +138,20 @@ private:
   bool is_timed_ = false;                          // the timer runs
   boost::beast::flat_buffer buffer_;
   std::optional<parser> parser_;
-  bool parses_whole_ = false;  // else the header is enough
-  step parsed_ = nullptr;      // follows when the parser has what it needs
-  std::string head_, body_;    // octets that are being sent
-  std::size_t sent_ = 0;       // of them
-  bool stays_open_ = false;    // after this answer
+  bool parses_whole_ = false;    // else the header is enough
+  std::size_t header_size_ = 0;  // The parser has consumed this many bytes of the header.
+  request asked_;          // This is taken before the body is read, so that trailers cannot pose as headers.
+  step parsed_ = nullptr;  // follows when the parser has what it needs
+  std::string head_, body_;  // octets that are being sent
+  std::size_t sent_ = 0;     // of them
+  bool stays_open_ = false;  // after this answer
   std::uint64_t body_size_max_ = 0;
   std::uint64_t drained_ = 0;
   bool awaits_leave_ = false;  // the client sends the body when it is told to: Expect
   bool holds_large_ = false;   // counts among owner_->large_bodies
+  bool is_evicted_ = false;
+  std::atomic<std::chrono::steady_clock::time_point> idle_from_;
+  const std::shared_ptr<std::atomic<bool>> is_gone_ = std::make_shared<std::atomic<bool>>(false);
 };
 
 }  // namespace posthorn::http

@@ -14,6 +14,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 
+#include <poll.h>
 #include <unistd.h>
 
 #include <memory>
@@ -147,6 +148,11 @@ public:
     return socket_.local_endpoint(ignored);
   }
   [[nodiscard]] bool is_open() const { return socket_.is_open(); }
+  // Returns true if the socket is closed or broken, or the peer has closed its sending half. Reads nothing.
+  [[nodiscard]] bool has_hung_up() {
+    pollfd asked{socket_.native_handle(), POLLRDHUP, 0};
+    return !socket_.is_open() || ::poll(&asked, 1, 0) > 0;
+  }
   [[nodiscard]] bool is_encrypted() const noexcept { return tls_ != nullptr; }
   // "TLSv1.3, TLS_AES_256_GCM_SHA384"; empty without TLS.
   [[nodiscard]] std::string tls_description() const {

@@ -66,6 +66,10 @@ result<envelope_ptr> make_moved_copy(const envelope& original, const copy_order&
   encode_properties(*properties, encoded);
   if (encoded.size() > envelope::properties_size_max || changed->size() > envelope::body_size_max)
     return refused("it would become too large");
+  if (!order.changes.set_headers.empty() && encoded.size() > order.changes.properties_size_max &&
+      encoded.size() > original.properties().size())
+    return refused(
+        "its headers would no longer fit an AMQP frame: set smaller ones, or raise amqp.frame_max");
   return make_envelope(order.exchange, order.routing_key, std::as_bytes(std::span{encoded}),
                        original.persistent(),
                        changes_body ? std::as_bytes(std::span{*changed}) : original.body(),

@@ -156,6 +156,15 @@ TEST_CASE("what is too large or no HTTP is refused, and the connection closed", 
     CHECK(c.answer().starts_with("HTTP/1.1 431 "));
     CHECK(c.is_closed());
   }
+  SECTION("the size line of a chunk, or trailers") {
+    for (const std::string begin : {"1;", "0\r\nA: ", "1\r\nx\r\n0;"}) {
+      client c{running.port()};
+      c.send("POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n" + begin +
+             std::string(9000, 'x'));
+      CHECK(c.answer().starts_with("HTTP/1.1 431 "));
+      CHECK(c.is_closed());
+    }
+  }
   SECTION("announced body") {
     client c{running.port()};
     c.send("POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 65537\r\n\r\n");
@@ -225,6 +234,21 @@ TEST_CASE("a large body needs the gate's leave, and has a limit, too", "[http][s
     c.send(head("/closed", 101));
     CHECK(c.answer().starts_with("HTTP/1.1 401 "));
     CHECK(c.is_closed());
+  }
+  SECTION("a small chunked body is not the gate's business, and its trailers are not headers") {
+    client c{running.port()};
+    c.send(
+        "POST /closed HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: "
+        "chunked\r\n\r\n3\r\nabc\r\n0\r\nAuthorization: yes\r\n\r\n");
+    CHECK(c.answer().ends_with("POST /closed ?  3 127.0.0.1"));
+  }
+  SECTION("chunks may not add up to more than the large limit") {
+    client c{running.port()};
+    c.send(
+        "POST /large HTTP/1.1\r\nHost: h\r\nAuthorization: yes\r\nTransfer-Encoding: "
+        "chunked\r\n\r\n186a0\r\n" +
+        body + "\r\n1\r\nx\r\n0\r\n\r\n");
+    CHECK(c.answer().starts_with("HTTP/1.1 413 "));
   }
   SECTION("not too many at a time") {
     client first{running.port()}, second{running.port()};
@@ -361,21 +385,48 @@ TEST_CASE("a slow or silent client is cut off", "[http][server]") {
   CHECK(slow.is_closed());
 }
 
-TEST_CASE("beyond its limit of connections the server says so, and serves again later", "[http][server]") {
+TEST_CASE("at the limit of connections a new one replaces the one that was idle longest", "[http][server]") {
   http::server_limits limits;
   limits.connections_max = 2;
   const running_server running{limits};
+  const auto is_served = [](client& c) {
+    c.send("GET /1 HTTP/1.1\r\nHost: h\r\n\r\n");
+    return c.answer().starts_with("HTTP/1.1 200");
+  };
+  client first{running.port()}, second{running.port()};
+  CHECK(is_served(second));
+  CHECK(is_served(first));
+  client third{running.port()};
+  CHECK(is_served(third));
+  CHECK(second.is_closed());
+  CHECK(is_served(first));
+}
+
+TEST_CASE("while all connections are busy only probes are served, and others again later", "[http][server]") {
+  http::server_limits limits;
+  limits.connections_max = 1;
+  limits.reserve_connections_max = 2;
+  const running_server running{limits};
   const auto ask = "GET /1 HTTP/1.1\r\nHost: h\r\n\r\n";
-  client first{running.port()};
   {
-    client second{running.port()};
-    first.send(ask);
-    second.send(ask);
-    CHECK(first.answer().starts_with("HTTP/1.1 200"));
-    CHECK(second.answer().starts_with("HTTP/1.1 200"));
-    client third{running.port()};
-    CHECK(third.answer().starts_with("HTTP/1.1 503"));
-    CHECK(third.is_closed());
+    client busy{running.port()};
+    busy.send("POST /1 HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n");
+    REQUIRE(busy.answer(false).starts_with("HTTP/1.1 100"));
+    client other{running.port()};
+    other.send(ask);
+    CHECK(other.answer().starts_with("HTTP/1.1 503"));
+    CHECK(other.is_closed());
+    // Silent connections cannot use up the reserve.
+    client silent{running.port()}, second_silent{running.port()}, third_silent{running.port()};
+    for (const std::string path : {"/healthz", "/metrics", "/api/health/checks/ready-to-serve-clients"}) {
+      client probe{running.port()};
+      probe.send("GET " + path + " HTTP/1.1\r\nHost: h\r\n\r\n");
+      CHECK(probe.answer().starts_with("HTTP/1.1 200"));
+      CHECK(probe.is_closed());
+    }
+    CHECK(silent.is_closed());
+    busy.send("x");
+    CHECK(busy.answer().starts_with("HTTP/1.1 200"));
   }
   const auto give_up_at = std::chrono::steady_clock::now() + 5s;
   bool is_served = false;
