@@ -103,6 +103,20 @@ void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
   }
 }
 
+// Fills the entry up to the end of a write unit with mailboxes that change nothing. Unlike a gap between entries, every
+// version that reads the log understands these.
+void pad_entry(mailbox_id any, std::string& entry) {
+  constexpr std::size_t unit = commit_log::write_unit, filler_size = 16;
+  const auto begin = entry.size(), filler_count = (unit - begin % unit) % unit / filler_size;
+  entry.resize(begin + filler_count * filler_size);
+  for (auto at = begin; at < entry.size(); at += filler_size)
+    std::memcpy(entry.data() + at, &any.value, sizeof any.value);
+  std::uint32_t mailbox_count = 0;
+  std::memcpy(&mailbox_count, entry.data() + sizeof(entry_header), sizeof mailbox_count);
+  mailbox_count += static_cast<std::uint32_t>(filler_count);
+  std::memcpy(entry.data() + sizeof(entry_header), &mailbox_count, sizeof mailbox_count);
+}
+
 result<logged_batches> decode_entry(std::span<const std::byte> entry) {
   entry_reader in{entry};
   logged_batches out;
@@ -132,6 +146,7 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
       const sequence first{in.number<std::uint64_t>()}, last{in.number<std::uint64_t>()};
       batch.erasures.push_back({first, last});
     }
+    if (batch.appends.empty() && batch.erasures.empty()) out.pop_back();
   }
   if (!in.is_sound() || !in.is_at_end()) return corrupted("an entry of the log is no commit");
   return out;
@@ -240,6 +255,7 @@ bool commit_log::write(std::span<const mailbox_write> mailboxes,
   entry_header header{0, epoch_, count_ + 1, 0};
   entry_.assign(sizeof header, '\0');
   encode_entry(mailboxes, entry_);
+  pad_entry(mailboxes.empty() ? mailbox_id{} : mailboxes.front().mailbox, entry_);
   const auto taken = up_to_sector(entry_.size());
   if (taken > size_ - end_) return false;
   header.size = static_cast<std::uint32_t>(entry_.size() - sizeof header);

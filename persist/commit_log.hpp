@@ -3,7 +3,7 @@
 // format.
 //
 // An entry counts as long as the store has its epoch: a number that the store's `meta` has, and that changes with every
-// transaction that takes over what the log had. Each entry begins at a sector of its own, after the sync of the one before. So
+// transaction that takes over what the log had. Each entry fills whole pages, and is written after the sync of the one before. So
 // damage at its end is what a crash leaves of the last write; damage in front of a sound entry is a broken disk.
 //
 // Ownership   the store's; one thread at a time.
@@ -32,7 +32,9 @@ namespace posthorn {
 class commit_log {
 public:
   static constexpr const char* file_name = "recent.log";
-  static constexpr std::size_t sector = 512;
+  // Entries are read at multiples of `sector`. They are written in units of `write_unit`, the largest common physical
+  // sector, so that a write that a power cut interrupts cannot destroy an earlier entry.
+  static constexpr std::size_t sector = 512, write_unit = 4096;
 
   commit_log() = default;
   ~commit_log();

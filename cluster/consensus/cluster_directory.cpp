@@ -124,6 +124,12 @@ result<std::shared_ptr<cluster_directory>> cluster_directory::open(std::shared_p
 }
 
 result<void> cluster_directory::write(const directory_write& what) {
+  auto written = write_all(what);
+  is_waiting_ = !written;
+  return written;
+}
+
+result<void> cluster_directory::write_all(const directory_write& what) {
   if (what.standing) {
     const auto copy = standing_copy(*what.standing);
     for (const auto offset : {std::size_t{0}, standing_copy_size}) {
@@ -149,18 +155,32 @@ result<void> cluster_directory::append(const std::vector<group_write>& writes) {
       if (size > log_.file_size() / 2 && !block.empty()) break;
       block.push_back(writes[i]);
     }
-    auto written = log_.append(block);
-    if (!written && written.error().code == errc::overloaded) {
-      std::unique_lock held{announced_mutex_};
-      const auto compactions = announced_;
-      held.unlock();
-      if (auto freed = log_.compact_ahead(compactions); !freed) return freed;
-      if (!log_.is_short()) written = log_.append(block);
-    }
-    if (!written) return written;
+    if (auto written = append_block(block); !written) return written;
     appended_count_ += block.size();
   }
+  // Damage to the last write looks like a crash. A node that forgot its vote could elect two leaders, so an empty write follows.
+  if (has_vote_at_end_) {
+    if (auto written = append_block({}); !written) return written;
+  }
   appended_count_ = 0;
+  return {};
+}
+
+result<void> cluster_directory::append_block(const std::vector<group_write>& block) {
+  auto written = log_.append(block);
+  if (!written && written.error().code == errc::overloaded) {
+    std::unique_lock held{announced_mutex_};
+    const auto compactions = announced_;
+    held.unlock();
+    if (auto freed = log_.compact_ahead(compactions); !freed) return freed;
+    if (!log_.is_short()) written = log_.append(block);
+  }
+  if (!written) return written;
+  has_vote_at_end_ = false;
+  for (const auto& one : block) {
+    const std::pair vote{one.marks.term, one.marks.vote};
+    if (std::exchange(votes_[one.group], vote) != vote) has_vote_at_end_ = true;
+  }
   return {};
 }
 
@@ -177,6 +197,7 @@ result<std::shared_ptr<cluster_directory>> open_cluster_directory(const std::fil
     return refused("cannot make " + path.string() + ": " + why);
   }
   if (const auto synced = sync_directory(data_directory); !synced) return synced.error();
+  end_copy_on_write(path);
   auto opened =
       cluster_directory::open(folder_on_disk(path), {node_name, {draw_id()}, draw_id()}, log_file_size(path));
   if (!opened && opened.error().code == errc::corrupted)

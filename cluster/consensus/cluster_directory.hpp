@@ -1,6 +1,6 @@
 // The folder `cluster` of a data directory: who the store is, and the log of its groups (docs/store.md).
 //
-// Threads   `as_opened`, `is_short` and `announce` from any; all else on one at a time, and it waits for the disk.
+// Threads   `as_opened`, `is_short`, `is_waiting` and `announce` from any; all else on one at a time, and it waits for the disk.
 #pragma once
 
 #include "cluster/consensus/flat_log.hpp"
@@ -61,18 +61,25 @@ public:
   [[nodiscard]] result<void> write(const directory_write& what);
   // The log writes its last file, and the disk has no room for another.
   [[nodiscard]] bool is_short() const noexcept { return is_short_; }
+  // The last write has failed, and waits for free space.
+  [[nodiscard]] bool is_waiting() const noexcept { return is_waiting_; }
   // A write with this compaction of a journal group will come. A log without room uses it at once, to free a file.
   void announce(group_id group, group_snapshot_ptr compaction);
 
 private:
+  result<void> write_all(const directory_write& what);
   result<void> append(const std::vector<group_write>& writes);
+  result<void> append_block(const std::vector<group_write>& block);
 
   std::shared_ptr<log_folder> folder_;
   store_standing standing_;
   flat_log log_;
   group_states recovered_;
   std::size_t appended_count_ = 0;  // so much of a write was durable when the disk refused the rest
-  std::atomic<bool> is_short_{false};
+  std::map<group_id, std::pair<std::uint64_t, store_id>>
+      votes_;                     // the term and the vote that were written last
+  bool has_vote_at_end_ = false;  // the last write has changed one of them
+  std::atomic<bool> is_short_{false}, is_waiting_{false};
   std::mutex announced_mutex_;
   std::map<group_id, group_snapshot_ptr> announced_;
 };

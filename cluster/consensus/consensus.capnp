@@ -38,6 +38,7 @@ struct RaftNote {  # raft_note
   neededFrom @16 :UInt64;
   echo @17 :UInt64;
   lacksStore @18 :Bool;
+  mayHaveLostEntries @19 :Bool;
 }
 
 # --- on disk ---
@@ -56,10 +57,12 @@ struct RaftRecord {  # group_write. The data of a snapshot has a file of its own
   entries @10 :List(RaftEntry);
   lacksStore @11 :Bool;
   carried @12 :Bool;  # the entries come from an older file, and replace no later ones
+  doubtedTerm @13 :UInt64;
 }
 
 struct RaftWrite {
   records @0 :List(RaftRecord);
+  marksEnd @1 :Bool;  # the sector after this write contains zeros, or begins with the header of an older write
 }
 
 struct StoreStanding {  # store_standing

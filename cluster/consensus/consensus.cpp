@@ -3,6 +3,7 @@
 #include "mailbox/random.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -31,7 +32,8 @@ consensus::consensus(group_id group, store_id self, group_state from, time now, 
       marks_written_(from.marks),
       random_(seed),
       now_(now),
-      lacks_store_(from.marks.lacks_store) {
+      lacks_store_(from.marks.lacks_store),
+      doubted_term_(from.marks.doubted_term) {
   replicas_[offset_] = snapshot_->replicas;
   for (auto& one : from.entries) {
     if (!one->replicas.empty()) replicas_[last_index() + 1] = one->replicas;
@@ -175,6 +177,7 @@ void consensus::write(group_write change) {
   change.group = group_;
   change.marks = core_.marks();
   change.marks.lacks_store = lacks_store_;
+  change.marks.doubted_term = doubted_term_;
   const bool holds = change.replaces_log || change.marks.term != marks_written_.term ||
                      change.marks.vote != marks_written_.vote;
   marks_written_ = change.marks;
@@ -184,6 +187,8 @@ void consensus::write(group_write change) {
 }
 
 void consensus::send(raft_note note) {
+  if (note.what == raft_note::kind::vote) std::tie(note.index_term, note.index) = own_end();
+  note.may_have_lost_entries = note.rejected != 0 && is_in_doubt();
   if (holding_count_ == 0) return effects_.notes.push_back(std::move(note));
   const auto last =
       std::find_if(pending_.rbegin(), pending_.rend(), [](const auto& one) { return one.holds_notes; });
@@ -249,6 +254,7 @@ void consensus::on_note(raft_note note, time now) {
 
 void consensus::on_election_note(const raft_note& note) {
   if (now_ - leader_heard_at_ >= settings_.election_timeout) core_.forget_leader();
+  if (is_in_doubt() && !passes_doubt(note)) return;
   if (note.what != raft_note::kind::ask_vote) {
     if (!may_stand() || (has_yielded_ && note.is_trial && note.is_granted)) return;
   } else if (settings_.has_store && note.is_trial) {
@@ -271,7 +277,7 @@ void consensus::on_election_note(const raft_note& note) {
 
 void consensus::on_append(raft_note note) {
   if (note.term >= term()) {
-    if (note.acknowledged > last_index()) {
+    if (note.acknowledged > last_index() && !is_in_doubt()) {
       fault_ = fault::has_lost_entries;
       return;
     }
@@ -294,6 +300,7 @@ void consensus::on_append(raft_note note) {
     download_.reset();
   }
   absorb(std::move(made));
+  if (is_in_doubt()) check_caught_up(note);
 }
 
 // --- snapshots ---
@@ -376,6 +383,7 @@ void consensus::begin_term() {
   election_count_ = 0;
   deadline_ = now_ + settings_.heartbeat;
   if (term_of(last_index()) != term()) append_own({term()});
+  if (is_in_doubt()) end_doubt();
 }
 
 void consensus::append_own(group_entry entry) {

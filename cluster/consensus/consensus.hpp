@@ -13,6 +13,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <utility>
 
 namespace posthorn::cluster {
 
@@ -98,6 +99,12 @@ public:
     return replicas_.rbegin()->first <= commit_index();
   }
 
+  // These are for a replica whose last write was damaged, and are in consensus_doubt.cpp. Until it has caught up, it helps
+  // to elect only a candidate that is certain to have all that it may have lost.
+  [[nodiscard]] bool is_in_doubt() const noexcept { return doubted_term_ != 0; }
+  // The log of this voter is lost for good, so its answer is not awaited.
+  void on_gone(store_id voter);
+
   [[nodiscard]] effects take_effects();
 
   [[nodiscard]] time deadline() const noexcept { return deadline_; }
@@ -135,6 +142,15 @@ private:
     group_snapshot so_far{};
     time ask_again_at{0};
   };
+
+  using log_end = std::pair<std::uint64_t, std::uint64_t>;  // the term and the index of the last entry
+
+  [[nodiscard]] log_end own_end() const noexcept { return {term_of(last_index()), last_index()}; }
+  [[nodiscard]] bool may_elect(log_end candidate) const;
+  // Returns false if the note must not reach the election.
+  bool passes_doubt(const raft_note& note);
+  void check_caught_up(const raft_note& append);
+  void end_doubt();
 
   void set_time(time now);
   void absorb(raft_core::outcome made, bool is_heartbeat = false);
@@ -186,6 +202,9 @@ private:
   bool lacks_store_ = false, is_retired_ = false;
   bool has_yielded_ = false;  // it lets a rival go first in this attempt
   fault fault_ = fault::none;
+  std::uint64_t doubted_term_;
+  std::map<store_id, log_end>
+      voter_ends_;  // as the others have reported them since the start, while in doubt
 };
 
 }  // namespace posthorn::cluster

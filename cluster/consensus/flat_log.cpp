@@ -38,6 +38,7 @@ void find_blocks(const std::string& name, std::string_view content, std::uint64_
 
 tailed_message flat_log::encode(const std::vector<record>& records) {
   return make_tailed<wire::RaftWrite>([&records](wire::RaftWrite::Builder root, wire_tail* tail) {
+    root.setMarksEnd(true);
     auto list = root.initRecords(list_size(records));
     for (unsigned i = 0; i < list.size(); ++i) {
       const auto& [change, snapshot, is_carried] = records[i];
@@ -52,6 +53,7 @@ tailed_message flat_log::encode(const std::vector<record>& records) {
       to_wire(snapshot.replicas, to.initSnapshotReplicas(list_size(snapshot.replicas)));
       to.setReplacesLog(change.replaces_log);
       to.setLacksStore(change.marks.lacks_store);
+      to.setDoubtedTerm(change.marks.doubted_term);
       to.setCarried(is_carried);
       to.setFirst(change.first);
       to_wire(change.entries, to.initEntries(list_size(change.entries)), tail);
@@ -59,14 +61,19 @@ tailed_message flat_log::encode(const std::vector<record>& records) {
   });
 }
 
-result<std::vector<flat_log::record>> flat_log::decode(std::string_view content) {
+result<std::vector<flat_log::record>> flat_log::decode(std::string_view content, bool& marks_end) {
   std::vector<record> records;
-  const auto read =
-      read_tailed<wire::RaftWrite>(content, [&records](wire::RaftWrite::Reader root, std::string_view* tail) {
+  const auto read = read_tailed<wire::RaftWrite>(
+      content, [&records, &marks_end](wire::RaftWrite::Reader root, std::string_view* tail) {
+        marks_end = root.getMarksEnd();
         for (const auto from : root.getRecords()) {
           auto& one = records.emplace_back();
           one.change = {.group = {from.getGroupId()},
-                        .marks = {from.getTerm(), {from.getVote()}, from.getCommit(), from.getLacksStore()},
+                        .marks = {from.getTerm(),
+                                  {from.getVote()},
+                                  from.getCommit(),
+                                  from.getLacksStore(),
+                                  from.getDoubtedTerm()},
                         .replaces_log = from.getReplacesLog(),
                         .first = from.getFirst(),
                         .entries = from_wire(from.getEntries(), tail)};
@@ -113,7 +120,7 @@ std::size_t flat_log::end_of_room(bool uses_reserve) const noexcept {
 // A few entries of a quiet group would keep their file and all later ones, so they are written again with the next block.
 std::vector<flat_log::record> flat_log::carry_forward(std::size_t own_size, bool uses_reserve) const {
   const auto& oldest = files_.front();
-  const auto end = offset_ + sealed_size(own_size), limit = end_of_room(uses_reserve);
+  const auto end = offset_ + block_size(own_size), limit = end_of_room(uses_reserve);
   if (files_.size() < 2 || end >= limit) return {};
   if (uses_reserve && end + 2 * oldest.needed_size > limit) return {};
   std::size_t size = 0, needed_size = 0;
@@ -142,13 +149,34 @@ std::vector<flat_log::record> flat_log::carry_forward(std::size_t own_size, bool
   return records;
 }
 
+std::size_t flat_log::in_sectors(std::size_t size) const noexcept {
+  const auto sector = folder_->sector_size();
+  return (size + sector - 1) / sector * sector;
+}
+
+std::size_t flat_log::block_size(std::size_t content_size) const noexcept {
+  return in_sectors(sealed_size(content_size));
+}
+
+// A start could not tell the middle of an old block from a damaged write. So if one follows, it is overwritten with zeros.
 std::string_view flat_log::seal_block(const tailed_message& content) {
-  const auto size = content.size();
-  pages_.resize(std::max(pages_.size(), sealed_size(size) / sizeof(log_page) + 1));
+  const auto size = content.size(), sector = folder_->sector_size();
+  prepared_size_ = block_size(size);
+  auto& known = files_.back().is_recognizable;
+  known.resize(files_.back().size / sector);
+  const auto first = offset_ / sector, next = first + prepared_size_ / sector;
+  expects(next <= known.size(), "a block fits into its file");
+  for (auto at = first; at < next; ++at) known[at] = at == first;
+  const bool clears_next = next < known.size() && !known[next];
+  if (clears_next) known[next] = true;
+  const auto whole_size = prepared_size_ + (clears_next ? sector : 0);
+
+  pages_.resize(std::max(pages_.size(), whole_size / sizeof(log_page) + 1));
   auto* const target = reinterpret_cast<char*>(pages_.data());
   content.copy_to(target + log_header_size);
   seal_in_place(target, {write_count_ + 1, oldest_needed(), {target + log_header_size, size}}, salt_);
-  return {target, sealed_size(size)};
+  std::fill(target + sealed_size(size), target + whole_size, '\0');
+  return {target, whole_size};
 }
 
 result<void> flat_log::make_room() {
@@ -172,9 +200,9 @@ result<void> flat_log::compact_ahead(const std::map<group_id, group_snapshot_ptr
 }
 
 result<void> flat_log::create() {
-  files_.push_back({"log-0", file_size_, 1});
+  files_.push_back({"log-0", file_size_, 1, 0, std::vector<bool>(file_size_ / folder_->sector_size(), true)});
   std::string content{seal_block(encode({}))};
-  offset_ = content.size();
+  offset_ = prepared_size_;
   write_count_ = 1;
   content.resize(file_size_);
   auto made = folder_->create(files_.back().name, content);
@@ -199,9 +227,14 @@ result<void> flat_log::write_block(const std::vector<group_write>& writes, bool 
     if (auto made = prepare(writes, uses_reserve); !made) return made;
   }
   if (auto written = folder_->overwrite(files_.back().name, offset_, *prepared_); !written) return written;
-  offset_ += prepared_->size();
+  offset_ += prepared_size_;
   ++write_count_;
   prepared_.reset();
+  // If this fails, the next start is in doubt again, which is safe.
+  for (const auto& name : std::exchange(damaged_spares_, {})) {
+    if (name != files_.back().name)
+      static_cast<void>(folder_->overwrite(name, 0, std::string(folder_->sector_size(), '\0')));
+  }
   tidy();
   return {};
 }
@@ -232,11 +265,15 @@ result<void> flat_log::prepare(const std::vector<group_write>& writes, bool uses
     records->insert(records->begin(), carried.begin(), carried.end());
     content = encode(*records);
   }
-  if (offset_ + sealed_size(content.size()) > end_of_room(uses_reserve)) {
+  const auto fits = [&] { return offset_ + block_size(content.size()) <= end_of_room(uses_reserve); };
+  if (repeats_heads_ || !fits()) {
     for (const auto& [group, head] : heads_) records->insert(records->begin(), head);
     content = encode(*records);
-    if (auto begun = begin_file(sealed_size(content.size())); !begun) return begun;
   }
+  if (!fits()) {
+    if (auto begun = begin_file(block_size(content.size())); !begun) return begun;
+  }
+  repeats_heads_ = false;
   for (const auto& one : *records) account(one);
   prepared_ = seal_block(content);
   return {};
@@ -250,7 +287,7 @@ result<void> flat_log::add_spare(std::size_t size) {
        ++number)
     name = "log-" + std::to_string(number);
   auto made = folder_->create(name, std::string(size, '\0'));
-  if (made) spares_.push_back({name, size});
+  if (made) spares_.push_back({name, size, 0, 0, std::vector<bool>(size / folder_->sector_size(), true)});
   return made;
 }
 
@@ -261,7 +298,7 @@ result<void> flat_log::begin_file(std::size_t size) {
     if (auto made = add_spare(std::max(size, file_size_)); !made) return made;
     spare = std::prev(spares_.end());
   }
-  files_.push_back({spare->name, spare->size, write_count_ + 1});
+  files_.push_back({spare->name, spare->size, write_count_ + 1, 0, std::move(spare->is_recognizable)});
   spares_.erase(spare);
   offset_ = 0;
   has_tried_spare_ = false;
@@ -278,7 +315,8 @@ std::uint64_t flat_log::oldest_needed() const {
 void flat_log::tidy() {
   for (const auto& name : std::exchange(old_snapshots_, {})) folder_->remove(name);
   for (const auto oldest = oldest_needed(); files_.front().first_write < oldest; files_.pop_front())
-    spares_.push_back({files_.front().name, files_.front().size});
+    spares_.push_back(
+        {files_.front().name, files_.front().size, 0, 0, std::move(files_.front().is_recognizable)});
   for (; spares_.size() > spare_files_max; spares_.pop_back()) folder_->remove(spares_.back().name);
   // The next file is made early, so a disk that fills up finds the log with room. If that fails, `begin_file` says why.
   if (spares_.empty() && !std::exchange(has_tried_spare_, true)) static_cast<void>(add_spare(file_size_));
@@ -307,6 +345,27 @@ result<group_state> flat_log::state_of(const record& head, const entries_by_inde
   return state;
 }
 
+// `rest` begins where the write after the last whole one would have gone.
+bool flat_log::is_damaged_write(std::string_view rest, bool marks_end) const noexcept {
+  if (const auto number = number_in_header(rest, salt_)) return *number > write_count_;
+  return marks_end &&
+         rest.substr(0, folder_->sector_size()).find_first_not_of('\0') != std::string_view::npos;
+}
+
+// That write followed the last whole one, or began a spare file. Nothing says which groups it had entries of.
+void flat_log::find_damaged_end(const std::map<std::string, std::string>& contents, bool marks_end) {
+  for (const auto& [name, content] : contents) {
+    const bool is_spare = std::none_of(files_.begin(), files_.end(),
+                                       [&wanted = name](const file& one) { return one.name == wanted; });
+    if (is_spare && is_damaged_write(content, marks_end)) damaged_spares_.push_back(name);
+  }
+  const std::string_view last = contents.at(files_.back().name);
+  const auto rest = last.substr(std::min(last.size(), marks_end ? in_sectors(offset_) : offset_));
+  repeats_heads_ = !damaged_spares_.empty() || is_damaged_write(rest, marks_end);
+  if (!repeats_heads_) return;
+  for (auto& [group, head] : heads_) head.change.marks.doubted_term = head.change.marks.term;
+}
+
 result<group_states> flat_log::recover() {
   auto names = folder_->names();
   if (!names) return names.error();
@@ -323,6 +382,7 @@ result<group_states> flat_log::recover() {
   write_count_ = last.block.number;
   offset_ = last.end;
 
+  bool marks_end = false;
   for (auto number = last.block.oldest; number <= write_count_; ++number) {
     const auto at = found.find(number);
     if (at == found.end())
@@ -330,10 +390,12 @@ result<group_states> flat_log::recover() {
                        " of the log is damaged, and later ones follow it");
     const auto& name = at->second.file;
     if (files_.empty() || files_.back().name != name) files_.push_back({name, contents[name].size(), number});
-    const auto records = decode(at->second.block.content);
+    const auto records = decode(at->second.block.content, marks_end);
     if (!records) return records.error();
     for (const auto& one : *records) account(one);
   }
+  find_damaged_end(contents, marks_end);
+  offset_ = in_sectors(offset_);
   group_states states;
   for (const auto& [group, head] : heads_) {
     auto state = state_of(head, needed_[group]);

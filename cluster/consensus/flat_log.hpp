@@ -24,7 +24,8 @@ public:
   flat_log(flat_log&&) = default;
   flat_log& operator=(flat_log&&) = default;
 
-  // One of these two is called first. `corrupted`: more is damaged than the last write.
+  // One of these two is called first. `corrupted`: more is damaged than the last write. If that one is damaged or torn,
+  // every group gets a `doubted_term`.
   [[nodiscard]] result<void> create();
   [[nodiscard]] result<group_states> recover();
 
@@ -52,6 +53,8 @@ private:
     std::size_t size = 0;
     std::uint64_t first_write = 0;
     std::size_t needed_size = 0;  // is 0 when no entry needs the file
+    // For each sector: it is known to contain zeros, or to begin with a header. Empty: nothing is known.
+    std::vector<bool> is_recognizable{};
   };
   struct needed_entry {
     group_entry_ptr entry;
@@ -60,7 +63,7 @@ private:
   using entries_by_index = std::map<std::uint64_t, needed_entry>;
 
   static tailed_message encode(const std::vector<record>& records);
-  static result<std::vector<record>> decode(std::string_view content);
+  static result<std::vector<record>> decode(std::string_view content, bool& marks_end);
   result<std::vector<record>> write_snapshots(const std::vector<group_write>& writes);
   result<void> write_block(const std::vector<group_write>& writes, bool uses_reserve);
   result<void> prepare(const std::vector<group_write>& writes, bool uses_reserve);
@@ -69,7 +72,11 @@ private:
   result<void> begin_file(std::size_t size);
   void account(const record& one);
   [[nodiscard]] std::vector<record> carry_forward(std::size_t own_size, bool uses_reserve) const;
+  [[nodiscard]] std::size_t in_sectors(std::size_t size) const noexcept;
+  [[nodiscard]] std::size_t block_size(std::size_t content_size) const noexcept;
   std::string_view seal_block(const tailed_message& content);
+  [[nodiscard]] bool is_damaged_write(std::string_view rest, bool marks_end) const noexcept;
+  void find_damaged_end(const std::map<std::string, std::string>& contents, bool marks_end);
   result<group_state> state_of(const record& head, const entries_by_index& entries);
   [[nodiscard]] std::uint64_t oldest_needed() const;
   void tidy();
@@ -90,6 +97,10 @@ private:
   bool is_prepared_ahead_ = false;            // `prepared_` is a block of `compact_ahead`
   std::optional<std::string_view> prepared_;  // this block is accounted for, and not durable yet
   std::vector<std::string> old_snapshots_;    // they go when it is
+  std::size_t prepared_size_ =
+      0;                        // of the block in `prepared_`, without a sector of zeros that may follow it
+  bool repeats_heads_ = false;  // the doubts of `recover` are not durable yet
+  std::vector<std::string> damaged_spares_;  // their first sector is cleared when the doubts are durable
 };
 
 }  // namespace posthorn::cluster

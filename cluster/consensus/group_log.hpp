@@ -58,6 +58,8 @@ struct group_marks {
   store_id vote{};
   std::uint64_t commit = 0;  // may lag on disk: it only lets a replica begin with what it knew
   bool lacks_store = false;  // the replica has given up its content, and has no whole copy yet
+  // If not 0, the replica's last write in this term was damaged, so it may lack entries that it has acknowledged.
+  std::uint64_t doubted_term = 0;
 };
 
 // A replica starts from this.
@@ -80,10 +82,10 @@ struct group_write {
 struct raft_note {
   // The values are sent, and are never used again.
   enum class kind : std::uint8_t {
-    append = 0,    // `entries` follow the one at `index`
-    appended = 1,  // the log matches up to `index`; or it lacks `rejected`, and may match up to `index`
-    ask_vote = 2,  // the candidate's log ends at `index`
-    vote = 3,
+    append = 0,     // `entries` follow the one at `index`
+    appended = 1,   // the log matches up to `index`; or it lacks `rejected`, and may match up to `index`
+    ask_vote = 2,   // the candidate's log ends at `index`
+    vote = 3,       // the voter's log ends at `index`; older versions send 0
     take_over = 4,  // the leader, whose log ends at `index`, hands over
     piece = 5,  // `data` stands at `offset` of the snapshot of `index`; without data the snapshot is offered
     fetch = 6,  // asks for that piece
@@ -104,6 +106,7 @@ struct raft_note {
   std::uint64_t needed_from = 0;
   std::uint64_t echo = 0;  // it was still in this term after the leader's frame with this time had come
   bool lacks_store = false;
+  bool may_have_lost_entries = false;  // this rejection also takes back what the follower has acknowledged
 };
 
 }  // namespace posthorn::cluster

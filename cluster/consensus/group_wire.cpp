@@ -111,6 +111,7 @@ void to_wire(const group_note& sent, wire::RaftNote::Builder to, wire_tail* tail
   to.setNeededFrom(note.needed_from);
   to.setEcho(note.echo);
   to.setLacksStore(note.lacks_store);
+  to.setMayHaveLostEntries(note.may_have_lost_entries);
   if (!note.entries.empty()) to_wire(note.entries, to.initEntries(list_size(note.entries)), tail);
   if (!note.replicas.empty()) to_wire(note.replicas, to.initReplicas(list_size(note.replicas)));
   if (!note.data.empty()) to.setData(as_data(note.data));
@@ -132,7 +133,8 @@ group_note from_wire(wire::RaftNote::Reader from, store_id sender, std::string_v
                  .size = from.getSize(),
                  .needed_from = from.getNeededFrom(),
                  .echo = from.getEcho(),
-                 .lacks_store = from.getLacksStore()};
+                 .lacks_store = from.getLacksStore(),
+                 .may_have_lost_entries = from.getMayHaveLostEntries()};
   if (from.hasEntries()) note.entries = from_wire(from.getEntries(), tail);
   if (from.hasReplicas()) note.replicas = from_wire(from.getReplicas());
   if (from.hasData()) note.data = octets_from(from.getData());

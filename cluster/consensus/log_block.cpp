@@ -46,11 +46,18 @@ std::string seal(const log_block& block, std::uint64_t salt) {
   return octets;
 }
 
-std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept {
+std::optional<std::uint64_t> number_in_header(std::string_view bytes, std::uint64_t salt) noexcept {
   block_header header{};
-  if (octets.size() < sizeof header) return std::nullopt;
-  std::memcpy(&header, octets.data(), sizeof header);
+  if (bytes.size() < sizeof header) return std::nullopt;
+  std::memcpy(&header, bytes.data(), sizeof header);
   if (header.number == 0 || header.checksum != header_checksum(header, salt)) return std::nullopt;
+  return header.number;
+}
+
+std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept {
+  if (!number_in_header(octets, salt)) return std::nullopt;
+  block_header header{};
+  std::memcpy(&header, octets.data(), sizeof header);
   const auto content = octets.substr(sizeof header, header.size);
   if (content.size() != header.size || log_checksum(content, salt) != header.content_checksum)
     return std::nullopt;

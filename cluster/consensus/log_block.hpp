@@ -22,6 +22,9 @@ struct log_block {
 [[nodiscard]] std::string seal(const log_block& block, std::uint64_t salt);
 // The content already lies behind the header's place in `target`, which has room for the sealed size.
 void seal_in_place(char* target, const log_block& block, std::uint64_t salt) noexcept;
+// Returns the number of the write if the bytes begin with an undamaged header, whatever the state of its content.
+[[nodiscard]] std::optional<std::uint64_t> number_in_header(std::string_view bytes,
+                                                            std::uint64_t salt) noexcept;
 // It returns nothing unless the octets begin with a whole block.
 [[nodiscard]] std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept;
 

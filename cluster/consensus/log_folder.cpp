@@ -1,6 +1,10 @@
 #include "cluster/consensus/log_folder.hpp"
 
+#include "persist/store_room.hpp"
+
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -31,6 +35,10 @@ public:
       return false;
     is_direct_ = is_direct;
     return true;
+  }
+  [[nodiscard]] bool has_no_copy_on_write() const noexcept {
+    int flags = 0;
+    return is_open() && ::ioctl(fd_, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) != 0;
   }
   void drop_cache() const noexcept { ::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED); }
 
@@ -119,6 +127,9 @@ public:
 
   void remove(const std::string& name) override { ::unlink((path_ / name).c_str()); }
 
+  // Disks that report 512 bytes often have physical sectors of this size.
+  [[nodiscard]] std::size_t sector_size() const noexcept override { return sizeof(log_page); }
+
 private:
   [[nodiscard]] error failure(const char* verb, const std::string& name, int number = errno) const {
     const bool may_pass = number == ENOSPC || number == EDQUOT || number == EMFILE || number == ENFILE;
@@ -138,6 +149,19 @@ private:
 
 std::unique_ptr<log_folder> folder_on_disk(std::filesystem::path path) {
   return std::make_unique<disk_folder>(std::move(path));
+}
+
+void end_copy_on_write(const std::filesystem::path& path) {
+  write_in_place(path);
+  if (!opened_file{path, O_RDONLY | O_DIRECTORY}.has_no_copy_on_write()) return;
+  disk_folder folder{path};
+  folder.remove("unfinished");
+  const auto names = folder.names();
+  if (!names) return;
+  for (const auto& name : *names) {
+    if (opened_file{path / name, O_RDONLY}.has_no_copy_on_write()) continue;
+    if (const auto content = folder.read(name)) static_cast<void>(folder.create(name, *content));
+  }
 }
 
 }  // namespace posthorn::cluster

@@ -4,6 +4,7 @@
 // Threads   one at a time; every call may wait for the disk.
 #pragma once
 
+#include "cluster/consensus/log_block.hpp"
 #include "mailbox/result.hpp"
 
 #include <array>
@@ -37,9 +38,15 @@ public:
                                                std::string_view content) = 0;
   // The file may stay, or be back after a crash.
   virtual void remove(const std::string& name) = 0;
+  // A power cut may destroy all of a sector that is being written, so no two writes share one.
+  [[nodiscard]] virtual std::size_t sector_size() const noexcept { return log_sector_size; }
 };
 
 // The folder has to exist. Only their owner may read the files.
 [[nodiscard]] std::unique_ptr<log_folder> folder_on_disk(std::filesystem::path path);
+
+// On btrfs, turns copy-on-write off for the folder, and rewrites the files that still have it: such a file cannot be
+// overwritten on a full disk. A file for which there is no room stays as it is. Does nothing on other file systems.
+void end_copy_on_write(const std::filesystem::path& path);
 
 }  // namespace posthorn::cluster

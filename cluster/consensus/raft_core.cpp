@@ -217,6 +217,13 @@ raft_core::outcome raft_core::on_appended(const raft_note& note) {
   message.type = RAFT_APPEND_ENTRIES_RESULT;
   message.append_entries_result = {library_message_version, note.term, note.rejected, note.index, 0, 0};
   if (note.term == raft_->current_term && note.rejected != 0) {
+    if (const auto place = progress_of(note.peer);
+        place && note.may_have_lost_entries && note.rejected <= match_of(note.peer)) {
+      // The leader forgets what this follower has acknowledged, and searches for the end of its log again.
+      raft_->leader_state.progress[*place].match_index = 0;
+      progressToProbe(raft_.get(), *place);
+      progressSetNextIndex(raft_.get(), *place, note.rejected + 1);
+    }
     // Guard 9: a late refusal takes back nothing that was acknowledged since.
     const auto match = match_of(note.peer);
     if (note.rejected <= match) return {};

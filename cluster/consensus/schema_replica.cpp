@@ -11,6 +11,18 @@ namespace {
 constexpr std::chrono::milliseconds replica_tick{100};
 constexpr std::chrono::seconds first_report_after{3}, next_report_after{30};
 
+// A node that comes with a new store under a member's name has lost that member's log.
+void note_replaced_voters(consensus& raft, const member_table& table,
+                          const std::map<store_id, node_identity>& peers) {
+  for (const auto& row : table.rows()) {
+    const auto replaces = [&row](const auto& peer) {
+      return peer.second.name == row.start.name && peer.first != row.start.store;
+    };
+    if (!peers.contains(row.start.store) && std::any_of(peers.begin(), peers.end(), replaces))
+      raft.on_gone(row.start.store);
+  }
+}
+
 }  // namespace
 
 schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_t seed,
@@ -37,6 +49,11 @@ schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_
 void schema_replica::begin() {
   report_at_ = now() + first_report_after;
   auto stored = with_.directory->take(schema_group_id);
+  if (stored.marks.doubted_term != 0)
+    with_.log(
+        severity::warning,
+        "the last write to the cluster's log is damaged or incomplete: this node votes again when it has "
+        "caught up with a leader, or when all other voters have answered");
   if (standing_.cluster == cluster_id{}) {
     const auto& given = with_.settings;
     const bool discovers = given.nodes.empty() && !given.discovery.source.empty();
@@ -176,6 +193,7 @@ void schema_replica::on_tick() {
   if (auto* raft = std::get_if<consensus>(&phase_)) {
     raft->keep_commit();
     give_way(*raft);
+    if (raft->is_in_doubt()) note_replaced_voters(*raft, table_, peers_);
   }
   report_waiting();
   settle();
@@ -205,7 +223,12 @@ void schema_replica::report_waiting() {
     for (const auto& [address, why] : dial_failures_) line += "; " + address + ": " + why;
     with_.log(severity::warning, line);
   } else if (group() != nullptr && group()->leader() == store_id{}) {
-    with_.log(severity::warning, "this node waits for a majority of its cluster's nodes");
+    with_.log(
+        severity::warning,
+        group()->is_in_doubt()
+            ? "this node may have lost its last write, and waits for all voters of its cluster: start them, "
+              "with an empty data directory if their disk is lost, or see `posthorn cluster recover`"
+            : "this node waits for a majority of its cluster's nodes");
   }
 }
 
