@@ -16,10 +16,11 @@ struct discovery_settings {
   unsigned expected_nodes = 3;  // more than half of so many are needed to found a cluster
   // A member that is down and missing from the source for so long is forgotten. 0: none is.
   std::chrono::milliseconds forget_after{0};
-  std::filesystem::path ca{};           // vouches for etcd or the API of Kubernetes
-  std::filesystem::path certificate{};  // is shown to them
-  std::filesystem::path key{};          // belongs to the certificate
-  std::uint16_t amqp_port = 5672;       // is written into the node's key in etcd
+  std::filesystem::path ca{};             // vouches for etcd or the API of Kubernetes
+  std::filesystem::path certificate{};    // is shown to them
+  std::filesystem::path key{};            // belongs to the certificate
+  std::uint16_t amqp_port = 5672;         // is written into the node's key in etcd
+  std::filesystem::path password_file{};  // has the password of the user that `source` names for etcd
 };
 
 // How a node finds the other nodes of its cluster, and proves to them that it belongs there.

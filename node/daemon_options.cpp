@@ -95,6 +95,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.discovery_ca",
                                                                 "cluster.discovery_certificate",
                                                                 "cluster.discovery_key",
+                                                                "cluster.discovery_password_file",
                                                                 "threads.io",
                                                                 "threads.actors"});
 

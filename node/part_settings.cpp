@@ -103,7 +103,8 @@ std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
                       .ca = chosen.cluster_discovery_ca.value_or(""),
                       .certificate = chosen.cluster_discovery_certificate.value_or(""),
                       .key = chosen.cluster_discovery_key.value_or(""),
-                      .amqp_port = chosen.amqp_listen.port};
+                      .amqp_port = chosen.amqp_listen.port,
+                      .password_file = chosen.cluster_discovery_password_file.value_or("")};
   wanted.secret_file = chosen.cluster_secret_file.value_or("");
   wanted.certificate = chosen.cluster_certificate.value_or("");
   wanted.key = chosen.cluster_key.value_or("");

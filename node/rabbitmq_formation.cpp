@@ -87,6 +87,10 @@ private:
     while (const auto one = take("etcd.endpoints."))
       servers += std::string{servers.empty() ? "" : ","} + (is_tls ? "https://" : "http://") + one->value;
     if (servers.empty()) return refused("it needs cluster_formation.etcd.endpoints.1");
+    if (const auto user = take("etcd.username")) servers.insert(servers.find("://") + 3, user->value + '@');
+    if (const auto password = take("etcd.password"))
+      out_.rest.push_back({password->line, password->key,
+                           "put the password into a file, and name that in cluster.discovery_password_file"});
     // RabbitMQ's own keys stay apart, since its cluster may still run.
     return "etcd:" + servers + "/posthorn/" + value_of("etcd.key_prefix", "rabbitmq") + '/' +
            value_of("etcd.cluster_name", "default");

@@ -118,6 +118,8 @@ std::span<const setting> setting_table() {
        "is shown to etcd, in PEM", &settings::cluster_discovery_certificate},
       {"cluster", "discovery_key", "--cluster-discovery-key", "FILE", "none", "its key, in PEM",
        &settings::cluster_discovery_key},
+      {"cluster", "discovery_password_file", "--cluster-discovery-password-file", "FILE", "none",
+       "password of the etcd user", &settings::cluster_discovery_password_file},
       {"cluster", "secret_file", "--cluster-secret-file", "FILE", "none", "a secret that all nodes share",
        &settings::cluster_secret_file},
       {"cluster", "certificate", "--cluster-certificate", "FILE", "none",

@@ -177,7 +177,7 @@ struct settings {
   std::uint64_t cluster_expected_nodes = 0;
   std::chrono::milliseconds cluster_forget_after{};
   std::optional<std::filesystem::path> cluster_discovery_ca, cluster_discovery_certificate,
-      cluster_discovery_key;
+      cluster_discovery_key, cluster_discovery_password_file;
   std::optional<std::filesystem::path> cluster_secret_file, cluster_certificate, cluster_key, cluster_ca;
   std::chrono::milliseconds cluster_down_after{};
   bool cluster_keeps_queues = true;

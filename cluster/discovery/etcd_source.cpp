@@ -3,8 +3,10 @@
 #include "access/json_text.hpp"
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/discovery/web_request.hpp"
+#include "mailbox/saved_text.hpp"
 
 #include <algorithm>
+#include <fstream>
 
 namespace posthorn::cluster::discovering {
 namespace {
@@ -12,6 +14,29 @@ namespace {
 // The key of a node that has died goes after this time. It outlasts two looks that fail.
 constexpr int lease_seconds = 10;
 constexpr std::chrono::milliseconds sign_off_time{300};
+
+// The file is read for each login, so that the password can be changed while the node runs.
+result<std::string> etcd_password_in(const std::filesystem::path& file) {
+  constexpr std::streamsize size_max = 4096;
+  std::ifstream in{file, std::ios::binary};
+  std::string bytes(size_max, '\0');
+  bytes.resize(static_cast<std::size_t>(in.read(bytes.data(), size_max).gcount()));
+  auto text = saved_text(bytes);
+  if (text) text->erase(std::min(text->find_first_of("\r\n"), text->size()));
+  if (text && !text->empty()) return text;
+  return refused("cannot read a password from the first line of " + file.string());
+}
+
+// These are the two ways in which an etcd with authentication rejects a node that is set up without it.
+error with_login_advice(const web_answer& answer) {
+  auto why = answer.refusal();
+  if (answer.body.find("CommonName of client") != std::string::npos)
+    why.text += "; use a client certificate without a common name, and a user: etcd:https://USER@HOST/PREFIX";
+  else if (answer.body.find("user name is empty") != std::string::npos)
+    why.text +=
+        "; name a user, as in etcd:https://USER@HOST/PREFIX, and set --cluster-discovery-password-file";
+  return why;
+}
 
 class etcd_keys final : public source {
 public:
@@ -21,9 +46,10 @@ public:
   result<listing> look(const stop_signal& stop) override {
     std::string reasons;
     for (std::size_t tried = 0; tried < where_.servers.size() && !stop.is_raised(); ++tried) {
-      auto found = look_at_server(stop);
+      auto found = look_logged_in(stop);
       if (found) return found;
       reasons += (tried == 0 ? "" : "; ") + server().text() + ": " + found.error().text;
+      token_.clear();
       server_index_ = (server_index_ + 1) % where_.servers.size();
     }
     return error{errc::unreachable, reasons};
@@ -38,7 +64,8 @@ public:
     };
     const auto end = std::chrono::steady_clock::now() + std::min(wait_max, std::chrono::milliseconds{1000});
     const auto body = json_text(boost::json::object{{"create_request", std::move(wanted)}});
-    const auto answer = ask_server(server(), {"/v3/watch", body, {}, wait_max, has_events}, files_, stop);
+    const auto answer = ask_server(server(), {"/v3/watch", body, token_, wait_max, has_events, false}, files_,
+                                   stop, address_index_);
     if (answer && has_events(answer->body)) return;
     // A watch that is refused must not make the looks follow each other without a pause.
     stop.wait_for(std::chrono::ceil<std::chrono::milliseconds>(end - std::chrono::steady_clock::now()));
@@ -47,7 +74,8 @@ public:
   // If this fails, the lease ends by itself.
   void sign_off() override {
     if (lease_ == 0) return;
-    (void)ask_server(server(), {"/v3/lease/revoke", json_text(own_lease()), {}, sign_off_time}, files_, {});
+    (void)ask_server(server(), {"/v3/lease/revoke", json_text(own_lease()), token_, sign_off_time, {}, false},
+                     files_, {}, address_index_);
   }
 
 private:
@@ -59,14 +87,44 @@ private:
     return {{"key", in_base64(where_.prefix)}, {"range_end", in_base64(end)}};
   }
 
-  result<std::string> call(const char* path, const boost::json::object& with, const stop_signal& stop) const {
-    auto answer = ask_server(server(), {path, json_text(with)}, files_, stop);
+  result<std::string> call(const char* path, const boost::json::object& with, const stop_signal& stop) {
+    auto answer = ask_server(server(), {path, json_text(with), token_}, files_, stop, address_index_);
     if (!answer) return answer.error();
-    if (answer->status != 200) return answer->refusal();
+    if (answer->status != 200) return with_login_advice(*answer);
     return std::move(answer->body);
   }
 
-  result<etcd_range> read_keys(const stop_signal& stop) const {
+  result<void> log_in(const stop_signal& stop) {
+    const auto password = etcd_password_in(files_.password_file);
+    if (!password) return password.error();
+    token_.clear();
+    const auto answer = call("/v3/auth/authenticate", {{"name", where_.user}, {"password", *password}}, stop);
+    if (!answer) {
+      // etcd lets everybody in until `etcdctl auth enable`, and refuses a login until then.
+      if (answer.error().text.ends_with("authentication is not enabled")) return {};
+      return answer.error();
+    }
+    const auto whole = json_value(*answer);
+    const auto token = whole ? json_field{*whole}["token"].text() : std::string_view{};
+    // The token goes into a header.
+    if (token.empty() ||
+        !std::all_of(token.begin(), token.end(), [](char one) { return one > ' ' && one < 127; }))
+      return corrupted("its answer to the login has no valid token");
+    token_ = token;
+    return {};
+  }
+
+  // A token expires, and does not survive a restart of etcd or a change of the roles.
+  result<listing> look_logged_in(const stop_signal& stop) {
+    if (where_.user.empty() || !token_.empty()) {
+      auto found = look_at_server(stop);
+      if (found || where_.user.empty() || found.error().code != errc::refused) return found;
+    }
+    if (const auto logged_in = log_in(stop); !logged_in) return logged_in.error();
+    return look_at_server(stop);
+  }
+
+  result<etcd_range> read_keys(const stop_signal& stop) {
     const auto answer = call("/v3/kv/range", whole_prefix(), stop);
     if (!answer) return answer.error();
     return read_etcd_range(*answer, where_.prefix, self_);
@@ -77,7 +135,8 @@ private:
     const auto answer = call("/v3/lease/keepalive", own_lease(), stop);
     if (!answer) return answer.error();
     const auto whole = json_value(*answer);
-    if (!whole || !json_field{*whole}["result"].is_object()) return corrupted("it has not renewed the lease");
+    if (!whole || !json_field{*whole}["result"].is_object())
+      return refused("it has not renewed the lease: " + web_answer{200, *answer}.refusal().text);
     if (json_field{*whole}["result"]["TTL"].number() > 0) return {};
     lease_ = 0;
     has_put_ = false;
@@ -117,7 +176,8 @@ private:
   const etcd_prefix where_;
   const own_entry self_;
   const discovery_settings files_;
-  std::size_t server_index_ = 0;
+  std::size_t server_index_ = 0, address_index_ = 0;
+  std::string token_;
   std::int64_t lease_ = 0, revision_ = 0;
   bool has_put_ = false;  // under this lease
 };
@@ -127,6 +187,13 @@ private:
 result<std::unique_ptr<source>> make_source(const etcd_prefix& where, own_entry self,
                                             const discovery_settings& settings) {
   if (const auto checked = check_tls_files(settings); !checked) return checked.error();
+  if (where.user.empty() != settings.password_file.empty())
+    return refused(
+        "a user, as in etcd:https://USER@HOST/PREFIX, and --cluster-discovery-password-file belong together: "
+        "set both");
+  if (!where.user.empty()) {
+    if (const auto password = etcd_password_in(settings.password_file); !password) return password.error();
+  }
   return std::unique_ptr<source>{std::make_unique<etcd_keys>(where, std::move(self), settings)};
 }
 

@@ -33,7 +33,7 @@ public:
     const auto token = word_of_account("token");
     if (!token) return token.error();
     const auto get = [&](std::string path) {
-      return ask_server(server_, {std::move(path), {}, *token}, files_, stop);
+      return ask_server(server_, {std::move(path), {}, "Bearer " + *token}, files_, stop, address_index_);
     };
     const auto slices = get("/apis/discovery.k8s.io/v1/namespaces/" + service_.space +
                             "/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3D" + service_.name);
@@ -52,6 +52,7 @@ private:
   const kubernetes_service service_;
   const own_entry self_;
   const discovery_settings files_;
+  std::size_t address_index_ = 0;
 };
 
 }  // namespace

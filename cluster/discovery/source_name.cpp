@@ -27,12 +27,21 @@ result<source_name> parse_dns_name(std::string_view text) {
 
 result<source_name> parse_etcd_prefix(std::string_view text) {
   const auto wrong = refused("write etcd:URL/PREFIX, as in etcd:http://etcd:2379/mq/nodes");
-  if (text.find('@') != std::string_view::npos)
-    return refused("etcd is asked without a user: let it know the node by --cluster-discovery-certificate");
+  std::string without_user{text}, user;
+  if (const auto at = text.rfind('@'), scheme = text.find("://"); at != std::string_view::npos) {
+    if (scheme == std::string_view::npos || at < scheme) return wrong;
+    user = text.substr(scheme + 3, at - scheme - 3);
+    if (user.empty() || user.find_first_of(":/,") != std::string::npos)
+      return refused(
+          "name the user once and without a password, as in etcd:https://USER@etcd:2379/mq/nodes, and put "
+          "the "
+          "password into the file of --cluster-discovery-password-file");
+    text = without_user.erase(scheme + 3, user.size() + 1);
+  }
   const auto last_scheme = text.rfind("://");
   const auto slash = last_scheme == std::string_view::npos ? last_scheme : text.find('/', last_scheme + 3);
   if (slash == std::string_view::npos || slash + 1 == text.size()) return wrong;
-  etcd_prefix out{{}, std::string{text.substr(slash)}};
+  etcd_prefix out{{}, std::string{text.substr(slash)}, std::move(user)};
   if (!out.prefix.ends_with('/')) out.prefix += '/';
   for (auto left = text.substr(0, slash); !left.empty();) {
     const auto end = std::min(left.find(','), left.size());

@@ -32,6 +32,7 @@ struct srv_name {
 struct etcd_prefix {
   std::vector<web_address> servers;
   std::string prefix;  // begins and ends with a slash
+  std::string user{};  // empty: the node does not log in
 };
 struct kubernetes_service {
   std::string space, name;  // without a namespace, that of the pod is meant

@@ -55,14 +55,9 @@ public:
   web_connection(std::chrono::milliseconds wait_max, const stop_signal& stop)
       : deadline_{std::chrono::steady_clock::now() + wait_max}, stop_{stop} {}
 
-  result<void> connect(const web_address& server) {
-    const auto endpoints = linking::resolve({server.host, server.port});
-    if (!endpoints) return endpoints.error();
-    for (const auto& one : *endpoints) {
-      socket_.close(failure_);
-      socket_.async_connect(one, [this](error_code how) { failure_ = how; });
-      if (finish()) return {};
-    }
+  result<void> connect(const linking::tcp::endpoint& to) {
+    socket_.async_connect(to, [this](error_code how) { failure_ = how; });
+    if (finish()) return {};
     return failure();
   }
 
@@ -133,7 +128,7 @@ std::string octets_for(const web_address& server, const web_request& request) {
   auto out = (request.body.empty() ? "GET " : "POST ") + request.path +
              " HTTP/1.1\r\nHost: " + linking::host_and_port{server.host, server.port}.text() +
              "\r\nUser-Agent: posthorn\r\nAccept: application/json\r\nConnection: close\r\n";
-  if (!request.token.empty()) out += "Authorization: Bearer " + request.token + "\r\n";
+  if (!request.authorization.empty()) out += "Authorization: " + request.authorization + "\r\n";
   if (!request.body.empty())
     out +=
         "Content-Type: application/json\r\nContent-Length: " + std::to_string(request.body.size()) + "\r\n";
@@ -164,26 +159,49 @@ result<web_answer> read_answer(web_connection& from, const web_request& request)
   return web_answer{parser.get().result_int(), std::move(parser.get().body())};
 }
 
+result<web_answer> ask_address(const web_address& server, const linking::tcp::endpoint& address,
+                               const web_request& request, const discovery_settings& files,
+                               const stop_signal& stop) {
+  web_connection line{request.wait_max, stop};
+  auto went = line.connect(address);
+  if (went && server.is_tls) went = line.secure(server.host, files);
+  if (went) went = line.write(octets_for(server, request));
+  if (!went) return went.error();
+  return read_answer(line, request);
+}
+
+// Kubernetes and etcd put the reason into JSON, under several names. etcd's gateway sends some reasons as plain text.
+std::string reason_in(const std::string& body) {
+  const auto whole = json_value(body);
+  if (!whole) return body.substr(0, body.find_first_of("\r\n"));
+  const json_field root{*whole};
+  for (const auto& field : {root["message"], root["error"], root["error"]["message"]}) {
+    if (!field.text().empty()) return std::string{field.text()};
+  }
+  return {};
+}
+
 }  // namespace
 
 error web_answer::refusal() const {
   constexpr std::size_t shown_max = 300;
-  const auto whole = json_value(body);
-  const auto words = whole ? json_field{*whole}["message"].text().substr(0, shown_max) : std::string_view{};
-  return refused("it answers with status " + std::to_string(status) + (words.empty() ? "" : ": ") +
-                 std::string{words});
+  const auto words = reason_in(body).substr(0, shown_max);
+  return refused("it answers with status " + std::to_string(status) + (words.empty() ? "" : ": ") + words);
 }
 
 result<web_answer> ask_server(const web_address& server, const web_request& request,
-                              const discovery_settings& files, const stop_signal& stop) {
+                              const discovery_settings& files, const stop_signal& stop,
+                              std::size_t& address_index) {
   // Asio throws when the process has no files left.
   try {
-    web_connection line{request.wait_max, stop};
-    auto went = line.connect(server);
-    if (went && server.is_tls) went = line.secure(server.host, files);
-    if (went) went = line.write(octets_for(server, request));
-    if (!went) return went.error();
-    return read_answer(line, request);
+    const auto addresses = linking::resolve({server.host, server.port});
+    if (!addresses) return addresses.error();
+    for (std::size_t tried = 1;; ++tried, ++address_index) {
+      address_index %= addresses->size();
+      auto answer = ask_address(server, (*addresses)[address_index], request, files, stop);
+      if (answer || !request.tries_every_address || tried == addresses->size() || stop.is_raised())
+        return answer;
+    }
   } catch (const boost::system::system_error& failure) {
     return overloaded(failure.code().message());
   }
