@@ -58,6 +58,7 @@ mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& r
   doubtful_up_to_ = recovered.binned.last();
   if (recovered.count == 0) return;
   add_stored(recovered);
+  given_ = recovered.awaited;
   sent_last_ = recovered.last;
   doubtful_up_to_ = std::max(doubtful_up_to_, recovered.last);
   if (keeps_counts() && (!recovered.deliveries || recovered.deliveries->interrupted))

@@ -268,6 +268,8 @@ public:
   // The ready message whose turn is next; none: there is none.
   [[nodiscard]] std::optional<sequence> next_in_turn() const noexcept;
   [[nodiscard]] std::uint64_t held_count() const noexcept { return held_count_; }
+  // The number of non-persistent messages that exist only in memory. It visits every entry.
+  [[nodiscard]] std::uint64_t memory_only_count() const noexcept;
   // All messages, whether they are ready, held or stand aside; and their bodies.
   [[nodiscard]] std::uint64_t whole_count() const noexcept {
     return ready_count() + held_count_ + (book_ ? book_->parked.size() : 0);

@@ -60,6 +60,25 @@ void mailbox::keep_within_memory() {
   if (levels_) sort_spills();
 }
 
+std::uint64_t mailbox::memory_only_count() const noexcept {
+  std::uint64_t count = spills_.size();
+  const auto add = [&count](const entry& e) { count += e.where == kept::in_memory ? 1U : 0U; };
+  const auto add_all = [&add](const ring<entry>& part) {
+    for (std::size_t i = 0; i < part.size(); ++i) add(part[i]);
+  };
+  for_each_lane([&](const lane& its) {
+    add_all(its.head);
+    add_all(its.tail);
+  });
+  for (const auto& [position, e] : returned_) add(e);
+  for (const auto& [id, h] : holders_) {
+    if (h) add_all(h->held);
+  }
+  if (!book_) return count;
+  for (const auto& [at, parked] : book_->parked) add(parked.e);
+  return count;
+}
+
 void mailbox::store_parked() {
   if (!book_) return;
   for (auto& [at, parked] : book_->parked) {
