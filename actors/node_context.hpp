@@ -229,6 +229,7 @@ struct node_context {
   problem_list problems;  // with the actors
   // A door that has a certificate says here when that ends, in milliseconds since 1970; 0: none has.
   std::atomic<std::int64_t> certificate_ends_at{0};
+  std::atomic<std::int64_t> cluster_certificate_ends_at{0};  // the same for the links between nodes
   // The program's tracer; may be null. Called for each turn of a durable actor that belongs to a trace, in its actor. Set
   // before the first kind of actors.
   std::function<void(const trace_span&)> on_span;

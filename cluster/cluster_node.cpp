@@ -5,6 +5,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
+#include "cluster/clock/clock_watch.hpp"
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/failover/failover.hpp"
@@ -85,6 +86,7 @@ public:
       queues_->attach(running);
       adoptions_->attach(running);
       schema_->attach(running, [this] { end_waiting(); });
+      clocks_->serve();
       links_->serve();
       leads_->serve();
       groups_->serve();
@@ -139,6 +141,9 @@ public:
   [[nodiscard]] journal_groups& groups() noexcept override { return *groups_; }
   [[nodiscard]] standby_watch& standbys() noexcept override { return *standbys_; }
   [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
+  [[nodiscard]] std::optional<std::chrono::milliseconds> clock_skew_of(node_number member) const override {
+    return clocks_->skew_of(member);
+  }
   [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
   [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
   [[nodiscard]] std::optional<discovery_figures> discovered() const noexcept override {
@@ -194,6 +199,7 @@ private:
                              .on_fatal = node.on_fatal};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_, [this](node_number other) { return groups_->hears(other); });
+    clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_);
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
@@ -294,6 +300,7 @@ private:
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
   std::unique_ptr<schema_replica> group_;
+  std::unique_ptr<clock_watch> clocks_;
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;
   std::unique_ptr<discovery> discovery_;

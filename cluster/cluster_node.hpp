@@ -15,10 +15,12 @@
 #include "cluster/links/links.hpp"
 #include "cluster/settings.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 namespace posthorn {
 
@@ -68,6 +70,8 @@ public:
   // Does `shared_schema::choose_replicas`. On the cluster's thread.
   virtual void choose_replicas(std::map<group_id, std::vector<std::string>> chosen,
                                std::function<void(const result<void>&)> done) = 0;
+  // Returns how far that member's wall clock is ahead of this node's, or nullopt if that is unknown.
+  [[nodiscard]] virtual std::optional<std::chrono::milliseconds> clock_skew_of(node_number member) const = 0;
   // The broker has followed the schema's log up to here.
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.

@@ -1,7 +1,7 @@
 # Each part of the cluster is a library of its own, and stands on those before it.
 cluster_parts = []
 foreach part : ['links', 'consensus', 'groups', 'store', 'schema', 'actors', 'queues', 'leads', 'failover', 'adoption', 'recovery',
-                'standby', 'discovery']
+                'standby', 'discovery', 'clock']
   subdir(part)
 endforeach
 

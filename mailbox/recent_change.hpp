@@ -21,17 +21,20 @@ public:
   using numbers = std::array<std::int64_t, Count>;
   using rates = std::array<double, Count>;
 
-  // Times are milliseconds of a clock that does not go back.
+  // Times are in milliseconds. After the clock was set back, the rates are wrong for one window.
   static constexpr std::int64_t window = 2500;
 
   // A mark is worth its while. By the writer.
-  [[nodiscard]] bool is_due(std::int64_t now) const noexcept { return now - newer_.time() >= window; }
+  [[nodiscard]] bool is_due(std::int64_t now) const noexcept {
+    const auto passed = now - newer_.time();
+    return passed >= window || passed <= -window;
+  }
   // The numbers as they were until now.
   void mark(std::int64_t now, const numbers& before) noexcept {
     const auto version = version_.load(std::memory_order_relaxed);
     version_.store(version + 1, std::memory_order_relaxed);
     // They stood still since the window after the last mark.
-    if (now - newer_.time() >= 2 * window) {
+    if (now - newer_.time() >= 2 * window || now < newer_.time()) {
       older_.set(now - window, before);
     } else {
       older_.set(newer_.time(), newer_.numbers_then());

@@ -9,7 +9,7 @@ namespace posthorn {
 
 namespace {
 
-constexpr std::string_view clock_key = "clock";
+constexpr std::string_view clock_key = "clock", cluster_clock_key = "cluster-clock";
 constexpr std::size_t size = 16;
 
 }  // namespace
@@ -37,13 +37,27 @@ result<std::optional<kept_clock>> store::read_clock() const {
   const auto stored = find(txn->handle(), tables_.meta, as_key(clock_key));
   if (!stored) return stored.error();
   if (!*stored) return std::optional<kept_clock>{};
-  const auto read = decode_kept_clock(**stored);
+  auto read = decode_kept_clock(**stored);
   if (!read) return read.error();
+  const auto of_cluster = find(txn->handle(), tables_.meta, as_key(cluster_clock_key));
+  if (!of_cluster) return of_cluster.error();
+  if (!*of_cluster) return std::optional{*read};
+  const auto bytes = read_plain_record(**of_cluster, seed_of_key(as_key(cluster_clock_key)));
+  if (!bytes || bytes->size() != sizeof(std::uint64_t))
+    return corrupted("the record of the cluster time is damaged");
+  read->cluster_ahead = static_cast<std::int64_t>(big_endian::load<std::uint64_t>(bytes->data()));
   return std::optional{*read};
 }
 
 result<void> store::write_clock(const kept_clock& clock) {
-  return write([&](write_transaction& txn) {
+  return write([&](write_transaction& txn) -> result<void> {
+    if (clock.cluster_ahead) {
+      std::vector<std::byte> stored(record::header_size + sizeof(std::uint64_t));
+      big_endian::store(reinterpret_cast<char*>(stored.data()) + record::header_size,
+                        static_cast<std::uint64_t>(*clock.cluster_ahead));
+      seal_record(stored, 0, seed_of_key(as_key(cluster_clock_key)));
+      if (auto r = txn.put(tables_.meta, as_key(cluster_clock_key), stored); !r) return r;
+    }
     return txn.put(tables_.meta, as_key(clock_key), encode_kept_clock(clock));
   });
 }

@@ -33,17 +33,47 @@ node_clock::reading node_clock::read() const {
 void node_clock::go_on(const std::optional<kept_clock>& kept) {
   const auto at = read();
   auto now = at.wall;
-  kept_ahead_ = 0;
+  kept_ = kept.value_or(kept_clock{});
+  cluster_ahead_ = kept_.cluster_ahead.value_or(0);
+  is_detached_ = kept_.cluster_ahead.has_value();
   if (kept) {
-    kept_ahead_ = kept->ahead;
     // A clock that stands before what has been says nothing about how long the node was down.
     now = std::max(at.wall - kept->ahead, kept->last);
   }
+  knows_downtime_ = !kept || now - (at.wall - kept->ahead) < smallest_change;
   begin_ = now - at.steady;
   ahead_ = at.wall - now;
 }
 
+void node_clock::detach_cluster_time() {
+  const std::lock_guard guard{mutex_};
+  if (is_detached_) return;
+  cluster_ahead_ = ahead_.load();
+  is_detached_ = true;
+}
+
+void node_clock::correct_cluster_time(std::int64_t by) {
+  const std::lock_guard guard{mutex_};
+  if (by >= 0) {
+    cluster_ahead_ += by;
+    return;
+  }
+  begin_ += by;
+  ahead_ -= by;
+}
+
+kept_clock node_clock::to_keep() const {
+  const std::lock_guard guard{mutex_};
+  return {ahead_, now(), is_detached_ ? std::optional{cluster_ahead_.load()} : std::nullopt};
+}
+
+bool node_clock::is_to_be_kept() const {
+  const auto current = to_keep();
+  return current.ahead != kept_.ahead || current.cluster_ahead != kept_.cluster_ahead;
+}
+
 std::int64_t node_clock::look() {
+  const std::lock_guard guard{mutex_};
   const auto at = read();
   const auto ahead = at.wall - (begin_ + at.steady);
   const auto change = ahead - ahead_;

@@ -272,6 +272,7 @@ group_figures group_replica::figures() const {
                      copy_ ? 0 : raft_.snapshot().index,
                      {}};
   made.has_heir = leading() != nullptr && leader_->has_heir();
+  if (is_among(claim_.replicas, node_.nodes.self())) made.held = copy_ ? 0 : carried_;
   for (const auto& [store, votes] : claim_.replicas) {
     const auto number = node_.nodes.number_of(store);
     if (!number || node_.nodes.is_standby(store)) continue;

@@ -35,6 +35,9 @@ struct group_figures {
   std::vector<replica_figures> replicas;  // standbys are left out
   bool has_heir = false;                  // this node leads, and another could take over if it were drained
   bool is_spreading = false;              // its lead or replicas may yet move
+  // This node is a replica, and has the entries up to this index. 0 while it receives a copy, and nullopt if
+  // it is not a replica.
+  std::optional<std::uint64_t> held{};
 };
 
 // How far this node is in a group's log.

@@ -56,7 +56,7 @@ void add_removed(const write_batch& batch, std::vector<mailbox_id>& dropped) {
 
 std::string lead_journal::change_of(std::span<const mailbox_write> writes,
                                     std::span<const mailbox_id> dropped) const {
-  return encoded({.mailboxes = writes, .dropped = dropped, .clock_ahead = with_.node.clock.date_of(0)});
+  return encoded({.mailboxes = writes, .dropped = dropped, .clock_ahead = with_.node.clock.cluster_ahead()});
 }
 
 void lead_journal::write(write_batch batch) {

@@ -45,12 +45,13 @@ enum class topic : std::uint8_t {
   failover = 7,
   groups = 9,
   copies = 10,
-  standby = 14
+  standby = 14,
+  clocks = 20
 };
 
 // The other topics travel on the connection for small frames.
 [[nodiscard]] constexpr bool is_bulk(topic which) noexcept {
-  return which > topic::status && which != topic::groups;
+  return which > topic::status && which != topic::groups && which != topic::clocks;
 }
 
 // The state of the way to one other node, for operators.

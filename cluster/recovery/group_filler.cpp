@@ -77,7 +77,7 @@ result<void> group_filler::read_slice() {
   if (!of_log_) {
     std::set<mailbox_id> wanted;
     for (const auto& one : what_.sources) wanted.insert(one.id);
-    auto read = read_log_remains(what_.end.changes, wanted, with_->node.clock.date_of(0));
+    auto read = read_log_remains(what_.end.changes, wanted, with_->node.clock.cluster_ahead());
     if (!read) return read.error();
     of_log_ = std::move(*read);
   }
@@ -117,7 +117,7 @@ std::string group_filler::change_of(std::vector<loaded_message> messages) const 
         {from.into, fill_note_key, text_of_note({count_, what_.end.carried, reading_->committed()})});
   }
   const std::array writes{mailbox_write{from.into, &batch, &with}};
-  return encoded({.mailboxes = writes, .clock_ahead = with_->node.clock.date_of(0)});
+  return encoded({.mailboxes = writes, .clock_ahead = with_->node.clock.cluster_ahead()});
 }
 
 }  // namespace posthorn::cluster

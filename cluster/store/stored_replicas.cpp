@@ -50,7 +50,7 @@ public:
   void carry_out(group_id group, std::uint64_t index, std::shared_ptr<const std::string> change) override {
     const bool had_room = has_room();
     if (change) passed_size_ += change->size();
-    const auto serial = writer_.carry_out(group, index, std::move(change), node_.clock.date_of(0));
+    const auto serial = writer_.carry_out(group, index, std::move(change), node_.clock.cluster_ahead());
     if (!serial) {
       return node_.on_fatal("entry " + std::to_string(index) + " of journal group " +
                             std::to_string(group.value) + ": " + serial.error().text);
@@ -77,7 +77,7 @@ public:
                        size_max = limits_.slice_size](node_context& node) -> result<group_slice> {
       const auto stored = node.store.replicas().writer().snapshot();
       if (!stored) return stored.error();
-      return read_group_slice(*stored, group, name, size_max, node.clock.date_of(0));
+      return read_group_slice(*stored, group, name, size_max, node.clock.cluster_ahead());
     };
     // No store takes a slice without data, so a copy that names no place fails.
     ask(read, [done = std::move(done)](result<group_slice>& made) {
@@ -92,7 +92,7 @@ public:
                         margin = margin_](node_context& node) {
       auto& writer = node.store.replicas().writer();
       writer.take_room(margin);
-      return writer.write_slice(group, bytes, node.clock.date_of(0));
+      return writer.write_slice(group, bytes, node.clock.cluster_ahead());
     };
     ask(write, [done = std::move(done)](const result<void>& written) { done(written.has_value()); });
   }

@@ -46,9 +46,14 @@ public:
     const std::lock_guard guard{mutex_};
     busy_ = std::move(reason);
   }
+  void turn_away_while_fenced(std::string reason) {
+    const std::lock_guard guard{mutex_};
+    fenced_ = std::move(reason);
+  }
   // Empty: new clients are welcome.
   [[nodiscard]] std::string reason_to_turn_away() {
     const std::lock_guard guard{mutex_};
+    if (!fenced_.empty()) return fenced_;
     return drained_.empty() ? busy_ : drained_;
   }
 
@@ -104,7 +109,7 @@ private:
   std::mutex mutex_;  // guards all
   counts vhosts_, connections_, channels_;
   all_counts elsewhere_;
-  std::string drained_, busy_;
+  std::string drained_, busy_, fenced_;
 };
 
 }  // namespace posthorn::amqp091

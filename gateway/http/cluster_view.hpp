@@ -64,6 +64,8 @@ struct member_summary {
   lag_summary lag{};  // only a standby has one
   bool is_drained = false;
   std::string zone{};
+  // Its wall clock is this far ahead of this node's. nullopt if that is unknown.
+  std::optional<std::chrono::milliseconds> clock_skew{};
 };
 
 struct cluster_summary {
@@ -114,6 +116,8 @@ struct service_summary {
   bool is_drained = false, has_majority = true;
   bool is_busy = false;                              // it sends new clients to a node that has far fewer
   std::uint64_t lead_count = 0, heirless_count = 0;  // no other node could take so many of its leads
+  bool is_catching_up = false;                       // its replicas lack entries from before its start
+  std::string fenced_because{};                      // unless this is empty, the node serves no client
 };
 
 // Has the names of the nodes that are to have each group's replicas. With none, the cluster decides.

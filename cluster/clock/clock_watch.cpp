@@ -1,0 +1,132 @@
+#include "cluster/clock/clock_watch.hpp"
+
+#include "cluster/clock/clock.capnp.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <string>
+#include <utility>
+
+namespace posthorn::cluster {
+namespace {
+
+constexpr std::chrono::seconds comparison_interval{1};
+// Members share a cluster time from this version of their protocol on.
+constexpr std::uint16_t cluster_time_protocol = 4;
+
+// Sums of a few such values cannot overflow.
+std::int64_t bounded_time(std::int64_t value) noexcept {
+  constexpr std::int64_t limit = std::int64_t{1} << 56U;
+  return std::clamp(value, -limit, limit);
+}
+
+}  // namespace
+
+clock_watch::clock_watch(links& network, const schema_group& group, node_clock& clock, logger log)
+    : network_{network}, group_{group}, clock_{clock}, log_{std::move(log)} {
+  if (!clock_.knows_downtime()) standing_ = clock_standing::unknown;
+  network_.listen(topic::clocks,
+                  {.on_frame = [this](node_number from, const frame& what) { on_frame(from, what); },
+                   .on_up = [this](node_number member) { request(member); },
+                   .on_down = [this](node_number member) { on_down(member); }});
+}
+
+void clock_watch::serve() { on_tick(); }
+
+void clock_watch::on_tick() {
+  network_.after(comparison_interval, [this] { on_tick(); });
+  const auto all = group_.members();
+  const bool has_older = std::any_of(all->members.begin(), all->members.end(), [&all](const member& one) {
+    return one.number != all->self && one.protocol < cluster_time_protocol;
+  });
+  if (!has_older) clock_.detach_cluster_time();
+  // An older member takes its wall clock for the cluster time, so until the upgrade ends, all members do.
+  if (!clock_.is_cluster_time_detached()) standing_ = clock_standing::agreed;
+  count_agreement();
+  for (const auto& one : all->members) request(one.number);
+}
+
+// An older member ignores the topic.
+void clock_watch::request(node_number member) {
+  if (!network_.is_up(member)) return;
+  network_.send(member, topic::clocks, make_frame<wire::ClockFrame>([this](auto root) {
+                  root.setRequestedAt(network_.now().count());
+                  root.setRequestDate(clock_.date());
+                }));
+}
+
+void clock_watch::on_frame(node_number from, const frame& what) {
+  const auto read = read_frame<wire::ClockFrame>(what, [&](wire::ClockFrame::Reader told) {
+    if (!told.getIsResponse()) {
+      return network_.send(from, topic::clocks, make_frame<wire::ClockFrame>([&](auto root) {
+                             root.setRequestedAt(told.getRequestedAt());
+                             root.setRequestDate(told.getRequestDate());
+                             root.setIsResponse(true);
+                             root.setDate(clock_.date());
+                             root.setClusterTime(clock_.cluster_time());
+                             root.setStanding(static_cast<std::uint8_t>(standing_));
+                           }));
+    }
+    const auto date = bounded_time(told.getDate());
+    // The bounds are reversed if this node's wall clock was set back in between.
+    if (const clock_offset skew{date - clock_.date(), date - bounded_time(told.getRequestDate())};
+        skew.min <= skew.max) {
+      const std::lock_guard guard{mutex_};
+      skews_[from] = std::chrono::milliseconds{skew.certain()};
+    }
+    const auto ahead = bounded_time(told.getClusterTime()) - clock_.cluster_time();
+    const auto round_trip = network_.now().count() - bounded_time(told.getRequestedAt());
+    if (round_trip < 0) return;
+    compare(from, std::min(static_cast<clock_standing>(told.getStanding()), clock_standing::agreed),
+            {ahead, ahead + round_trip});
+  });
+  if (!read) network_.drop(from, read.error().text);
+}
+
+void clock_watch::on_down(node_number member) {
+  matching_.erase(member);
+  const std::lock_guard guard{mutex_};
+  skews_.erase(member);
+}
+
+void clock_watch::compare(node_number with, clock_standing its_standing, clock_offset offset) {
+  const auto all = group_.members();
+  const auto* const other = all->find(with);
+  if (other == nullptr || !clock_.is_cluster_time_detached()) return;
+  if (other->is_standby && !all->is_standby(all->self)) return;
+  const auto correction = clock_correction(standing_, its_standing, offset);
+  if (correction != 0) {
+    clock_.correct_cluster_time(correction);
+    matching_.clear();
+    log_(severity::warning, "this node's time was " + std::to_string((std::abs(correction) + 500) / 1000) +
+                                (correction > 0 ? " s behind" : " s ahead of") + " that of '" + other->name +
+                                "' and is corrected: check the clocks of both machines");
+  }
+  // A slow response leaves too much room for a difference, so the next one decides.
+  const bool matches = std::abs(offset.certain() - correction) < cluster_time_tolerance &&
+                       offset.max - offset.min < 2 * cluster_time_tolerance;
+  if (!matches) {
+    matching_.erase(with);
+    return;
+  }
+  matching_.insert(with);
+  standing_ = std::max(standing_, its_standing);
+  count_agreement();
+}
+
+void clock_watch::count_agreement() {
+  const auto all = group_.members();
+  int surplus = 0;
+  for (const auto& one : all->members) {
+    if (one.votes) surplus += one.number == all->self || matching_.contains(one.number) ? 1 : -1;
+  }
+  if (surplus > 0) standing_ = clock_standing::agreed;
+}
+
+std::optional<std::chrono::milliseconds> clock_watch::skew_of(node_number member) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = skews_.find(member);
+  return found == skews_.end() ? std::nullopt : std::optional{found->second};
+}
+
+}  // namespace posthorn::cluster
