@@ -5,6 +5,7 @@ amqp091 = static_library('amqp091',
   'amqp091/lingering_close.cpp', 'amqp091/protocol_detector.cpp', 'amqp091/queue_traffic.cpp', 'amqp091/reply_to.cpp',
   'amqp091/server.cpp', 'amqp091/session.cpp', 'amqp091/session_consumers.cpp', 'amqp091/session_publish.cpp', 'amqp091/session_quota.cpp',
   'amqp091/session_replies.cpp', 'amqp091/session_report.cpp', 'amqp091/session_topology.cpp', 'amqp091/session_trace.cpp', 'amqp091/session_transaction.cpp', 'amqp091/transaction.cpp',
+  'amqp091/session_lease.cpp',
   include_directories: root_inc, cpp_args: version_args,
   dependencies: [actors_dep, amqp091_codec_dep, net_dep, boost_dep, caf_dep], cpp_pch: broker_pch)
 amqp091_dep = declare_dependency(link_with: amqp091, include_directories: root_inc,

@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
+#include "actors/schema_log.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "gateway/http/json_answer.hpp"
@@ -240,6 +241,7 @@ std::vector<http::link_summary> node_cluster::own_links() const { return state_-
 std::string node_cluster::metrics() const {
   const auto now = summary();
   return peers::cluster_metrics(now, state_->report_with({})) +
+         peers::lease_metrics(lease_of(state_->running.context().schema) == lease_state::held) +
          peers::recovery_metrics(*state_->running.access()) +
          peers::standby_metrics(now, state_->part.standbys().promotion()) +
          peers::discovery_metrics(state_->part.discovered());

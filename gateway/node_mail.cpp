@@ -4,10 +4,13 @@
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/quota_book.hpp"
+#include "actors/schema_log.hpp"
 #include "gateway/amqp091/client_permissions.hpp"
 #include "gateway/asker.hpp"
 #include "mailbox/carbon_copies.hpp"
 #include "mailbox/envelope.hpp"
+
+#include <caf/send.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -136,11 +139,28 @@ void hand_over(node_context& node, const envelope_ptr& message,
   }
 }
 
-}  // namespace
+void publish_on(broker* running, http::publish_order order,
+                std::function<void(std::variant<bool, refusal>)> answer);
 
-void node_mail::publish(http::publish_order order, std::function<void(std::variant<bool, refusal>)> answer) {
-  broker* const running = broker_;
-  if (running == nullptr) return answer(not_started());
+void publish_later(broker* running, http::publish_order order,
+                   std::function<void(std::variant<bool, refusal>)> answer) {
+  auto& node = running->context();
+  const auto timer = make_asker(node, {.on_reply = [&node, running, order = std::move(order),
+                                                    answer = std::move(answer)](reply&) mutable {
+                                  if (node.stopping) {
+                                    answer(refusal{resource_error, "the node is stopping"});
+                                  } else {
+                                    publish_on(running, std::move(order), std::move(answer));
+                                  }
+                                  return true;
+                                }});
+  caf::delayed_anon_send(timer, lease_poll_interval, reply{0, done{}});
+}
+
+void publish_on(broker* running, http::publish_order order,
+                std::function<void(std::variant<bool, refusal>)> answer) {
+  const auto lease = lease_of(running->context().schema);
+  if (lease == lease_state::awaited) return publish_later(running, std::move(order), std::move(answer));
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(no_vhost(order.vhost));
   if (const auto why = running->alarms().reason(); !why.empty())
@@ -188,9 +208,20 @@ void node_mail::publish(http::publish_order order, std::function<void(std::varia
   if (queues.empty()) {
     node.counters.unroutable->inc();
     node.figures.add(node_event::returned);
-    return answer(false);
+    if (lease == lease_state::held) return answer(false);
+    return answer(refusal{resource_error,
+                          "the message reached no queue, but this node lags or has no majority, and may not "
+                          "know all queues: publish it again, or on another node"});
   }
   hand_over(node, message, queues, std::move(answer));
+}
+
+}  // namespace
+
+void node_mail::publish(http::publish_order order, std::function<void(std::variant<bool, refusal>)> answer) {
+  broker* const running = broker_;
+  if (running == nullptr) return answer(not_started());
+  publish_on(running, std::move(order), std::move(answer));
 }
 
 void node_mail::fetch(http::fetch_order order, fetching::answer_function answer) {

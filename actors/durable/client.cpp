@@ -7,6 +7,7 @@
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/simulation.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "actors/schema_log.hpp"
 #include "mailbox/queue_arguments.hpp"
 
 #include <caf/logger.hpp>
@@ -95,6 +96,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     encode_properties(properties, encoded);
     auto message = make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
     auto& context = node.context();
+    const auto lease = lease_of(context.schema);
     const auto where = context.actors_vhost.lock()->snapshot();
     const auto* source = where->find_exchange(exchange);
     if (source == nullptr) {
@@ -119,7 +121,10 @@ struct client::state : std::enable_shared_from_this<client::state> {
     if (targets.empty()) {
       if (exchange.empty()) return at_once<void>(context.actors->why_nowhere(key));
       context.counters.unroutable->inc();
-      return at_once<void>({});
+      if (lease == lease_state::held) return at_once<void>({});
+      return at_once<void>(
+          overloaded("the message reached no queue, but this node lags or has no majority, and may not know "
+                     "all queues: publish it again"));
     }
     // Numbers go up in each mailbox, so they are given out and sent under the lock.
     const std::lock_guard guard{mutex};

@@ -42,7 +42,10 @@ void topology_proposer::on(const proposal_answered& answered) {
 void topology_proposer::on(topology_request asked) {
   name_actor(asked.command);
   if (!askers_.contains(asked.from) && !is_about_a_leaving_queue(asked.command)) {
-    if (const auto outcome = try_out(asked.command); !outcome.has_changed) return answer(asked, outcome);
+    if (const auto outcome = try_out(asked.command); !outcome.has_changed) {
+      if (outcome.refused || node_.schema->is_shown_everywhere()) return answer(asked, outcome);
+      return propose({}, repeated_request{std::move(asked)});
+    }
   }
   askers_.insert(asked.from);
   topology_proposal what{.commands = {asked.command}};
@@ -53,6 +56,8 @@ void topology_proposer::finish(topology_request& asked, const outcomes& decided)
   askers_.erase(askers_.find(asked.from));
   answer(asked, decided ? decided->at(0) : command_outcome{undecided(decided.error())});
 }
+
+void topology_proposer::finish(repeated_request& asked, const outcomes&) { answer(asked.what, {}); }
 
 void topology_proposer::answer(const topology_request& asked, const command_outcome& outcome) {
   reply what{asked.token, done{}};

@@ -46,8 +46,12 @@ private:
   struct late_release {
     std::vector<connection_id> owners;
   };
-  using open_proposal =
-      std::variant<topology_request, queue_removal, release_owner, running_import, late_release>;
+  // The request changes nothing, but it may repeat a declaration that has not reached every node yet.
+  struct repeated_request {
+    topology_request what;
+  };
+  using open_proposal = std::variant<topology_request, queue_removal, release_owner, running_import,
+                                     late_release, repeated_request>;
 
   void propose(topology_proposal what, open_proposal waiting);
   void finish(topology_request& asked, const outcomes& decided);
@@ -55,6 +59,7 @@ private:
   void finish(release_owner& asked, const outcomes& decided);
   void finish(running_import& import, const outcomes& decided);
   void finish(late_release& late, const outcomes& decided);
+  void finish(repeated_request& asked, const outcomes& decided);
   void go_on(running_import import);
   void release_again();
   void answer(const topology_request& asked, const command_outcome& outcome);

@@ -123,6 +123,9 @@ public:
 
   // The member's process is probably gone. If it leads, the next election does not wait for its silence.
   virtual void on_refused(node_number who) = 0;
+  // Returns true if the member's incarnation in the roster has ended: its port refuses connections, or a later
+  // incarnation is connected. A member that is only silent may still run.
+  [[nodiscard]] virtual bool has_stopped(node_number who) const = 0;
   // These members are drained: while this node is one of them, it hands the lead to a voter that is not.
   virtual void avoid(std::vector<node_number> drained) = 0;
 };

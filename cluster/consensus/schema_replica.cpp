@@ -1,5 +1,6 @@
 #include "cluster/consensus/schema_replica.hpp"
 
+#include "cluster/links/dial_errors.hpp"
 #include "mailbox/random.hpp"
 
 #include <algorithm>
@@ -111,6 +112,11 @@ void schema_replica::on_discovered(std::vector<std::string> addresses) {
 }
 
 void schema_replica::on_dialed(const std::string& address, const result<store_id>& found) {
+  if (!found && found.error().text == nobody_listens) {
+    refusing_.insert(address);
+  } else {
+    refusing_.erase(address);
+  }
   auto* state = std::get_if<forming>(&phase_);
   if (state == nullptr) return;
   if (!found) {
@@ -322,6 +328,8 @@ void schema_replica::dial() {
   addresses.erase(std::unique(addresses.begin(), addresses.end()), addresses.end());
   if (addresses == dialed_) return;
   dialed_ = addresses;
+  std::erase_if(refusing_,
+                [this](const auto& one) { return !std::binary_search(dialed_.begin(), dialed_.end(), one); });
   with_.network.dial(std::move(addresses));
 }
 

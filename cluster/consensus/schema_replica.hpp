@@ -15,6 +15,7 @@
 #include "cluster/consensus/schema_group.hpp"
 
 #include <mutex>
+#include <set>
 
 namespace posthorn::cluster {
 
@@ -36,6 +37,7 @@ public:
   void remove(node_number who, std::function<void(const result<void>&)> done) override;
   [[nodiscard]] std::shared_ptr<const roster> members() const override;
   void on_refused(node_number who) override;
+  [[nodiscard]] bool has_stopped(node_number who) const override;
   void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
 
   // The source of discovery lists these addresses by now.
@@ -115,6 +117,7 @@ private:
   std::vector<std::string> discovered_, dialed_;
   std::string leader_address_;
   std::map<std::string, std::string> dial_failures_;
+  std::set<std::string> refusing_;  // the last connection to each of these addresses was refused
   time wake_at_ = time::max(), report_at_{0};
   bool is_settle_posted_ = false;
 

@@ -107,6 +107,14 @@ bool schema_replica::has_started() const noexcept {
   return own != nullptr && own->start.run == self_.run;
 }
 
+bool schema_replica::has_stopped(node_number who) const {
+  const auto* row = table_.find(who);
+  if (row == nullptr) return false;
+  const auto peer = peers_.find(row->start.store);
+  return peer != peers_.end() ? peer->second.incarnation > row->start.incarnation
+                              : refusing_.contains(row->start.address);
+}
+
 std::vector<std::uint64_t> schema_replica::tickets_taken() {
   if (!has_started()) return {};
   return proposals_.on_taken(table_.find(self_.store)->batch_taken, now());

@@ -13,13 +13,11 @@
 #pragma once
 
 #include "cluster/links/address.hpp"
+#include "cluster/links/dial_errors.hpp"
 #include "cluster/links/greeting.hpp"
 #include "cluster/links/tls_stream.hpp"
 
 namespace posthorn::cluster::linking {
-
-// A connection that is refused fails with these words.
-inline constexpr const char* nobody_listens = "no node listens there";
 
 class connection;
 using connection_ptr = std::shared_ptr<connection>;

@@ -82,11 +82,30 @@ void schema_follower::add_changes(const std::string& vhost, topology::changes ch
            (stays_whole || last->changes.size() < changes_in_step_max);
   };
   for (auto& change : changes) {
+    if (!closed_.empty() && concerns_closed_queue(vhost, change)) continue;
     if (!last_has_room())
       steps_.push_back({.what = vhost_step{vhost, {}, is_deleted}, .since = with_.network.now()});
     std::get<vhost_step>(steps_.back().what).changes.push_back({std::move(change), part != role::follows});
     if (goes_last) steps_.back().after_others = image.index;
   }
+}
+
+void schema_follower::close_queues(const std::string& vhost, const std::vector<queue_ptr>& queues) {
+  topology::changes removals;
+  for (const auto& queue : queues) removals.emplace_back(queue_removed{queue});
+  if (!has_to_compare_) add_changes(vhost, std::move(removals), role::follows);
+  for (const auto& queue : queues) closed_[{vhost, queue->name}] = queue->id;
+}
+
+// A closed queue gets no new binding. It is forgotten when the log removes it.
+bool schema_follower::concerns_closed_queue(const std::string& vhost, const topology_change& change) {
+  if (const auto* removed = std::get_if<queue_removed>(&change)) {
+    const auto found = closed_.find({vhost, removed->queue->name});
+    if (found != closed_.end() && found->second == removed->queue->id) closed_.erase(found);
+  }
+  const auto* bound = std::get_if<binding_added>(&change);
+  return bound != nullptr && bound->binding->kind == destination_kind::queue &&
+         closed_.contains({vhost, bound->binding->destination});
 }
 
 void schema_follower::compare_anew() {
@@ -97,6 +116,8 @@ void schema_follower::compare_anew() {
 // No actor has a step, so the broker's snapshots stand still.
 void schema_follower::compare() {
   const auto& image = with_.truth.image();
+  const auto closed = std::exchange(closed_, {});
+  decltype(closed_) still_closed;
   for (const auto& port : with_.running.vhosts()) {
     const auto& name = port->name();
     if (!image.vhosts.contains(name))
@@ -114,8 +135,17 @@ void schema_follower::compare() {
   steps_.push_back({std::move(differing)});
   for (const auto& [name, vhost] : image.vhosts) {
     const auto port = with_.running.find_vhost(name);
-    add_changes(name, difference(port ? *port->snapshot() : topology{name}, vhost.where), role::follows);
+    auto wanted = vhost.where;
+    topology::changes ignored;
+    for (const auto& [key, id] : closed) {
+      const auto* found = key.first == name ? vhost.where.find_queue(key.second) : nullptr;
+      if (found == nullptr || (*found)->id != id) continue;
+      wanted.follow(queue_removed{*found}, ignored);
+      still_closed.emplace(key, id);
+    }
+    add_changes(name, difference(port ? *port->snapshot() : topology{name}, wanted), role::follows);
   }
+  closed_ = std::move(still_closed);
   if (!adopting.records.empty()) steps_.push_back({std::move(adopting)});
   steps_.back().completes = image.index;
 }

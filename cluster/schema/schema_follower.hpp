@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -53,6 +54,8 @@ public:
   // The schema has just applied an entry with these effects.
   void add(schema_effects effects, role part);
   void compare_anew();
+  // Removes these queues from the broker before the log does. The caller has to propose their removal.
+  void close_queues(const std::string& vhost, const std::vector<queue_ptr>& queues);
   // Hands the next step over, if it may. Whoever changes something calls it, and so does a timer while it is busy.
   void go_on();
 
@@ -77,6 +80,7 @@ private:
   };
 
   void add_changes(const std::string& vhost, topology::changes changes, role part);
+  [[nodiscard]] bool concerns_closed_queue(const std::string& vhost, const topology_change& change);
   void compare();
   void hand_over(vhost_step& next, std::function<void()> when_followed);
   void hand_over(records_step& next, std::function<void()> when_followed);
@@ -87,6 +91,8 @@ private:
   std::optional<std::chrono::milliseconds> handed_at_;  // an actor has the first step since then
   bool has_warned_ = false;                             // the log says that this step takes long
   bool has_to_compare_ = true;
+  // The schema still contains these queues, and the broker does not. The key is the virtual host and the name.
+  std::map<std::pair<std::string, std::string>, mailbox_id> closed_;
   std::uint64_t followed_ = 0;
 };
 

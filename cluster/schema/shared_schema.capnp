@@ -143,6 +143,23 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
 
 struct SharedFollowed {  # node -> all others, no answer. Its broker shows every change up to this index.
   index @0 :UInt64;
+  lease @1 :Lease;  # needs protocol 4
+
+  struct Lease {  # cluster/schema/metadata_leases.hpp
+    asks @0 :Bool;
+    askedAt @1 :Int64;  # milliseconds on the sender's clock
+    grants @2 :Bool;
+    grantedAt @3 :Int64;  # repeats `askedAt` of the request that is granted
+    applied @4 :UInt64;   # the grant holds once the receiver has followed up to this index
+    releases @5 :Bool;
+    floor @6 :UInt64;  # this and the next: lease_floors
+    floors @7 :List(Floor);
+    absent @8 :List(UInt64);  # cluster/schema/absent_members.hpp
+  }
+  struct Floor {
+    node @0 :UInt64;
+    index @1 :UInt64;
+  }
 }
 
 struct SharedHistory {  # node -> all others, no answer. Each envelope of the frame has passed one of these exchanges.

@@ -3,16 +3,17 @@
 #include "access/access_record.hpp"
 #include "actors/broker.hpp"
 #include "actors/schema_log.hpp"
+#include "cluster/schema/lease_keeper.hpp"
 #include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"
 #include "cluster/schema/schema_follower.hpp"
 #include "cluster/schema/shared_histories.hpp"
-#include "cluster/schema/shared_schema.capnp.h"
 
 #include <algorithm>
 #include <atomic>
 #include <deque>
 #include <map>
+#include <set>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -27,6 +28,12 @@ constexpr milliseconds deadline_interval{100};
 constexpr milliseconds start_wait_max{5000};
 // An answer waits so long for the own broker to make a step.
 constexpr milliseconds broker_wait_max{10'000};
+// A committed change is answered after this time even if too few voters have reported on the leases.
+constexpr milliseconds leases_wait_max{4000};
+// A starting node waits this long for silent members, and then assumes that they still run.
+constexpr milliseconds survivors_wait_max{1500};
+// While a node is absent, the leader looks this often for further queues of it.
+constexpr milliseconds absent_queues_interval{5000};
 // No error is answered sooner, because some askers try again at once.
 constexpr milliseconds error_delay{200};
 // Members know journal groups from this version of their protocol on.
@@ -64,6 +71,32 @@ bool may_change_policies(const schema_effects& effects) {
                      [](const access_record& one) { return one.name.starts_with(record_kind::vhost); });
 }
 
+// Removals need not wait for leases: a node that has missed one routes to a queue that rejects the message.
+bool may_add_routes(const schema_change& change) {
+  const auto* asked = std::get_if<vhost_change>(&change);
+  return asked == nullptr || !asked->what.commands.empty();
+}
+
+topology_proposal removal_of(const std::string& vhost, const std::vector<queue_ptr>& queues) {
+  topology_proposal out{.vhost = vhost};
+  for (const auto& queue : queues) out.removals.push_back({queue->id, queue->name});
+  return out;
+}
+
+std::string described_queues(const std::string& vhost, const std::vector<queue_ptr>& queues) {
+  return "its exclusive and non-durable queues in vhost " + quoted_name(vhost) + " (" +
+         std::to_string(queues.size()) + ", such as " + quoted_name(queues.front()->name) + ")";
+}
+
+bool has_transient_exchanges(const schema_image& image) {
+  bool found = false;
+  for (const auto& vhost : image.vhosts) {
+    vhost.second.where.for_each_exchange(
+        [&found](const exchange_state& exchange) { found = found || !exchange.definition.durable; });
+  }
+  return found;
+}
+
 // A proposal goes through these phases:
 //
 //   held --propose_held--> proposed --apply, on_unanswered--> decided --answer_due--> gone
@@ -74,7 +107,8 @@ struct open_change {
   struct proposed {};
   struct decided {
     result<std::vector<command_outcome>> outcomes;
-    std::uint64_t index = 0;  // the answer waits until the nodes have followed so far
+    std::uint64_t index = 0;         // the answer waits until the nodes have followed so far
+    std::uint64_t leased_index = 0;  // it also waits for every lease that does not cover this index
   };
   std::variant<held, proposed, decided> phase;
   milliseconds since;  // the phase began then
@@ -87,14 +121,15 @@ public:
       : network_{network},
         log_{std::move(log)},
         groups_per_node_{settings.groups_per_node},
-        listed_count_{listed_count_of(settings)} {
+        listed_count_{listed_count_of(settings)},
+        down_after_{settings.down_after} {
     network_.listen(topic::schema,
                     {.on_frame = [this](node_number from, const frame& sent) { on_progress(from, sent); },
                      .on_up =
                          [this](node_number node) {
                            others_.on_up(node);
                            if (group_->members()->is_standby(node)) others_.on_lost(node);
-                           tell_progress(node);
+                           keeper_->on_up(node);
                          },
                      .on_down =
                          [this](node_number node) {
@@ -109,6 +144,7 @@ public:
   void use(schema_group& group, std::function<bool(node_number)> is_heard) override {
     group_ = &group;
     is_heard_ = std::move(is_heard);
+    keeper_.emplace(lease_keeper::parts{network_, group, truth_, log_, down_after_});
   }
   schema_log& for_actors() noexcept override { return *this; }
 
@@ -116,8 +152,13 @@ public:
     broker_ = &running;
     on_current_ = std::move(on_current);
     tell_groups();
+    keeper_->start([this] {
+      end_absent_queues();
+      go_on();
+    });
     go_on();
   }
+  void release_lease() override { keeper_->release(); }
   void detach() override {
     broker_ = nullptr;
     follower_.reset();
@@ -185,7 +226,8 @@ public:
     auto effects = truth_.apply(index, *change, from);
     if (std::holds_alternative<schema_image>(*change) && !effects.outcomes)
       return give_up("the cluster's schema cannot be founded", effects.outcomes.error());
-    on_decided(ticket, {effects.outcomes, index});
+    on_decided(ticket, {effects.outcomes, index, may_add_routes(*change) ? index : 0});
+    if (may_add_routes(*change) && !effects.topologies.empty()) on_declared();
     protocol_ = truth_.image().protocol;
     if (ticket == protocol_ticket_) protocol_ticket_ = 0;
     if (std::holds_alternative<replication_change>(*change)) {
@@ -203,6 +245,7 @@ public:
 
   void on_started(std::uint64_t index, const member& who) override {
     may_replicate_more_ = true;
+    keeper_->absences().on_heard(who.number);
     follow(truth_.on_started(index, who.number, {who.keeps_queues, who.store.value, who.is_standby},
                              who.is_promoted),
            role_without_asker());
@@ -238,6 +281,7 @@ public:
       log_(severity::info, "this node was far behind, and takes the cluster's schema from a snapshot");
       has_left_ = has_left_ || !truth_.image().members.contains(group_->members()->self);
       follower_->compare_anew();
+      on_declared();
     }
     go_on_soon();
     return {};
@@ -264,6 +308,12 @@ public:
         go_on();
       });
     }
+    if (ticket == serving_ticket_) {
+      return network_.after(error_delay, [this] {
+        serving_ticket_ = 0;
+        go_on();
+      });
+    }
     if (ticket == founding_ticket_) {
       log_(severity::warning, "the cluster's schema is not founded yet: " + why.text);
       return network_.after(error_delay, [this] {
@@ -283,7 +333,9 @@ private:
 
   void propose(topology_proposal what, answer told) override {
     const bool is_empty = what.commands.empty() && what.removals.empty() && what.released.empty();
-    if (is_empty) return enter({open_change::decided{std::vector<command_outcome>{}}, {}, std::move(told)});
+    if (is_empty)
+      return enter(
+          {open_change::decided{std::vector<command_outcome>{}, 0, unshown_index_}, {}, std::move(told)});
     enter({open_change::held{vhost_change{std::move(what)}}, {}, std::move(told)});
   }
   void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) override {
@@ -297,6 +349,8 @@ private:
       go_on();
     });
   }
+  lease_state lease() const noexcept override { return keeper_->state(); }
+  bool is_shown_everywhere() const noexcept override { return unshown_index_ == 0; }
   void share(std::string vhost, remember passed) override {
     network_.post([this, vhost = std::move(vhost), passed = std::move(passed)] {
       for (const auto node : others_.running()) send_history(network_, node, vhost, passed);
@@ -316,14 +370,52 @@ private:
     if (const auto taken = take_history(*broker_, sent); !taken) network_.drop(from, taken.error().text);
   }
   void on_progress(node_number from, const frame& sent) {
-    const auto read = read_frame<wire::SharedFollowed>(
-        sent, [&](auto root) { others_.on_followed(from, root.getIndex()); });
-    if (!read) return network_.drop(from, read.error().text);
+    const auto followed = keeper_->on_frame(from, sent);
+    if (!followed) return network_.drop(from, followed.error().text);
+    others_.on_followed(from, *followed);
     go_on();
   }
-  void tell_progress(node_number to) {
-    network_.send(to, topic::schema,
-                  make_frame<wire::SharedFollowed>([this](auto root) { root.setIndex(followed_); }));
+  void on_declared() {
+    if (!follower_ || protocol_ < leasing_protocol) return;
+    unshown_index_ = truth_.image().index;
+    declared_at_ = network_.now();
+  }
+  [[nodiscard]] bool have_leases_ended(std::uint64_t index, milliseconds waited) {
+    return waited >= leases_wait_max || keeper_->is_everywhere(index);
+  }
+
+  // --- the queues of absent nodes ---
+
+  void end_absent_queues() {
+    if (!follower_ || has_left_) return;
+    const auto all = group_->members();
+    const auto& absences = keeper_->absences();
+    const bool was_cut_off = std::exchange(is_cut_off_, absences.is_cut_off(*all, [this](node_number node) {
+      return group_->has_stopped(node);
+    }));
+    if (is_cut_off_ && !was_cut_off) close_own_queues(all->self);
+    auto absent = all->leader == all->self ? absences.absent_for_majority(*all) : std::set<node_number>{};
+    const bool is_news = absent != absent_;
+    absent_ = std::move(absent);
+    if (absent_.empty() || (!is_news && network_.now() < absent_queues_at_)) return;
+    absent_queues_at_ = network_.now() + absent_queues_interval;
+    for (const auto& [vhost, queues] : transient_queues_of(truth_.image(), absent_)) {
+      log_(severity::warning, "a node is down: deleting " + described_queues(vhost, queues));
+      propose_removal(removal_of(vhost, queues), false);
+    }
+  }
+  void close_own_queues(node_number self) {
+    for (const auto& [vhost, queues] : transient_queues_of(truth_.image(), {self})) {
+      log_(severity::warning,
+           "this node is cut off from the majority: closing " + described_queues(vhost, queues));
+      follower_->close_queues(vhost, queues);
+      propose_removal(removal_of(vhost, queues), true);
+    }
+  }
+  void propose_removal(const topology_proposal& what, bool retries) {
+    propose(what, [this, what, retries](const auto& outcomes) {
+      if (!outcomes && retries && !has_left_) propose_removal(what, true);
+    });
   }
 
   // --- following ---
@@ -362,9 +454,14 @@ private:
       propose_replication();
       follower_->go_on();
       if (follower_->followed_index() > followed_) on_grown();
+    }
+    if (broker_ != nullptr) keeper_->update(followed_);
+    if (unshown_index_ != 0 && have_leases_ended(unshown_index_, network_.now() - declared_at_))
+      unshown_index_ = 0;
+    if (follows) {
       // The first clients of a node find its mailboxes in their groups.
       if (on_current_ && followed_ != 0 && protocol_ticket_ == 0 && replication_ticket_ == 0 &&
-          followed_ >= replication_index_)
+          followed_ >= replication_index_ && lease() != lease_state::awaited)
         std::exchange(on_current_, nullptr)();
     }
     propose_held();
@@ -381,6 +478,7 @@ private:
     const auto all = group_->members();
     if (!truth_.image().members.contains(all->self)) return;
     if (truth_.is_founded()) {
+      if (!may_serve(*all)) return;
       follower_.emplace(schema_follower::parts{*broker_, truth_, network_, others_, log_, [this] {
                                                  stepped_at_ = network_.now();
                                                  tell_groups();
@@ -391,9 +489,32 @@ private:
     }
   }
 
+  // The broker gets no non-durable exchange before the log has decided whether the whole cluster had stopped.
+  // Otherwise a client could find one that is deleted a moment later.
+  [[nodiscard]] bool may_serve(const roster& all) {
+    const auto& image = truth_.image();
+    const auto& own = image.members.at(all.self);
+    if (image.protocol < leasing_protocol || own.is_standby || own.serves_since != 0) return true;
+    if (serving_ticket_ != 0) return false;
+    serving_change change{{}, image.index};
+    bool has_survivor = false, has_silent = false;
+    for (const auto& [number, one] : image.members) {
+      if (one.serves_since == 0) continue;
+      if (group_->has_stopped(number)) {
+        change.stopped.push_back(number);
+      } else {
+        (network_.is_up(number) ? has_survivor : has_silent) = true;
+      }
+    }
+    if (has_survivor || !has_silent || network_.now() - current_at_ >= survivors_wait_max ||
+        !has_transient_exchanges(image))
+      serving_ticket_ = group_->propose(encode_change(change));
+    return false;
+  }
+
   void on_grown() {
     followed_ = follower_->followed_index();
-    for (const auto node : others_.running()) tell_progress(node);
+    keeper_->update(followed_);
     for (const auto& told : on_followed_) told();
   }
 
@@ -503,7 +624,8 @@ private:
         if (now - std::max(oldest.since, stepped_at_) < broker_wait_max) return;
         decided->outcomes = overloaded(
             "the cluster has the change, but this node could not make it durable yet; free some space on it");
-      } else if (!others_.end_wait(decided->index, now - oldest.since)) {
+      } else if (!others_.end_wait(decided->index, now - oldest.since) ||
+                 !have_leases_ended(decided->leased_index, now - oldest.since)) {
         return;
       }
       oldest.told(std::move(decided->outcomes));
@@ -514,6 +636,7 @@ private:
   logger log_;
   const unsigned groups_per_node_;
   const std::size_t listed_count_;
+  const milliseconds down_after_;
   std::function<bool(node_number)> is_heard_;
   std::vector<node_number> drained_;
   schema_group* group_ = nullptr;
@@ -524,7 +647,7 @@ private:
   schema truth_;
   bool is_current_ = false, has_left_ = false;
   std::optional<std::string> fault_;  // the process ends with this as soon as it has a broker
-  std::uint64_t founding_ticket_ = 0, protocol_ticket_ = 0;
+  std::uint64_t founding_ticket_ = 0, protocol_ticket_ = 0, serving_ticket_ = 0;
   std::atomic<std::uint16_t> protocol_{0};  // copies the schema's, for other threads
   milliseconds current_at_{0};
 
@@ -539,6 +662,14 @@ private:
   std::atomic<std::uint64_t> followed_{0};
   milliseconds stepped_at_{0};
   other_followers others_;
+  std::optional<lease_keeper> keeper_;  // exists from `use` on
+  // The index of the latest declaration, until every node with a lease shows it; then 0.
+  std::atomic<std::uint64_t> unshown_index_{0};
+  milliseconds declared_at_{0};
+
+  bool is_cut_off_ = false;
+  std::set<node_number> absent_;      // as the leader, this node removes their queues
+  milliseconds absent_queues_at_{0};  // it looks for such queues again at this time
 
   std::deque<open_change> open_;  // in the order of their answers; the next two point into it
   std::deque<open_change*> held_;

@@ -34,6 +34,8 @@ public:
   [[nodiscard]] virtual schema_log& for_actors() noexcept = 0;
   // The broker runs. `on_current` is called once, when it has the cluster's schema.
   virtual void attach(broker& running, std::function<void()> on_current) = 0;
+  // The node is about to stop: it gives up its lease, so that no declaration waits for it.
+  virtual void release_lease() = 0;
   // The cluster's thread has stopped, and the broker is about to: every handle of an actor is let go. On the caller's thread.
   virtual void detach() = 0;
 

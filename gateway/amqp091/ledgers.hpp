@@ -32,6 +32,15 @@ public:
     return number;
   }
 
+  // Rejects the publish that was just entered without any queue.
+  void reject_last() {
+    if (open_.empty()) {
+      rejected_.push_back(last_);
+    } else {
+      open_[open_.size() - 1].rejected = 1;
+    }
+  }
+
   // One queue has settled these, or refused them. Numbers that are not open are ignored. Gives the bytes that are no
   // longer on their way.
   std::size_t settle(std::uint64_t first, std::uint64_t last, bool rejected = false) {

@@ -75,6 +75,7 @@ session::session(connection& of, admission entered)
 
 void session::begin_input(bool has_new) {
   if (has_new) closed_last_ = 0;
+  lease_ = lease_of(server_.node.context().schema);
   snapshot_ = vhost_->snapshot();
   if (server_.node.context().access->version() != permissions_.version()) [[unlikely]]
     look_at_permissions();
@@ -87,6 +88,8 @@ void session::end_input(bool yielded) {
 }
 
 void session::on_frame(const frame& f) {
+  if (lease_ == lease_state::awaited && waits_for_lease(f)) [[unlikely]]
+    return;
   if (f.type == frame_type::method) [[likely]] {
     on_method(f.channel, f.payload);
     return;

@@ -5,6 +5,7 @@
 //   session_consumers.cpp    consumers, deliveries, and the client's answers to them
 //   session_publish.cpp      a message's way in, and its confirm
 //   session_quota.cpp        publishes that wait for a quota
+//   session_lease.cpp        input that waits for the node's lease on the cluster's metadata
 //   session_transaction.cpp  tx.select, tx.commit, tx.rollback
 //   session_replies.cpp      direct reply-to
 //   session_report.cpp       the session as others see it
@@ -23,6 +24,7 @@
 #include "actors/broker.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/quota_book.hpp"
+#include "actors/schema_log.hpp"
 #include "gateway/amqp091/channel.hpp"
 #include "gateway/amqp091/client_permissions.hpp"
 #include "gateway/amqp091/frame.hpp"
@@ -201,13 +203,15 @@ private:
   const exchange_state* exchange_of_content(channel& c);
   std::optional<refusal> may_publish(channel& c, const std::string& exchange) const;
   void forward(channel& c, const envelope_ptr& message, const std::vector<queue_ptr>& queues,
-               const reply_route& replies, const std::shared_ptr<exchange_figures>& figures, bool mandatory);
+               const reply_route& replies, const std::shared_ptr<exchange_figures>& figures, bool mandatory,
+               bool has_lease);
   // Null unless the last message went the same way.
   [[nodiscard]] const std::vector<queue_ptr>* known_route(const channel& c, const envelope& message) const;
   const std::vector<queue_ptr>& find_route(channel& c, const exchange_state& exchange,
                                            const envelope& message);
   [[nodiscard]] bool waits_for_room(publish_budget& of);
   [[nodiscard]] bool waits_for_quota();
+  [[nodiscard]] bool waits_for_lease(const frame& f);
   void send_blocked(std::string_view reason);
   void send_unblocked();
   void return_message(channel& c, const envelope& message);
@@ -264,7 +268,8 @@ private:
   const client_terms terms_;
   const std::shared_ptr<vhost_port> vhost_;
   client_permissions permissions_;
-  topology_ptr snapshot_;  // while a chunk of input is handled
+  topology_ptr snapshot_;                  // while a chunk of input is handled
+  lease_state lease_ = lease_state::held;  // the node's, just before `snapshot_` was taken
 
   queue_traffic traffic_;
   withheld_deliveries withheld_;

@@ -204,7 +204,8 @@ void session::on_message(channel& c) {
   server_.node.context().mark_fan_out(message, queues->size());
   if (c.tx != nullptr) [[unlikely]]
     return hold(c, message, *queues);
-  forward(c, message, *queues, c.route.replies, c.route.figures, content.mandatory);
+  forward(c, message, *queues, c.route.replies, c.route.figures, content.mandatory,
+          lease_ == lease_state::held);
 }
 
 const exchange_state* session::exchange_of_content(channel& c) {
@@ -240,7 +241,7 @@ std::optional<refusal> session::may_publish(channel& c, const std::string& excha
 // Hands the message to its queues, and to consumers of direct replies.
 void session::forward(channel& c, const envelope_ptr& message, const std::vector<queue_ptr>& queues,
                       const reply_route& replies, const std::shared_ptr<exchange_figures>& figures,
-                      bool mandatory) {
+                      bool mandatory, bool has_lease) {
   if (tracer_.is_watching()) [[unlikely]]
     tracer_.on_published(vhost_->name(), *message, queues, peer_, replies.known);
   traffic_.publish(c, message, queues);
@@ -273,6 +274,7 @@ void session::forward(channel& c, const envelope_ptr& message, const std::vector
       server_.node.context().figures.add(mandatory ? node_event::returned : node_event::dropped);
       c.count(mandatory ? node_total::return_unroutable : node_total::drop_unroutable);
       if (mandatory) return_message(c, *message);  // before the confirm [amqp 24]
+      if (!has_lease) c.published.reject_last();   // its queue may exist on the other nodes
     }
     confirm(c);
     return;

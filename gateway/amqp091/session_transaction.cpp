@@ -35,7 +35,8 @@ bool session::on(channel& c, const method::tx_select&) {
 
 // Adds a publish that was routed to the transaction.
 void session::hold(channel& c, const envelope_ptr& message, const std::vector<queue_ptr>& queues) {
-  transaction::publish next{message, queues, c.route.replies, c.route.figures, c.content.mandatory};
+  transaction::publish next{
+      message, queues, c.route.replies, c.route.figures, c.content.mandatory, lease_ == lease_state::held};
   const auto size = next.size();
   if (transactions_size_ != 0 && transactions_size_ + size > transactions_max) {
     refuse_channel(c.number, reply_code::precondition_failed,
@@ -130,7 +131,7 @@ void session::go_on_with_commit() {
         if (port_of(*queue).is_closed()) queue = successor_of(*queue, *vhost_->snapshot());
       }
       std::erase(next->queues, nullptr);
-      forward(c, next->message, next->queues, next->replies, next->figures, next->mandatory);
+      forward(c, next->message, next->queues, next->replies, next->figures, next->mandatory, next->had_lease);
     } else {
       tx.end_publishing(c.published.last());
     }

@@ -42,6 +42,7 @@ public:
     reply_route replies;
     std::shared_ptr<exchange_figures> figures;
     bool mandatory = false;
+    bool had_lease = true;  // the node's metadata was current when the message was routed
 
     // The memory that it takes, in bytes.
     [[nodiscard]] std::size_t size() const noexcept;

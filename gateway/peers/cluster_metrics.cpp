@@ -40,6 +40,13 @@ std::string discovery_metrics(const std::optional<cluster::discovery_figures>& f
   return out.text();
 }
 
+std::string lease_metrics(bool has_lease) {
+  metrics_text out;
+  out.gauge("posthorn_cluster_metadata_lease",
+            "1 while this node knows that it has every answered declaration.", has_lease ? 1 : 0);
+  return out.text();
+}
+
 std::string cluster_metrics(const http::cluster_summary& cluster, const http::member_report& own) {
   metrics_text out;
   const auto* const leader = cluster.leader ? cluster.find(*cluster.leader) : nullptr;

@@ -18,4 +18,6 @@ namespace posthorn::peers {
                                           const std::optional<cluster::promotion_figures>& promotion);
 [[nodiscard]] std::string discovery_metrics(const std::optional<cluster::discovery_figures>& found);
 
+[[nodiscard]] std::string lease_metrics(bool has_lease);
+
 }  // namespace posthorn::peers
