@@ -1,9 +1,12 @@
 #include "gateway/amqp091/handshake.hpp"
 
+#include "access/access_registry.hpp"
 #include "actors/broker_events.hpp"
 #include "actors/node_events.hpp"
 #include "gateway/amqp091/connection.hpp"
+#include "gateway/version.hpp"
 #include "mailbox/field_table.hpp"
+#include "mailbox/readable_text.hpp"
 
 #include <span>
 #include <utility>
@@ -30,13 +33,45 @@ reply reply_of(broker::login verdict) {
   return {no_request, refusal{refusal::kind::access_refused, ""}};
 }
 
+// Returns the encoded field table without its length.
+std::string current_server_properties(const server_context& server) {
+  // connection.start has to fit into the smallest frame of the protocol, which has 4,096 bytes.
+  constexpr std::size_t name_size_max = 2048;
+  const auto& settings = server.settings;
+  const auto given = server.node.access()->cluster_name();
+  const std::string cluster_name{
+      cut_between_characters(given.empty() ? server.default_cluster_name : given, name_size_max)};
+  field_table capabilities;
+  for (const auto* name : {"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
+                           "consumer_cancel_notify", "connection.blocked", "consumer_priorities",
+                           "authentication_failure_close", "per_consumer_qos", "direct_reply_to"}) {
+    capabilities.add(name, field_value::of_bool(true));
+  }
+  field_table properties;
+  properties.add("capabilities", field_value::of_table(std::move(capabilities)));
+  properties.add("cluster_name", field_value::of_string(cluster_name));
+  properties.add("copyright", field_value::of_string("Posthorn contributors"));
+  properties.add("information", field_value::of_string("This is Posthorn " + settings.version +
+                                                       ", which speaks as RabbitMQ " +
+                                                       std::string{compatible_version} + " does."));
+  properties.add("platform", field_value::of_string("Posthorn " + settings.version));
+  const bool as_rabbitmq = settings.speaks_as_rabbitmq;
+  properties.add("product", field_value::of_string(as_rabbitmq ? "RabbitMQ" : "Posthorn"));
+  properties.add("version",
+                 field_value::of_string(as_rabbitmq ? std::string{compatible_version} : settings.version));
+  std::string out;
+  encode_table(properties, out);
+  return out.substr(4);
+}
+
 }  // namespace
 
 void handshake::on_header() {
   step_ = step::start;
+  const auto properties = current_server_properties(connection_.server());
   connection_.send(
       0, method::connection_start{
-             0, 9, std::as_bytes(std::span{connection_.server().server_properties}),
+             0, 9, std::as_bytes(std::span{properties}),
              connection_.socket().user().empty() ? "PLAIN AMQPLAIN" : "PLAIN AMQPLAIN EXTERNAL", "en_US"});
 }
 

@@ -5,7 +5,6 @@
 #include "actors/runtime/run_here.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/protocol_detector.hpp"
-#include "gateway/version.hpp"
 #include "mailbox/exception_text.hpp"
 
 #include <boost/asio.hpp>
@@ -20,8 +19,6 @@ namespace {
 
 using boost::asio::ip::tcp;
 
-// The version of RabbitMQ whose behaviour docs/amqp.md compares with ours.
-
 // A node alone gives its own name, and a cluster that of its oldest member.
 std::string name_of_cluster(const broker& node) {
   const auto& context = node.context();
@@ -29,30 +26,6 @@ std::string name_of_cluster(const broker& node) {
     if (auto name = context.others->name_of(older); !name.empty()) return name;
   }
   return node.node_name();
-}
-
-std::string make_server_properties(const std::string& cluster_name, const server_settings& settings) {
-  field_table capabilities;
-  for (const auto* name : {"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
-                           "consumer_cancel_notify", "connection.blocked", "consumer_priorities",
-                           "authentication_failure_close", "per_consumer_qos", "direct_reply_to"}) {
-    capabilities.add(name, field_value::of_bool(true));
-  }
-  field_table properties;
-  properties.add("capabilities", field_value::of_table(std::move(capabilities)));
-  properties.add("cluster_name", field_value::of_string(cluster_name));
-  properties.add("copyright", field_value::of_string("Posthorn contributors"));
-  properties.add("information", field_value::of_string("This is Posthorn " + settings.version +
-                                                       ", which speaks as RabbitMQ " +
-                                                       std::string{compatible_version} + " does."));
-  properties.add("platform", field_value::of_string("Posthorn " + settings.version));
-  const bool as_rabbitmq = settings.speaks_as_rabbitmq;
-  properties.add("product", field_value::of_string(as_rabbitmq ? "RabbitMQ" : "Posthorn"));
-  properties.add("version",
-                 field_value::of_string(as_rabbitmq ? std::string{compatible_version} : settings.version));
-  std::string out;
-  encode_table(properties, out);
-  return out.substr(4);
 }
 
 // Accepting fails when the process has no descriptors left; trying again at once would keep a core busy.
@@ -79,7 +52,7 @@ void serve(boost::asio::io_context& io, node_context& node) {
 
 struct server::impl {
   impl(broker& node, const server_settings& settings)
-      : context{node, settings, make_server_properties(name_of_cluster(node), settings), {}, {}, {}, {}} {}
+      : context{node, settings, name_of_cluster(node), {}, {}, {}, {}} {}
 
   server_context context;
 

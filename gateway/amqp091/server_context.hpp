@@ -39,7 +39,7 @@ struct client_address {
 struct server_context {
   broker& node;
   server_settings settings;
-  std::string server_properties;  // field table, encoded without its length
+  std::string default_cluster_name;  // counts until an operator names the cluster
   std::atomic<std::uint64_t> connections{0}, channels{0};
   std::atomic<std::uint64_t> turns_cut{0};
   connection_counts counts{};
