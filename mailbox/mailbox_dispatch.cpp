@@ -444,8 +444,13 @@ void mailbox::hand_out(holder& h, entry&& e, effects& out, std::int64_t now) {
   }
   if (h.limit.unit != 0) stamp(h, e, now);
   hold(h, std::move(e));
-  if (h.group != nullptr) [[unlikely]]
+  if (h.group != nullptr) [[unlikely]] {
+    // When the shared limit has room again, the members rejoin the turns in this order, so the one just served goes last.
+    auto& members = h.group->members;
+    const auto served = std::find(members.begin(), members.end(), &h);
+    std::rotate(served, served + 1, members.end());
     take_room(*h.group);
+  }
 }
 
 // A message as it is read from the store. Its body counts only when it is put somewhere.
