@@ -100,6 +100,9 @@ void group_replica::on_lost(store_id other) {
 
 void group_replica::on_tick(std::size_t trailing_max) {
   trailing_max_ = trailing_max;
+  if (raft_.is_in_doubt()) {
+    for (const auto store : node_.nodes.members().removed) raft_.on_gone(store);
+  }
   raft_.beat(node_.nodes.awake_time());
   if (leader_) leader_->on_tick(trailing_max);
 }
