@@ -3,6 +3,7 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <cctype>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -229,6 +230,50 @@ bool takes_everything(std::string_view text) {
   return text.empty() || text == ".*" || text == "^" || text == "^.*";
 }
 
+// Flags, comments, quoted runs and named classes change how the text around them is read.
+bool is_plain_syntax(std::string_view text) {
+  for (auto at = text.find("(?"); at != std::string_view::npos; at = text.find("(?", at + 1)) {
+    if (text.find_first_of(":=!", at + 2) != at + 2) return false;
+  }
+  return text.find("\\Q") == std::string_view::npos && text.find("[:") == std::string_view::npos;
+}
+
+// Collects the runs of literal bytes outside of groups and classes. It may miss some, but never reports an optional one.
+std::vector<std::string> literals_of(std::string_view text) {
+  if (!is_plain_syntax(text) || has_alternatives(text)) return {};
+  std::vector<std::string> runs(1);
+  const auto end_run = [&] {
+    if (!runs.back().empty()) runs.emplace_back();
+  };
+  for (std::size_t at = 0; at < text.size();) {
+    auto next = after_item(text, at);
+    const char first = text[at], last = text[next - 1];
+    if (first == '\\' && std::isalnum(static_cast<unsigned char>(last)) != 0) {
+      // Other escapes, as \x41, go on for further bytes.
+      if (std::string_view{"dDwWsSbBAz"}.find(last) == std::string_view::npos) return {};
+      end_run();
+    } else if (first == '*' || first == '+' || first == '?' || first == '{') {
+      if (first == '{') {
+        const auto end = text.find_first_not_of("0123456789,", next);
+        if (end == std::string_view::npos || text[end] != '}') return {};
+        next = end + 1;
+      }
+      if (!runs.back().empty()) runs.back().pop_back();
+      end_run();
+    } else if (first == '(') {
+      next = end_of_group(text, next).value_or(text.size()) + 1;
+      end_run();
+    } else if (first == '[' || first == '.' || first == '^' || first == '$') {
+      end_run();
+    } else {
+      runs.back() += last;
+    }
+    at = next;
+  }
+  if (runs.back().empty()) runs.pop_back();
+  return runs;
+}
+
 }  // namespace
 
 struct pattern_program {
@@ -238,6 +283,7 @@ struct pattern_program {
   };
   std::vector<lookahead> lookaheads;
   std::unique_ptr<RE2> rest;
+  std::vector<std::string> literals;
 };
 
 result<pattern> pattern::compile(std::string text) {
@@ -283,6 +329,7 @@ result<pattern> pattern::compile_of_any_length(std::string text) {
   auto rest = at == 0 ? compiled(whole, 0, {}, {}) : compiled(whole.substr(at), at, "^", {});
   if (!rest) return rest.error();
   program->rest = std::move(*rest);
+  program->literals = literals_of(whole);
   out.compiled_ = std::move(program);
   out.text_ = std::move(text);
   return out;
@@ -294,6 +341,11 @@ bool pattern::matches(std::string_view name) const {
     if (finds(*what, name) != wanted) return false;
   }
   return finds(*compiled_->rest, name);
+}
+
+std::span<const std::string> pattern::required_literals() const noexcept {
+  if (compiled_ == nullptr) return {};
+  return compiled_->literals;
 }
 
 std::string pattern::quote(std::string_view text) { return RE2::QuoteMeta({text.data(), text.size()}); }

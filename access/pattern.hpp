@@ -28,6 +28,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -53,6 +54,9 @@ public:
   [[nodiscard]] static result<pattern> compile_of_any_length(std::string text);
 
   [[nodiscard]] bool matches(std::string_view name) const;
+
+  // Every name that matches contains each of these strings. Empty if the pattern has none, or is too intricate to tell.
+  [[nodiscard]] std::span<const std::string> required_literals() const noexcept;
 
   // As it was given.
   [[nodiscard]] const std::string& text() const noexcept { return text_; }

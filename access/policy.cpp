@@ -8,6 +8,7 @@
 #include <chrono>
 #include <limits>
 #include <map>
+#include <mutex>
 
 namespace posthorn {
 
@@ -98,42 +99,45 @@ bool policy::applies_to(policy_subject subject, std::string_view subject_name) c
   return names.matches(subject_name);
 }
 
+struct policy_set::lazy_index {
+  std::once_flag once;
+  std::optional<policy_index> built;
+};
+
 void policy_set::set(policy value) {
-  auto next = std::make_shared<list>();
-  next->reserve(policies_->size() + 1);
-  for (const auto& present : *policies_) {
-    if (present->name != value.name) next->push_back(present);
-  }
-  auto added = std::make_shared<const policy>(std::move(value));
-  const auto at =
-      std::lower_bound(next->begin(), next->end(), added, [](const auto& present, const auto& wanted) {
-        if (present->priority != wanted->priority) return present->priority > wanted->priority;
-        return present->name < wanted->name;
-      });
-  next->insert(at, std::move(added));
-  policies_ = std::move(next);
+  const auto added = std::make_shared<const policy>(std::move(value));
+  by_name_.set(added->name, added);
+  index_ = std::make_shared<lazy_index>();
 }
 
 bool policy_set::erase(std::string_view name) {
-  if (find(name) == nullptr) return false;
-  auto next = std::make_shared<list>(*policies_);
-  std::erase_if(*next, [&](const auto& present) { return present->name == name; });
-  policies_ = std::move(next);
+  if (!by_name_.erase(name)) return false;
+  index_ = std::make_shared<lazy_index>();
   return true;
 }
 
+const policy_index& policy_set::index() const {
+  static const policy_index of_none{std::vector<const policy*>{}};
+  if (index_ == nullptr) return of_none;
+  std::call_once(index_->once, [this] {
+    std::vector<const policy*> all;
+    by_name_.for_each([&](const std::string&, const auto& one) { all.push_back(one.get()); });
+    index_->built.emplace(std::move(all));
+  });
+  return *index_->built;
+}
+
 const policy* policy_set::match(policy_subject subject, std::string_view name) const {
-  for (const auto& candidate : *policies_) {
-    if (candidate->applies_to(subject, name)) return candidate.get();
+  if (by_name_.empty()) return nullptr;
+  for (const auto* candidate : index().candidates_for(name)) {
+    if (candidate->applies_to(subject, name)) return candidate;
   }
   return nullptr;
 }
 
 const policy* policy_set::find(std::string_view name) const {
-  for (const auto& present : *policies_) {
-    if (present->name == name) return present.get();
-  }
-  return nullptr;
+  const auto* const found = by_name_.find(name);
+  return found == nullptr ? nullptr : found->get();
 }
 
 field_table merged_definition(const policy* ordinary, const policy* of_operator) {

@@ -37,8 +37,10 @@
 #pragma once
 
 #include "access/pattern.hpp"
+#include "access/policy_index.hpp"
 #include "mailbox/field_table.hpp"
 #include "mailbox/mailbox.hpp"
+#include "mailbox/persistent_map.hpp"
 #include "mailbox/result.hpp"
 
 #include <boost/json/object.hpp>
@@ -116,18 +118,22 @@ public:
 
   // Null when there is none.
   [[nodiscard]] const policy* find(std::string_view name) const;
-  [[nodiscard]] std::size_t size() const noexcept { return policies_->size(); }
+  [[nodiscard]] std::size_t size() const noexcept { return by_name_.size(); }
 
   // Those that come first when a subject is matched come first.
   template <class Visit>
   void for_each(Visit&& visit) const {
-    for (const auto& p : *policies_) visit(*p);
+    for (const auto* p : index().in_order()) visit(*p);
   }
 
-private:
-  using list = std::vector<std::shared_ptr<const policy>>;
+  // The first call after a change builds it, so that a series of changes builds it once. Valid as long as a result of `match`.
+  [[nodiscard]] const policy_index& index() const;
 
-  std::shared_ptr<const list> policies_ = std::make_shared<const list>();  // by priority, then by name
+private:
+  struct lazy_index;
+
+  persistent_map<std::shared_ptr<const policy>> by_name_;
+  std::shared_ptr<lazy_index> index_;  // Unchanged copies share it. Null until the first change.
 };
 
 struct vhost_policies {

@@ -1,12 +1,13 @@
 #include "access/user_accounts.hpp"
 
+#include <algorithm>
 #include <vector>
 
 namespace posthorn {
 
 result<void> user_accounts::set(user value) {
   if (value.name.empty()) return refused("a user must have a name");
-  account next{nullptr, std::make_shared<const by_vhost>()};
+  account next;
   if (const auto* present = accounts_.find(value.name)) next.vhosts = present->vhosts;
   const std::string name = value.name;
   next.who = std::make_shared<const user>(std::move(value));
@@ -21,20 +22,26 @@ bool user_accounts::erase(std::string_view name) {
   return true;
 }
 
+std::vector<const vhost_permissions*> user_accounts::in_order(const by_vhost& all) {
+  std::vector<const vhost_permissions*> out;
+  all.for_each([&](const std::string&, const vhost_permissions_ptr& one) { out.push_back(one.get()); });
+  std::sort(out.begin(), out.end(), [](const auto* a, const auto* b) { return a->vhost() < b->vhost(); });
+  return out;
+}
+
 // Calls change with a copy of the user's permissions in the virtual host, and keeps the copy if it says so.
 template <class Change>
 bool user_accounts::change(std::string_view user, std::string_view vhost, Change change) {
   const auto* present = accounts_.find(user);
   if (present == nullptr) return false;
-  const auto found = present->vhosts->find(vhost);
-  auto copy = found == present->vhosts->end() ? vhost_permissions{std::string{user}, std::string{vhost}}
-                                              : *found->second;
+  const auto* const found = present->vhosts.find(vhost);
+  auto copy = found == nullptr ? vhost_permissions{std::string{user}, std::string{vhost}} : **found;
   if (!change(copy)) return false;
-  auto vhosts = std::make_shared<by_vhost>(*present->vhosts);
+  auto vhosts = present->vhosts;
   if (copy.empty()) {
-    vhosts->erase(std::string{vhost});
+    vhosts.erase(vhost);
   } else {
-    (*vhosts)[std::string{vhost}] = std::make_shared<const vhost_permissions>(std::move(copy));
+    vhosts.set(vhost, std::make_shared<const vhost_permissions>(std::move(copy)));
   }
   accounts_.set(user, account{present->who, std::move(vhosts)});
   ++version_;
@@ -96,9 +103,9 @@ std::vector<std::string> user_accounts::with_topic_permissions(std::string_view 
                                                                std::string_view exchange) const {
   std::vector<std::string> out;
   accounts_.for_each([&](const std::string& name, const account& a) {
-    const auto permissions = a.vhosts->find(vhost);
-    if (permissions == a.vhosts->end()) return;
-    permissions->second->for_each_topic([&](const std::string& of, const topic_permissions&) {
+    const auto* const permissions = a.vhosts.find(vhost);
+    if (permissions == nullptr) return;
+    (*permissions)->for_each_topic([&](const std::string& of, const topic_permissions&) {
       if (of == exchange) out.push_back(name);
     });
   });
@@ -108,7 +115,7 @@ std::vector<std::string> user_accounts::with_topic_permissions(std::string_view 
 void user_accounts::erase_vhost(std::string_view vhost) {
   std::vector<std::string> concerned;
   accounts_.for_each([&](const std::string& name, const account& a) {
-    if (a.vhosts->contains(vhost)) concerned.push_back(name);
+    if (a.vhosts.find(vhost) != nullptr) concerned.push_back(name);
   });
   for (const auto& name : concerned) {
     change(name, vhost, [](vhost_permissions& permissions) {
@@ -126,8 +133,7 @@ std::shared_ptr<const user> user_accounts::find(std::string_view name) const {
 
 vhost_permissions_ptr user_accounts::permissions(std::string_view user, std::string_view vhost) const {
   if (const auto* present = accounts_.find(user)) {
-    if (const auto found = present->vhosts->find(vhost); found != present->vhosts->end())
-      return found->second;
+    if (const auto* const found = present->vhosts.find(vhost)) return *found;
   }
   return std::make_shared<const vhost_permissions>(std::string{user}, std::string{vhost});
 }

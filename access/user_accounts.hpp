@@ -16,7 +16,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -69,7 +68,7 @@ public:
   template <class Visit>
   void for_each_permissions(Visit&& visit) const {
     accounts_.for_each([&](const std::string&, const account& a) {
-      for (const auto& [vhost, permissions] : *a.vhosts) visit(*permissions);
+      for (const auto* permissions : in_order(a.vhosts)) visit(*permissions);
     });
   }
   // The permissions of one user, by virtual host.
@@ -77,16 +76,17 @@ public:
   void for_each_permissions(std::string_view user, Visit&& visit) const {
     const auto* present = accounts_.find(user);
     if (present == nullptr) return;
-    for (const auto& [vhost, permissions] : *present->vhosts) visit(*permissions);
+    for (const auto* permissions : in_order(present->vhosts)) visit(*permissions);
   }
 
 private:
-  using by_vhost = std::map<std::string, vhost_permissions_ptr, std::less<>>;
+  using by_vhost = persistent_map<vhost_permissions_ptr>;
   struct account {
     std::shared_ptr<const user> who;
-    std::shared_ptr<const by_vhost> vhosts;
+    by_vhost vhosts;
   };
 
+  [[nodiscard]] static std::vector<const vhost_permissions*> in_order(const by_vhost& all);
   template <class Change>
   bool change(std::string_view user, std::string_view vhost, Change change);
 

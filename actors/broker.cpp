@@ -314,10 +314,10 @@ result<void> broker::start_tree(recovered_store recovered) {
   for (auto& [name, content] : recovered.vhosts) {
     auto vhost =
         make_vhost(node, name, std::move(content), recovered.mailboxes, recovered.stateful_exchanges);
-    ports.emplace(name, std::move(vhost.port));
+    ports.set(name, std::move(vhost.port));
     vhosts.push_back(vhost_tree_child(name, std::move(vhost.tree)));
   }
-  node.actors_vhost = ports.at("/");
+  node.actors_vhost = *ports.find("/");
   vhosts_ = std::make_shared<const vhost_map>(std::move(ports));
   node.actors =
       std::make_shared<actor_registry>(node, std::move(recovered.actors), std::move(recovered.mailboxes));
@@ -435,14 +435,15 @@ void broker::on_supervision_event(const supervision_event& event) {
 
 std::shared_ptr<vhost_port> broker::find_vhost(std::string_view name) const {
   const auto all = vhosts_.load();
-  const auto found = all->find(name);
-  return found == all->end() ? nullptr : found->second;
+  const auto* const found = all->find(name);
+  return found == nullptr ? nullptr : *found;
 }
 
 std::vector<std::shared_ptr<vhost_port>> broker::vhosts() const {
   std::vector<std::shared_ptr<vhost_port>> out;
   const auto all = vhosts_.load();
-  for (const auto& [name, port] : *all) out.push_back(port);
+  all->for_each([&](const std::string&, const auto& port) { out.push_back(port); });
+  std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a->name() < b->name(); });
   return out;
 }
 
@@ -450,7 +451,7 @@ std::vector<std::shared_ptr<vhost_port>> broker::vhosts() const {
 void broker::start_vhost(const std::string& name) {
   auto made = make_vhost(runtime_->context, name, {}, {}, {});
   auto all = *vhosts_.load();
-  all.insert_or_assign(name, std::move(made.port));
+  all.set(name, std::move(made.port));
   vhosts_ = std::make_shared<const vhost_map>(std::move(all));
   runtime_->vhosts->add(vhost_tree_child(name, std::move(made.tree)));
 }

@@ -11,6 +11,7 @@
 #include "actors/node_context.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/runtime/alarms.hpp"
+#include "mailbox/persistent_map.hpp"
 
 #include <atomic>
 #include <cstdint>
@@ -202,7 +203,7 @@ private:
   broker_settings settings_;
   std::unique_ptr<store> store_;
   std::unique_ptr<runtime> runtime_;
-  using vhost_map = std::map<std::string, std::shared_ptr<vhost_port>, std::less<>>;
+  using vhost_map = persistent_map<std::shared_ptr<vhost_port>>;
   // Changed by the access registry's actor, and before it.
   std::atomic<std::shared_ptr<const vhost_map>> vhosts_ = std::make_shared<const vhost_map>();
   std::unique_ptr<password_checker> logins_;

@@ -9,6 +9,7 @@
 #include <iterator>
 #include <memory>
 #include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -67,11 +68,11 @@ private:
   }
 
   void leave_out_unknown_vhosts(const access_registry& now) {
+    std::set<std::string_view> in_file;
+    for (const auto& each : file_.vhosts) in_file.insert(each.name);
     std::erase_if(topology_.commands, [&](const auto& of_vhost) {
       const auto& [name, commands] = of_vhost;
-      const bool is_new = std::any_of(file_.vhosts.begin(), file_.vhosts.end(),
-                                      [&, n = &name](const virtual_host& v) { return v.name == *n; });
-      if (is_new || now.find_vhost(name)) return false;
+      if (in_file.contains(name) || now.find_vhost(name)) return false;
       report_.left_out.push_back("there is no virtual host '" + shortened(name) + "', which " +
                                  std::to_string(commands.size()) +
                                  " exchanges, queues and bindings of the file are in: add it first");
