@@ -375,7 +375,14 @@ result<access_answer> access_registry::apply(const begin_passes& c, touched& out
 
 result<access_answer> access_registry::apply(const end_passes& c, touched& out) {
   if (!users_.find(c.user)) return no_user(c.user);
-  end_passes_of(c.user, out);
+  if (c.signed_in_at) {
+    auto next = *passes_;
+    next.end_one(c.user, *c.signed_in_at, c.now);
+    passes_ = std::make_shared<const pass_book>(std::move(next));
+    out.insert(record_name(record_kind::node, ""));
+  } else {
+    end_passes_of(c.user, out);
+  }
   return access_answer::changed;
 }
 

@@ -129,9 +129,11 @@ struct keep_unread {
 struct begin_passes {
   std::string key;
 };
-// Signs a user out everywhere.
+// Signs a user out everywhere, or in one browser.
 struct end_passes {
   std::string user;
+  std::optional<std::int64_t> signed_in_at{};  // Only the pass that was given at this time ends.
+  std::int64_t now = 0;                        // Milliseconds since 1970; needed with `signed_in_at`.
 };
 // The durable actors of this kind live on this node of the cluster, unless the kind has a home already.
 struct claim_kind {

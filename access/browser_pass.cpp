@@ -3,6 +3,7 @@
 #include "access/json_text.hpp"
 
 #include <sodium.h>
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
 #include <array>
@@ -40,7 +41,7 @@ bool browser_pass::is_over(std::int64_t now) const noexcept {
 }
 
 bool pass_book::is_good(const browser_pass& pass) const {
-  if (pass.epoch < least_) return false;
+  if (pass.epoch < least_ || signed_out_.contains({pass.signed_in_at, pass.user})) return false;
   const auto found = ended_.find(pass.user);
   return found == ended_.end() || pass.epoch >= found->second;
 }
@@ -48,6 +49,7 @@ bool pass_book::is_good(const browser_pass& pass) const {
 bool pass_book::end_all_of(const std::string& user) {
   if (key_.empty()) return false;
   ++epoch_;
+  std::erase_if(signed_out_, [&](const auto& one) { return one.second == user; });
   if (ended_.size() >= ended_max && !ended_.contains(user)) {
     ended_.clear();
     least_ = epoch_;
@@ -57,13 +59,29 @@ bool pass_book::end_all_of(const std::string& user) {
   return true;
 }
 
+void pass_book::end_one(const std::string& user, std::int64_t signed_in_at, std::int64_t now) {
+  // The margin covers nodes whose clocks are behind this one's.
+  std::erase_if(signed_out_,
+                [&](const auto& one) { return now - one.first > 2 * browser_pass::age_max.count(); });
+  if (signed_out_.size() < signed_out_max) {
+    signed_out_.emplace(signed_in_at, user);
+  } else {
+    end_all_of(user);
+  }
+}
+
 std::string pass_book::text() const {
   boost::json::object users;
   for (const auto& [name, epoch] : ended_) users[name] = static_cast<std::int64_t>(epoch);
-  return json_text(boost::json::object{{"key", json_of_text(key_)},
-                                       {"epoch", static_cast<std::int64_t>(epoch_)},
-                                       {"least", static_cast<std::int64_t>(least_)},
-                                       {"ended", std::move(users)}});
+  boost::json::object out{{"key", json_of_text(key_)},
+                          {"epoch", static_cast<std::int64_t>(epoch_)},
+                          {"least", static_cast<std::int64_t>(least_)},
+                          {"ended", std::move(users)}};
+  boost::json::array passes;
+  for (const auto& [at, name] : signed_out_)
+    passes.emplace_back(boost::json::object{{"user", json_of_text(name)}, {"in", at}});
+  if (!passes.empty()) out["signed_out"] = std::move(passes);
+  return json_text(out);
 }
 
 std::optional<pass_book> pass_book::of_text(std::string_view text) {
@@ -81,6 +99,13 @@ std::optional<pass_book> pass_book::of_text(std::string_view text) {
     for (const auto& [name, value] : ended->get_object()) {
       if (value.is_int64())
         out.ended_[std::string{name.data(), name.size()}] = static_cast<std::uint64_t>(value.get_int64());
+    }
+  }
+  if (const auto* const passes = fields.if_contains("signed_out"); passes != nullptr && passes->is_array()) {
+    for (const auto& each : passes->get_array()) {
+      const auto* const user = each.is_object() ? each.get_object().if_contains("user") : nullptr;
+      if (user == nullptr || !user->is_string()) return std::nullopt;
+      out.signed_out_.emplace(number_in(each.get_object(), "in"), std::string_view{user->get_string()});
     }
   }
   return out;
@@ -103,6 +128,7 @@ std::string sealed(const browser_pass& pass, const std::string& key) {
   const auto text = json_text(boost::json::object{{"user", json_of_text(pass.user)},
                                                   {"in", pass.signed_in_at},
                                                   {"at", pass.renewed_at},
+                                                  {"secure", pass.is_secure ? 1 : 0},
                                                   {"epoch", static_cast<std::int64_t>(pass.epoch)}});
   std::vector<unsigned char> box(crypto_secretbox_NONCEBYTES + crypto_secretbox_MACBYTES + text.size());
   randombytes_buf(box.data(), crypto_secretbox_NONCEBYTES);
@@ -140,7 +166,8 @@ std::optional<browser_pass> unsealed(std::string_view text, const std::string& k
   if (user == nullptr || !user->is_string()) return std::nullopt;
   return browser_pass{std::string{user->get_string().data(), user->get_string().size()},
                       number_in(fields, "in"), number_in(fields, "at"),
-                      static_cast<std::uint64_t>(number_in(fields, "epoch"))};
+                      static_cast<std::uint64_t>(number_in(fields, "epoch")),
+                      number_in(fields, "secure") != 0};
 }
 
 }  // namespace posthorn

@@ -3,7 +3,7 @@
 // A pass is sealed with a key of the node. Nobody can read, change or make one without it. It names its user and says when it was
 // given; the node keeps nothing of it, so that it is still good after a restart. What ends passes before their time is an epoch:
 // the book of passes has one number for all, which grows whenever somebody's passes end, and a pass is good only if it is not older
-// than that.
+// than that. The book also lists single passes whose browsers have signed out, until they would have ended anyway.
 //
 // Threads   plain values.
 #pragma once
@@ -15,8 +15,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn {
 
@@ -28,6 +30,7 @@ struct browser_pass {
   std::string user;
   std::int64_t signed_in_at = 0, renewed_at = 0;  // milliseconds since 1970
   std::uint64_t epoch = 0;                        // of the book, when its user signed in
+  bool is_secure = false;  // Its browser signed in over HTTPS, perhaps through a proxy.
 
   [[nodiscard]] bool is_over(std::int64_t now) const noexcept;
 
@@ -36,7 +39,7 @@ struct browser_pass {
 
 class pass_book {
 public:
-  static constexpr std::size_t ended_max = 1000;
+  static constexpr std::size_t ended_max = 1000, signed_out_max = 1000;
 
   // Empty: nobody has ever signed in.
   [[nodiscard]] const std::string& key() const noexcept { return key_; }
@@ -47,6 +50,9 @@ public:
   void begin(std::string key) { key_ = std::move(key); }
   // Ends all passes that this user has by now. False: nobody has any. Of very many users, all of them lose theirs.
   bool end_all_of(const std::string& user);
+
+  // Ends one pass with all its copies and renewals. With `signed_out_max` of them listed, all passes of the user end instead.
+  void end_one(const std::string& user, std::int64_t signed_in_at, std::int64_t now);
 
   // As it stands in the store. Nothing: it is none.
   [[nodiscard]] std::string text() const;
@@ -59,6 +65,8 @@ private:
   std::uint64_t epoch_ = 0;
   std::uint64_t least_ = 0;  // passes of earlier epochs have ended, whoever has them
   std::map<std::string, std::uint64_t, std::less<>> ended_;  // the same of single users
+  std::set<std::pair<std::int64_t, std::string>>
+      signed_out_;  // Each pass is known by `signed_in_at` and its user.
 };
 
 // From the system's source of randomness.

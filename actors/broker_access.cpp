@@ -5,6 +5,7 @@
 #include "actors/durable/actor_homes.hpp"
 #include "actors/quota_book.hpp"
 #include "actors/runtime/password_checker.hpp"
+#include "actors/schema_log.hpp"
 
 namespace posthorn {
 
@@ -91,6 +92,12 @@ void broker::administrate(access_command command, std::function<void(const resul
     }
     return;
   }
+  // Older members cannot end a single pass, so the user is signed out everywhere until all are upgraded.
+  constexpr std::uint16_t single_sign_out_protocol = 4;
+  if (auto* const ending = std::get_if<end_passes>(&command);
+      ending != nullptr && context().schema != nullptr &&
+      context().schema->protocol() < single_sign_out_protocol)
+    ending->signed_in_at.reset();
   if (const auto kept = context().quotas->check(command, *access(), context()); !kept) {
     if (answer) answer(kept.error());
     return;

@@ -41,6 +41,8 @@ public:
   virtual void propose(topology_proposal what, answer told) = 0;
   // The answer has one outcome. It has changed nothing if the records are no longer of the version `built_on`.
   virtual void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) = 0;
+  // Returns the member protocol that all members are known to have; 0 while one of them may be older than 4.
+  [[nodiscard]] virtual std::uint16_t protocol() const noexcept = 0;
   // The other nodes remember these messages too, as far as the links have room.
   virtual void share(std::string vhost, remember passed) = 0;
 

@@ -187,7 +187,7 @@ response explain_delayed(const call& asked);
 // sign_in.cpp
 void sign_in(const call& asked, const responder& answer);
 response show_sign_in(const call& asked);
-response sign_out(const call& asked);
+void sign_out(const call& asked, const responder& answer);
 void sign_out_everywhere(const call& asked, const responder& answer);
 
 // live_door.cpp

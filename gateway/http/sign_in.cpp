@@ -43,14 +43,20 @@ std::string_view cookie_of(std::string_view all, std::string_view name) {
   return {};
 }
 
-void set_cookie(response& to, const request& asked, const std::string& value, std::int64_t seconds) {
-  to.headers.emplace_back("Set-Cookie",
-                          cookie_name(asked) + '=' + value + "; Path=/; Max-Age=" + std::to_string(seconds) +
-                              "; HttpOnly; SameSite=Strict" + (asked.is_encrypted ? "; Secure" : ""));
+// Behind a proxy that ends TLS, only the proxy's header or the page's origin shows that the browser uses HTTPS.
+bool is_https(const request& asked) {
+  return asked.is_encrypted || asked.is_forwarded_https || asked.origin.starts_with("https://");
+}
+
+void set_cookie(response& to, const request& asked, const std::string& value, std::int64_t seconds,
+                bool is_secure) {
+  to.headers.emplace_back(
+      "Set-Cookie", cookie_name(asked) + '=' + value + "; Path=/; Max-Age=" + std::to_string(seconds) +
+                        "; HttpOnly; SameSite=Strict" + (is_secure || is_https(asked) ? "; Secure" : ""));
 }
 
 void give_pass(response& to, const request& asked, const browser_pass& pass, const std::string& key) {
-  set_cookie(to, asked, sealed(pass, key), browser_pass::age_max.count() / 1000);
+  set_cookie(to, asked, sealed(pass, key), browser_pass::age_max.count() / 1000, pass.is_secure);
 }
 
 response answer_about(const user& who, const browser_pass& pass) {
@@ -81,7 +87,9 @@ void answer_sign_in(administration& node, const request& asked, const std::strin
                                           " has no tag of the management interface: management lets it in"));
   }
   const auto now = date_now();
-  const browser_pass pass{name, now, now, access->passes().epoch()};
+  browser_pass pass{name, now, now, access->passes().epoch(), is_https(asked)};
+  // A pass of the same millisecond may have been signed out.
+  while (!access->passes().is_good(pass)) ++pass.signed_in_at;
   auto told = answer_about(*who, pass);
   give_pass(told, asked, pass, access->passes().key());
   node.keep("signed_in", "dashboard", "user " + in_quotes(name) + " from " + asked.remote.to_string(), name);
@@ -149,8 +157,10 @@ void sign_in(const call& asked, const responder& answer) {
   if (!name || !password)
     return answer(error_response(400, "user and password are needed, and both are texts"));
   auto* const node = &asked.node.administration;
-  const http::request head{
-      .remote = request.remote, .host = request.host, .is_encrypted = request.is_encrypted};
+  const http::request head{.remote = request.remote,
+                           .host = request.host,
+                           .is_encrypted = request.is_encrypted,
+                           .is_forwarded_https = is_https(request)};
   log_in(asked.node.broker, claim{*name, *password}, request,
          [node, head, name = *name,
           answer = audited(*node, *name, request, answer)](std::optional<response> refused) {
@@ -183,11 +193,22 @@ response show_sign_in(const call& asked) {
   return told;
 }
 
-response sign_out(const call& asked) {
-  if (auto refused = refusal_of_page(asked.request)) return std::move(*refused);
-  auto told = done();
-  set_cookie(told, asked.request, "", 0);
-  return told;
+// The browser loses its cookie in any case. An error says that copies of the cookie are still valid.
+void sign_out(const call& asked, const responder& answer) {
+  const auto& request = asked.request;
+  if (auto refused = refusal_of_page(request)) return answer(std::move(*refused));
+  const auto without_cookie =
+      [answer, is_secure = is_https(request),
+       head = http::request{.host = request.host, .is_encrypted = request.is_encrypted}](response told) {
+        set_cookie(told, head, "", 0, is_secure);
+        answer(std::move(told));
+      };
+  const auto pass = pass_of(asked.node.administration.access().get(), request);
+  if (!pass) return without_cookie(done());
+  asked.node.administration.change(end_passes{pass->user, pass->signed_in_at, date_now()},
+                                   [without_cookie](const result<access_answer>& ended) {
+                                     without_cookie(ended ? done() : error_response(ended.error()));
+                                   });
 }
 
 void sign_out_everywhere(const call& asked, const responder& answer) {
