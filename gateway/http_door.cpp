@@ -2,6 +2,7 @@
 
 #include "actors/broker.hpp"
 #include "actors/connection_failures.hpp"
+#include "gateway/amqp091/server.hpp"
 #include "gateway/http/live_door.hpp"
 #include "gateway/http/management.hpp"
 #include "gateway/http/pages.hpp"
@@ -40,6 +41,7 @@ struct http_door::impl {
     trace.attach(running);
     durable.attach(running);
     live.attach(running);
+    if (amqp != nullptr) shown.frame_max = amqp->frame_max();
     shown.trace = &trace;
     shown.durable = &durable;
     shown.streams = &streams;

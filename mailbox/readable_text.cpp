@@ -110,8 +110,19 @@ std::string one_line(std::string_view octets) {
 }
 
 std::string label_text(std::string_view octets) {
+  const auto begins_escape = [](std::string_view rest) {
+    constexpr std::string_view digits = "0123456789ABCDEF";
+    if (rest.size() < 4 || !rest.starts_with("\\x")) return false;
+    return rest.starts_with("\\x5C") || (digits.find(rest[2], 8) != std::string_view::npos &&
+                                         digits.find(rest[3]) != std::string_view::npos);
+  };
+  std::string distinct;
+  for (std::size_t at = 0; at < octets.size(); ++at) {
+    distinct += octets[at];
+    if (octets[at] == '\\' && begins_escape(octets.substr(at))) distinct += "x5C";
+  }
   std::string out;
-  for (const char c : utf8_text(octets)) {
+  for (const char c : utf8_text(distinct)) {
     if (c == '\\' || c == '"') out += '\\';
     if (c == '\n') {
       out += "\\n";

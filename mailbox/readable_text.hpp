@@ -36,7 +36,8 @@ namespace posthorn {
 // A name in the text of an error: 'orders'.
 [[nodiscard]] inline std::string in_quotes(std::string_view name) { return "'" + std::string{name} + "'"; }
 
-// The text between the quotes of a label in Prometheus' format.
+// The text between the quotes of a label in Prometheus' format. Different names give different labels: where a
+// name itself contains an escape such as \xFF, its backslash is shown as \x5C.
 [[nodiscard]] std::string label_text(std::string_view octets);
 
 // ASCII without quotes and backslashes, so that it may stand between quotes, too; '?' for all else.

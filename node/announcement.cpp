@@ -7,10 +7,19 @@
 namespace posthorn {
 namespace {
 
+bool is_every_address(const listen_address& wanted) {
+  return wanted.host == "*" || wanted.host == "0.0.0.0" || wanted.host == "::";
+}
+
+// The URL alone would suggest that other machines cannot reach the port.
+std::string_view exposure_of(const listen_address& wanted) {
+  return is_every_address(wanted) ? " (open on all addresses)" : "";
+}
+
 // Where clients on this machine find it: nobody can connect to "*".
 std::string address_to_use(const std::string& scheme, const listen_address& wanted, std::uint16_t port) {
-  const bool is_any = wanted.host == "*" || wanted.host == "0.0.0.0" || wanted.host == "::";
-  return scheme + "://" + to_string(listen_address{is_any ? "127.0.0.1" : wanted.host, port});
+  return scheme + "://" +
+         to_string(listen_address{is_every_address(wanted) ? "127.0.0.1" : wanted.host, port});
 }
 
 }  // namespace
@@ -40,7 +49,10 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
             {{"node", chosen.node_name},
              {"version", std::string{product_version}},
              {"amqp", amqp},
-             {"http", http}});
+             {"http", http},
+             {"amqp_listen", to_string(listen_address{chosen.amqp_listen.host, doors.amqp.port()})},
+             {"http_listen", to_string(listen_address{chosen.http_listen.host,
+                                                      doors.management.endpoints().front().port()})}});
   std::string amqps;
   if (chosen.amqp_tls_listen) {
     amqps = address_to_use("amqps", *chosen.amqp_tls_listen, doors.amqp.tls_port());
@@ -56,8 +68,11 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
                {"https", https.empty() ? "on the port of HTTP" : https}});
   }
   if (chosen.format == log_format::text) {
+    if (chosen.amqp_tls_listen) amqps += exposure_of(*chosen.amqp_tls_listen);
+    if (chosen.http_tls_listen) https += exposure_of(*chosen.http_tls_listen);
     std::cout << chosen.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
-              << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps) << "\n  HTTP   " << http
+              << exposure_of(chosen.amqp_listen) << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps)
+              << "\n  HTTP   " << http << exposure_of(chosen.http_listen)
               << " in a browser; /healthz, /metrics and /api for programs\n"
               << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')
               << (doors.cluster.empty() ? std::string{}

@@ -113,6 +113,7 @@ public:
     shown.streams = &streams_;
     shown.cluster = &peers_;
     shown.membership = &membership_;
+    shown.frame_max = static_cast<std::uint32_t>(settings_.amqp_frame_max);
     live_door_ = std::make_unique<http::live_door>(outside_, shown, live_, pages_->version());
     shown.live = live_door_.get();
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));

@@ -320,6 +320,8 @@ server::~server() { stop(std::chrono::milliseconds{0}); }
 
 std::uint16_t server::port() const noexcept { return impl_->port; }
 
+std::uint32_t server::frame_max() const noexcept { return impl_->context.settings.frame_max; }
+
 std::uint16_t server::tls_port() const noexcept { return impl_->tls_port; }
 
 std::optional<std::pair<std::string, int>> server::certificate() const {

@@ -92,6 +92,8 @@ public:
   [[nodiscard]] std::uint16_t port() const noexcept;
   // 0: there is none.
   [[nodiscard]] std::uint16_t tls_port() const noexcept;
+  // The largest frame that a client can negotiate, in bytes; 0 if there is no limit.
+  [[nodiscard]] std::uint32_t frame_max() const noexcept;
   // The certificate in use, with the days that it is still valid; nothing: there is none.
   [[nodiscard]] std::optional<std::pair<std::string, int>> certificate() const;
   // The same, for other doors; null: there is none.

@@ -2,6 +2,7 @@
 
 #include "access/json_text.hpp"
 #include "gateway/http/json_body.hpp"
+#include "gateway/http/query.hpp"
 #include "mailbox/readable_text.hpp"
 
 #include <boost/json/object.hpp>
@@ -15,6 +16,16 @@ namespace {
 constexpr std::size_t audited_text_max = 1000, audited_body_max = 64U << 10U;
 
 std::string audited_text(std::string_view text) { return one_line(text.substr(0, audited_text_max)); }
+
+// The path of hash_password contains a password, however it is encoded and whatever follows it.
+std::string audited_target(const request& asked) {
+  constexpr std::string_view hashing = "/api/auth/hash_password";
+  auto path = percent_decoded(asked.path).value_or(std::string{asked.path});
+  path.erase(std::unique(path.begin(), path.end(), [](char a, char b) { return a == '/' && b == '/'; }),
+             path.end());
+  if (path.starts_with(hashing)) return std::string{hashing} + "/(not shown)";
+  return asked.path + (asked.query.empty() ? "" : '?' + asked.query);
+}
 
 // Only fields that are known to hold no secret come into the log.
 std::string audited_fields(const request& asked) {
@@ -49,11 +60,10 @@ std::string audit_entry::sentence() const {
 }
 
 audit_entry audit_entry_of(std::string_view user, const request& asked) {
-  return {
-      .user = audited_text(user),
-      .from = asked.remote.to_string(),
-      .order = audited_text(asked.method + ' ' + asked.path + (asked.query.empty() ? "" : '?' + asked.query)),
-      .details = audited_fields(asked)};
+  return {.user = audited_text(user),
+          .from = asked.remote.to_string(),
+          .order = audited_text(asked.method + ' ' + audited_target(asked)),
+          .details = audited_fields(asked)};
 }
 
 }  // namespace posthorn::http

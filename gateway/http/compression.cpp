@@ -3,6 +3,7 @@
 #include "gateway/http/letter_case.hpp"
 
 #include <boost/beast/zlib/deflate_stream.hpp>
+#include <boost/beast/zlib/inflate_stream.hpp>
 #include <boost/crc.hpp>
 
 #include <algorithm>
@@ -68,6 +69,26 @@ std::string gzipped(std::string_view text) {
   sum.process_bytes(text.data(), text.size());
   append_little_endian(out, sum.checksum());
   append_little_endian(out, static_cast<std::uint32_t>(text.size()));
+  return out;
+}
+
+std::optional<std::string> gunzipped(std::string_view packed) {
+  constexpr std::size_t head_size = 10, tail_size = 8;
+  if (packed.size() < head_size + tail_size || !packed.starts_with({"\x1f\x8b\x08\0", 4}))
+    return std::nullopt;
+  std::size_t size = 0;  // The last four bytes store it, little-endian.
+  for (std::size_t i = 1; i <= 4; ++i)
+    size = size << 8U | static_cast<unsigned char>(packed[packed.size() - i]);
+  std::string out(size, '\0');
+  zlib::inflate_stream stream;
+  zlib::z_params parameters;
+  parameters.next_in = packed.data() + head_size;
+  parameters.avail_in = packed.size() - head_size;
+  parameters.next_out = out.data();
+  parameters.avail_out = out.size();
+  boost::beast::error_code ended;  // The size of the output shows whether it has failed.
+  stream.write(parameters, zlib::Flush::finish, ended);
+  if (parameters.total_out != size) return std::nullopt;
   return out;
 }
 

@@ -5,6 +5,7 @@
 
 #include "gateway/http/message.hpp"
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -14,6 +15,8 @@ namespace posthorn::http {
 [[nodiscard]] bool accepts_gzip(std::string_view header);
 
 [[nodiscard]] std::string gzipped(std::string_view text);
+// Unpacks one of the node's own files, whose gzip header has no optional fields; nullopt if it is not such a file.
+[[nodiscard]] std::optional<std::string> gunzipped(std::string_view packed);
 
 // Compresses the body, if the client takes it and it is worth the work.
 void compress(response& answer, std::string_view accepted);

@@ -72,6 +72,10 @@ response shown(const std::vector<delayed_summary>& waiting) {
 }  // namespace
 
 void list_delayed(const call& asked, const responder& answer) {
+  // The list shows the ids and routing keys of messages, so it needs the permission to read the exchange.
+  const vhost_access may{asked.access->users().permissions(asked.who->name, asked["vhost"])};
+  if (const auto no = may.bind_source(asked["exchange"]); no && !asked.who->may_administer())
+    return answer(error_response(401, no->text));
   const auto which = range_of(asked.request.query);
   if (!which) return answer(error_response(which.error()));
   asked.node.delayed.list_delayed(asked["vhost"], asked["exchange"], which->from, which->count_max,

@@ -86,9 +86,10 @@ struct live_door_state : std::enable_shared_from_this<live_door_state> {
     password_hash password;            // of the user, as it was then
     live_client client{};
     std::shared_ptr<live_socket> socket{};
-    std::size_t unsent = 0;     // at the last look
-    std::int64_t moved_at = 0;  // when it has last taken something, or had nothing to take
-    bool is_behind = false;     // it has to take what is on its way first
+    std::size_t unsent = 0;         // at the last look
+    std::int64_t moved_at = 0;      // when it has last taken something, or had nothing to take
+    std::size_t unread_errors = 0;  // These were queued behind more than `unsent_max` bytes.
+    bool is_behind = false;         // it has to take what is on its way first
   };
 
   live_door_state(asio::io_context& io, const node_parts& parts, live_view& view, std::string version)
@@ -175,6 +176,13 @@ void live_door_state::hear(visitor& who, const std::string& text) {
   if (!fault) return wake(std::holds_alternative<live_want>(said) ? live_first_tick : live_tick);
   if (!fault->id)
     return who.socket->close(policy_violation, "this is not " + std::string{live_door::protocol});
+  // Only pictures wait for a slow client, so one that keeps sending bad requests and reads nothing would fill the memory.
+  if (who.socket->unsent() > live_door::unsent_max) {
+    constexpr std::size_t unread_errors_max = 100;
+    if (++who.unread_errors > unread_errors_max) return who.socket->cut();
+  } else {
+    who.unread_errors = 0;
+  }
   who.socket->send({false, live_error_text(*fault)});
 }
 

@@ -126,16 +126,12 @@ response dashboard_pages::asset_answer(const request& asked) const {
     found = find(first_page);
   }
   if (found == assets_.end()) return page_text(404, "There is no such page.");
-  if (!accepts_gzip(asked.accept_encoding)) {
-    auto out =
-        page_text(406, "This file is there compressed only: send Accept-Encoding: gzip (curl --compressed).");
-    out.headers.emplace_back("Vary", "Accept-Encoding");
-    return out;
-  }
-  auto out =
-      page_response(200, found->type, {reinterpret_cast<const char*>(found->gzip.data()), found->gzip.size()},
-                    found->immutable);
-  out.headers.emplace_back("Content-Encoding", "gzip");
+  const std::string_view packed{reinterpret_cast<const char*>(found->gzip.data()), found->gzip.size()};
+  const bool stays_packed = accepts_gzip(asked.accept_encoding);
+  auto body = stays_packed ? std::optional{std::string{packed}} : gunzipped(packed);
+  if (!body) return page_text(500, "The node's copy of this file is damaged.");
+  auto out = page_response(200, found->type, std::move(*body), found->immutable);
+  if (stays_packed) out.headers.emplace_back("Content-Encoding", "gzip");
   out.headers.emplace_back("Vary", "Accept-Encoding");
   return out;
 }

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 namespace posthorn {
 namespace {
@@ -120,7 +121,10 @@ std::string formatted(const printed_list& list, std::string_view format, bool ha
   if (format == "long") return as_blocks(list);
   if (format == "csv") {
     return lines(list, ",", has_titles, [](std::size_t, const json::value& value) {
-      return quoted_for_csv(printable(cell(value)));
+      auto text = printable(cell(value));
+      // A spreadsheet would run a name such as =1+1 as a formula. An apostrophe marks it as text.
+      if (value.is_string() && text.find_first_of("=+-@\t\r") == 0) text.insert(0, "'");
+      return quoted_for_csv(std::move(text));
     });
   }
   if (format == "tsv") {
