@@ -1,5 +1,7 @@
 #include "access/user_accounts.hpp"
 
+#include "access/directory_admin.hpp"
+
 #include <algorithm>
 #include <vector>
 
@@ -134,6 +136,10 @@ std::shared_ptr<const user> user_accounts::find(std::string_view name) const {
 vhost_permissions_ptr user_accounts::permissions(std::string_view user, std::string_view vhost) const {
   if (const auto* present = accounts_.find(user)) {
     if (const auto* const found = present->vhosts.find(vhost)) return *found;
+  } else if (user == directory_admin_name) {
+    auto all = std::make_shared<vhost_permissions>(std::string{user}, std::string{vhost});
+    expects(all->set(resource_permissions{".*", ".*", ".*"}).has_value(), "the patterns are valid");
+    return all;
   }
   return std::make_shared<const vhost_permissions>(std::string{user}, std::string{vhost});
 }

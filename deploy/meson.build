@@ -25,7 +25,7 @@ if is_product
   install_symlink('posthornd', pointing_to: 'posthorn', install_tag: 'node',
     install_dir: get_option('datadir') / 'bash-completion/completions')
   # For whoever wants to call it by the names of the tools whose words it understands: a folder to put on the PATH.
-  foreach name : ['rabbitmqctl', 'rabbitmqadmin', 'rabbitmq-diagnostics', 'rabbitmq-queues', 'rabbitmq-upgrade']
+  foreach name : ['rabbitmqctl', 'rabbitmqadmin', 'rabbitmq-diagnostics', 'rabbitmq-queues', 'rabbitmq-upgrade', 'rabbitmq-plugins']
     install_symlink(name, pointing_to: '..' / '..' / '..' / get_option('bindir') / 'posthorn', install_tag: 'node',
       install_dir: get_option('prefix') / 'lib/posthorn/rabbitmq')
   endforeach

@@ -2,7 +2,9 @@
 
 #include "gateway/version.hpp"
 #include "node/commands/command.hpp"
+#include "node/commands/familiar_nodes.hpp"
 #include "node/commands/familiar_words.hpp"
+#include "node/commands/own_node.hpp"
 #include "node/commands/password_prompt.hpp"
 #include "node/commands/usage_error.hpp"
 #include "node/password_text.hpp"
@@ -19,6 +21,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace posthorn {
 
@@ -39,6 +42,45 @@ namespace {
 // The commands that need no user of a node.
 constexpr std::array<std::string_view, 9> alone{"backup", "compact",       "restore", "verify", "bench",
                                                 "health", "import-config", "init",    "new"};
+
+// These commands have the same effect on every member of a cluster. So do most of those that begin with
+// `list_`, `set_` or `clear_`.
+constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
+                                                               "vhosts",
+                                                               "permissions",
+                                                               "policies",
+                                                               "limits",
+                                                               "connections",
+                                                               "definitions",
+                                                               "queues",
+                                                               "exchanges",
+                                                               "bindings",
+                                                               "list",
+                                                               "declare",
+                                                               "delete",
+                                                               "purge",
+                                                               "publish",
+                                                               "get",
+                                                               "consume",
+                                                               "close",
+                                                               "close_connection",
+                                                               "quorum_status",
+                                                               "hash_password",
+                                                               "update_vhost_metadata",
+                                                               "enable_feature_flag",
+                                                               "forget_cluster_node",
+                                                               "await_online_nodes",
+                                                               "transfer_leadership",
+                                                               "grow",
+                                                               "shrink",
+                                                               "add_member",
+                                                               "delete_member",
+                                                               "rebalance",
+                                                               "post_upgrade",
+                                                               "check_alarms"});
+
+// These commands check -n themselves.
+constexpr auto checking_node = std::to_array<std::string_view>({"health", "wait", "drain", "revive"});
 
 // People use these commands most, so --help shows them first.
 constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list",        "messages",
@@ -101,11 +143,82 @@ result<void> find_password(const CLI::App& app, command_context& context, const 
   return {};
 }
 
+bool has_variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value != nullptr && *value != '\0';
+}
+
+// CLI11 counts an option that came from its variable, too.
+node_choice node_choice_of(const CLI::App& app) {
+  const auto* const directory = app.get_option("--data-dir");
+  return {.data_dir = directory->count() == 0 ? std::string{} : directory->as<std::string>(),
+          .has_url = app.count("--url") != 0,
+          .has_credentials = app.count("--user") + app.count("--password") + app.count("--password-file") +
+                                     app.count("--certificate") !=
+                                 0 ||
+                             has_variable("POSTHORN_PASSWORD") || has_variable("POSTHORN_PASSWORD_FILE")};
+}
+
+command_reach reach_of(CLI::App& command) {
+  const auto& name = command.get_name();
+  const auto has_flag = [&](const char* flag) {
+    const auto* const option = command.get_option_no_throw(flag);
+    return option != nullptr && option->count() != 0;
+  };
+  const auto verbs = command.get_subcommands();
+  const bool traces = !verbs.empty() && verbs.front()->get_name().starts_with("trace");
+  if (traces || has_flag("--local") || name == "list_node_auth_attempts") return command_reach::node;
+  const bool is_wide = std::find(cluster_wide.begin(), cluster_wide.end(), name) != cluster_wide.end() ||
+                       name.starts_with("list_") || name.starts_with("set_") || name.starts_with("clear_") ||
+                       has_flag("--of-cluster");
+  return is_wide ? command_reach::cluster : command_reach::node;
+}
+
+// Runs the command that was parsed, after it has found out which node to ask, and as whom.
+exit_code run_parsed(CLI::App& app, command_context& context, const std::string& password_file) {
+  auto& command = *app.get_subcommands().front();
+  const auto& asked = command.get_name();
+  const bool needs_user = std::find(alone.begin(), alone.end(), asked) == alone.end() ||
+                          app.get_subcommand("backup")->count("--cluster") != 0;
+  if (!needs_user && asked != "health") {
+    for (const char* option : {"--node", "--timeout", "--data-dir"}) {
+      if (app.count(option) == 0) continue;
+      context.err << "posthorn: " << asked << " takes no " << option << " here; see `posthorn " << asked
+                  << " --help`\n";
+      return exit_code::wrong_usage;
+    }
+    return context.action();
+  }
+  if (const auto known = needs_user ? find_password(app, context, password_file) : result<void>{}; !known) {
+    context.err << "posthorn: " << known.error().text << '\n';
+    return exit_code::wrong_usage;
+  }
+  if (const auto found = find_own_node(node_choice_of(app), context.access); !found)
+    return context.fail(found.error());
+  if (std::find(checking_node.begin(), checking_node.end(), asked) == checking_node.end()) {
+    if (const auto meant = check_named_node(context, reach_of(command)); !meant)
+      return context.fail(meant.error());
+  }
+  return context.action();
+}
+
+// Makes every option of the command and of its sub-commands remove the marks of `with_literals_marked`.
+void accept_literals(CLI::App& root) {
+  std::vector<CLI::App*> left{&root};
+  while (!left.empty()) {
+    auto* const command = left.back();
+    left.pop_back();
+    for (auto* const option : command->get_options())
+      option->transform([](std::string word) { return without_literal_marks(std::move(word)); });
+    for (auto* const inner : command->get_subcommands(nullptr)) left.push_back(inner);
+  }
+}
+
 void add_options(CLI::App& app, command_context& context, std::string& password_file) {
   app.add_option("--url", context.access.url, "The node's address; --ca FILE vouches for https")
       ->envname("POSTHORN_URL")
       ->option_text("URL");
-  app.add_option("--user", context.access.user, "Who asks (guest: only from this machine)")
+  app.add_option("--user", context.access.user, "Who asks; none needed if --data-dir DIR is readable")
       ->envname("POSTHORN_USER")
       ->option_text("NAME");
   app.add_option("--password", context.access.password)->group("");  // named with --password-file
@@ -121,7 +234,12 @@ void add_options(CLI::App& app, command_context& context, std::string& password_
   app.add_option("--key", context.access.key, "Of --certificate")
       ->envname("POSTHORN_KEY")
       ->option_text("FILE")
-      ->group("");  // named with --certificate
+      ->group("");                          // named with --certificate
+  app.add_option("--data-dir")->group("");  // named with --user
+  const auto [node, timeout] = add_node_options(app, context);
+  node->group("");
+  timeout->group("");
+  app.add_flag(std::string{end_of_options})->group("");
   app.add_flag("--json", context.is_json, "Machine-readable output; -q: orders print nothing");
   app.add_flag("-q,--quiet", context.is_quiet)->group("");  // named with --json
 }
@@ -154,6 +272,8 @@ void add_commands(CLI::App& app, command_context& context) {
   add_familiar_lists(app, context);
   add_familiar_orders(app, context);
   add_familiar_settings(app, context);
+  add_familiar_setup(app, context);
+  add_familiar_plugins(app, context);
   for (auto* command : app.get_subcommands(nullptr)) {
     if (command->get_group().empty()) continue;  // those who know them need not be told
     const bool is_first =
@@ -181,6 +301,9 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
   const auto copied_badly = slip_of_copying(arguments);
   arguments = in_own_words(std::move(arguments));
   const auto words = arguments;
+  if (std::any_of(words.begin(), words.end(),
+                  [](const auto& word) { return without_literal_marks(word) != word; }))
+    accept_literals(app);
   // CLI11 takes the arguments from the back.
   std::reverse(arguments.begin(), arguments.end());
   try {
@@ -194,32 +317,26 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
       err << "posthorn: there is no " << *advice << " here: " << advice_about(*advice) << '\n';
       return to_int(exit_code::wrong_usage);
     }
-    err << usage_error(app, failure);
+    err << without_literal_marks(usage_error(app, failure));
     if (!copied_badly.empty()) err << "posthorn: " << printable(copied_badly) << '\n';
     return to_int(exit_code::wrong_usage);
   }
-  const auto asked = app.get_subcommands().front()->get_name();
-  const bool asks_node = std::find(alone.begin(), alone.end(), asked) == alone.end() ||
-                         app.get_subcommand("backup")->count("--cluster") != 0;
-  if (const auto known = asks_node ? find_password(app, context, password_file) : result<void>{}; !known) {
-    err << "posthorn: " << known.error().text << '\n';
-    return to_int(exit_code::wrong_usage);
-  }
-  return to_int(context.action());
+  return to_int(run_parsed(app, context, password_file));
 }
 
 }  // namespace
 
 int run_command_line(std::vector<std::string> arguments, std::ostream& out, std::ostream& err) {
-  const int code = run_command(std::move(arguments), out, err, nullptr);
+  const int code = run_command(with_literals_marked(std::move(arguments)), out, err, nullptr);
   return finish_output(out, err, "posthorn", code);
 }
 
 int run_called_as(std::string_view program, const std::vector<std::string>& arguments, std::ostream& out,
                   std::ostream& err) {
   std::string why_not;
-  const int code = run_command(arguments_of(program, arguments), out, err, &why_not);
-  return exit_code_of(program, arguments, finish_output(out, err, "posthorn", code), why_not);
+  const auto words = with_literals_marked(arguments);
+  const int code = run_command(arguments_of(program, words), out, err, &why_not);
+  return exit_code_of(program, words, finish_output(out, err, "posthorn", code), why_not);
 }
 
 }  // namespace posthorn

@@ -23,6 +23,7 @@ node_base = static_library('node_base',
   'commands/cluster_bring_in.cpp', 'commands/cluster_recover.cpp', 'commands/former_node.cpp', 'commands/recovery_note.cpp',
   'commands/standby.cpp', 'commands/admin_words.cpp', 'commands/definitions_upload.cpp',
   'commands/backup_plan.cpp', 'commands/cluster_backup.cpp',
+  'admin_token.cpp', 'commands/own_node.cpp', 'commands/familiar_plugins.cpp', 'commands/familiar_report.cpp', 'commands/familiar_setup.cpp',
   include_directories: root_inc, cpp_args: node_args,
   dependencies: [persist_dep, cluster_consensus_dep, cluster_links_dep, amqp_client_dep, http_dep, cli11_dep, toml_dep, spdlog_dep, threads_dep],
   cpp_pch: command_pch)
@@ -31,7 +32,7 @@ node_base_dep = declare_dependency(link_with: node_base, include_directories: ro
 
 node = static_library('node', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'part_settings.cpp', 'run.cpp',
   'announcement.cpp', 'membership.cpp', 'membership_promotion.cpp', 'start_failure.cpp', 'start_watch.cpp', 'store_change.cpp',
-  'stopped_door.cpp', 'stopped_node.cpp',
+  'stopped_door.cpp', 'stopped_node.cpp', 'admin_socket.cpp',
   include_directories: root_inc, cpp_args: node_args, cpp_pch: broker_pch,
   dependencies: [node_base_dep, gateway_dep, cluster_dep, actors_dep, spdlog_dep])
 node_dep = declare_dependency(link_with: node, include_directories: root_inc, compile_args: node_args,

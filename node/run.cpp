@@ -20,6 +20,7 @@
 #include "gateway/node_streams.hpp"
 #include "gateway/node_topology.hpp"
 #include "gateway/node_trace.hpp"
+#include "node/admin_socket.hpp"
 #include "node/announcement.hpp"
 #include "node/exit_code.hpp"
 #include "node/first_definitions.hpp"
@@ -138,6 +139,8 @@ public:
 
     if (const auto code = start_broker(); code != exit_code::ok) return to_int(code);
     if (membership_.is_removed()) return to_int(stop());
+    // The node has locked its directory by now.
+    admin_ = open_admin_socket(outside_, {settings_.node_data_dir, *http_, management, limits}, log_);
     // A program begins on a standby when that is promoted.
     if (const auto added = add && !membership_.is_standby() ? add(*broker_) : result<void>{}; !added)
       return to_int(fail(exit_code_of(added.error()), added.error().text));
@@ -454,6 +457,7 @@ private:
     durable_.detach();
     messages_.stop();
     live_door_->stop();
+    if (admin_ != nullptr) admin_->stop();
     http_->stop();
     if (metrics_ != nullptr) metrics_->stop();
     std::promise<void> is_quiet;
@@ -505,6 +509,7 @@ private:
   std::promise<void> stop_asked_;
   std::unique_ptr<http::live_door> live_door_;
   std::unique_ptr<http::server> http_, metrics_;
+  std::unique_ptr<admin_socket> admin_;
   std::unique_ptr<broker> broker_;
   std::unique_ptr<amqp091::server> amqp_;
   http::passed_handler passed_;  // answers the calls that other nodes pass on

@@ -1,5 +1,6 @@
 #include "node/stopped_door.hpp"
 
+#include "access/directory_admin.hpp"
 #include "gateway/http/authorization.hpp"
 #include "gateway/http/cross_origin.hpp"
 #include "gateway/http/json_answer.hpp"
@@ -45,19 +46,25 @@ result<void> stopped_door::listen(boost::asio::io_context& io) {
     if (!loaded) return loaded.error();
     certificate = std::move(*loaded);
   }
-  auto listening = http::server::listen(
-      io, settings_.http_listen.host, settings_.http_listen.port,
-      [this](const http::request& asked, const http::responder& answer) { on_request(asked, answer); },
-      http_limits_of(settings_));
+  const http::deferring_handler handle = [this](const http::request& asked, const http::responder& answer) {
+    on_request(asked, answer);
+  };
+  auto listening = http::server::listen(io, settings_.http_listen.host, settings_.http_listen.port, handle,
+                                        http_limits_of(settings_));
   if (!listening) return listening.error();
   server_ = std::move(*listening);
   server_->use_tls(std::move(certificate));
-  const auto& at = settings_.http_tls_listen;
-  return at ? server_->listen_for_tls(at->host, at->port) : result<void>{};
+  if (const auto& at = settings_.http_tls_listen) {
+    if (auto with_tls = server_->listen_for_tls(at->host, at->port); !with_tls) return with_tls;
+  }
+  admin_ =
+      open_admin_socket(io, {settings_.node_data_dir, *server_, handle, http_limits_of(settings_)}, log_);
+  return {};
 }
 
 void stopped_door::close() {
   logins_.stop();
+  if (admin_ != nullptr) admin_->stop();
   if (server_ != nullptr) server_->stop();
 }
 
@@ -75,7 +82,9 @@ void stopped_door::on_request(const http::request& asked, const http::responder&
     if (http::is_from_elsewhere(asked, {settings_.http_allow_origins.sites}))
       return told(http::refusal_from_elsewhere(asked));
   }
-  if (!who->password) return on_login(who->user, /*is_true=*/true, asked, told);
+  // A certificate cannot name the data directory's administrator.
+  if (!who->password)
+    return on_login(who->user, asked.is_of_directory_admin || access_->users().find(who->user), asked, told);
   logins_.check(
       who->user, secret{*who->password},
       [this, name = who->user, asked, told](password_checker::verdict verdict) {
@@ -88,7 +97,7 @@ void stopped_door::on_request(const http::request& asked, const http::responder&
 
 void stopped_door::on_login(const std::string& name, bool is_true, const http::request& asked,
                             const http::responder& answer) const {
-  const auto who = is_true ? access_->users().find(name) : nullptr;
+  const auto who = is_true ? find_caller(access_->users(), name) : nullptr;
   if (!who) return answer(*http::refusal_of(http::login::refused, name));
   if (name == "guest" && !http::is_loopback(asked.remote))
     return answer(*http::refusal_of(http::login::loopback_only, name));

@@ -13,6 +13,7 @@
 
 #include "actors/runtime/password_checker.hpp"
 #include "gateway/http/server.hpp"
+#include "node/admin_socket.hpp"
 #include "node/log.hpp"
 #include "node/settings.hpp"
 
@@ -48,6 +49,7 @@ private:
   const order_taker take_;
   password_checker logins_;
   std::unique_ptr<http::server> server_;
+  std::unique_ptr<admin_socket> admin_;
 };
 
 }  // namespace posthorn

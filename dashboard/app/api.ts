@@ -46,7 +46,8 @@ export async function ask<T>(
   if (!answer.ok) {
     if (answer.status === 401 && path !== '/api/session') void checkSession();
     const said = objectIn(text);
-    const reason = typeof said.reason === 'string' ? said.reason : `${answer.status} ${answer.statusText}`;
+    const sentence = said.detail ?? said.reason;
+    const reason = typeof sentence === 'string' ? sentence : `${answer.status} ${answer.statusText}`;
     throw new ApiError(answer.status, reason, said);
   }
   return (text ? JSON.parse(text) : undefined) as T;

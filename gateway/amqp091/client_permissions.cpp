@@ -1,5 +1,6 @@
 #include "gateway/amqp091/client_permissions.hpp"
 
+#include "access/directory_admin.hpp"
 #include "mailbox/carbon_copies.hpp"
 #include "mailbox/expiration.hpp"
 #include "mailbox/field_table.hpp"
@@ -24,7 +25,7 @@ std::optional<std::string> exchange_in(const std::string& arguments, std::string
 client_permissions::client_permissions(const access_registry& now, std::string_view user,
                                        std::string_view vhost)
     : version_{now.version()},
-      who_{now.users().find(user)},
+      who_{find_caller(now.users(), user)},
       in_vhost_{now.users().permissions(user, vhost)} {}
 
 std::optional<std::string> client_permissions::fault_in(std::span<const std::byte> properties) const {

@@ -99,7 +99,7 @@ void erase_exchange(const call& asked, const responder& answer);
 // parameters.cpp
 response list_parameters(const call& asked);
 response show_parameter(const call& asked);
-response refuse_parameter(const call& asked);
+void set_parameter(const call& asked, const responder& answer);
 void delete_parameter(const call& asked, const responder& answer);
 response list_global_parameters(const call& asked);
 response show_global_parameter(const call& asked);

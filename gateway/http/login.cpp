@@ -1,5 +1,6 @@
 #include "gateway/http/login.hpp"
 
+#include "access/directory_admin.hpp"
 #include "gateway/http/authorization.hpp"
 
 #include <utility>
@@ -19,6 +20,7 @@ std::optional<response> refusal_of(login verdict, const std::string& name) {
 }
 
 std::optional<claim> claim_of(const request& asked) {
+  if (asked.is_of_directory_admin) return claim{std::string{directory_admin_name}};
   if (asked.authorization.empty() && !asked.certified_user.empty()) return claim{asked.certified_user};
   auto given = parse_basic_authorization(asked.authorization);
   if (!given) return std::nullopt;
@@ -35,13 +37,15 @@ login_origin login_origin_of(const request& asked) {
 
 response unauthorized(std::string_view reason) {
   auto answer = error_response(401, reason);
-  answer.headers.emplace_back("WWW-Authenticate", "Basic realm=\"Posthorn\"");
+  // Clients such as Nagios' checks keep their password under RabbitMQ's realm.
+  answer.headers.emplace_back("WWW-Authenticate", "Basic realm=\"RabbitMQ Management\"");
   return answer;
 }
 
 void log_in(const broker_view& broker, const claim& who, const request& asked,
             std::function<void(std::optional<response>)> answer) {
   if (const auto reason = broker.unhealthy_reason()) return answer(error_response(503, *reason));
+  if (asked.is_of_directory_admin && !who.password) return answer(std::nullopt);
   const bool is_local = is_loopback(asked.remote);
   auto tell = [&broker, answer = std::move(answer), name = who.user, from = asked.remote](login verdict) {
     if (verdict == login::refused || verdict == login::loopback_only)

@@ -1,5 +1,6 @@
 #include "gateway/http/management.hpp"
 
+#include "access/directory_admin.hpp"
 #include "access/json_text.hpp"
 #include "gateway/http/compression.hpp"
 #include "gateway/http/form.hpp"
@@ -18,12 +19,15 @@
 #include <boost/json/parse.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 namespace posthorn::http {
 
@@ -123,7 +127,7 @@ void run(const management& m, const std::string& name, route_match& found, reque
   const auto answer =
       door == asked_at::this_node && is_action(found, asked) ? kept_as_event(m, name, asked, told) : told;
   auto access = m.node.administration.access();
-  auto who = access ? access->users().find(name) : nullptr;
+  auto who = access ? find_caller(access->users(), name) : nullptr;
   if (!who) return answer(unauthorized("wrong user or password"));
   const bool takes_file = found.line != nullptr && found.line->body == body_rule::file;
   if (takes_file && is_form(asked.content_type)) {
@@ -216,6 +220,26 @@ void add_samples(const management& m, const request& asked, response& told) {
   told.body = json_text(shown);
 }
 
+// Programs in Go compare the whole reason of a 404 to tell a missing object from an error. So on RabbitMQ's paths
+// the reason is "Not Found", and the field `detail` says what is missing.
+void shorten_not_found(const request& asked, response& told) {
+  constexpr auto resources = std::to_array<std::string_view>(
+      {"users", "vhosts", "queues", "exchanges", "bindings", "policies", "operator-policies", "permissions",
+       "topic-permissions", "parameters", "global-parameters", "vhost-limits", "user-limits", "connections",
+       "channels", "consumers", "nodes"});
+  if (told.status != 404 || (!asked.is_read() && asked.method != "DELETE")) return;
+  const auto path = path_segments(asked.path).value_or(std::vector<std::string>{});
+  if (path.size() < 2 || std::find(resources.begin(), resources.end(), path[1]) == resources.end()) return;
+  if (path[1] == "queues" && path.size() == 5 && (path[4] == "messages" || path[4] == "reasons")) return;
+  boost::system::error_code ignored;
+  auto body = boost::json::parse(told.body, ignored);
+  auto* const fields = body.if_object();
+  if (fields == nullptr || !fields->contains("reason")) return;
+  auto detail = std::exchange(fields->at("reason"), "Not Found");
+  (*fields)["detail"] = std::move(detail);
+  told.body = json_text(body);
+}
+
 // RabbitMQ tells a thing that is not there from one that something new would need; and OPTIONS is answered everywhere.
 void say_as_rabbitmq(const request& asked, response& told) {
   constexpr std::string_view not_there = R"({"error":"Object Not Found")", needed = R"({"error":"not_found")";
@@ -231,6 +255,7 @@ void say_as_rabbitmq(const request& asked, response& told) {
 // The last steps of every answer.
 void finish(const management& m, const asked_head& asked, response told, const responder& answer) {
   say_as_rabbitmq(asked.head, told);
+  shorten_not_found(asked.head, told);
   add_samples(m, asked.head, told);
   add_cors_headers(told, asked.head, m.origins);
   told.headers.emplace_back("Vary", "accept, accept-encoding, origin");

@@ -40,6 +40,7 @@ struct request {
   std::string accept{}, if_none_match{};  // the headers' values, or empty
   bool is_forwarded_https = false;        // A proxy says that its client uses HTTPS.
   std::function<bool()> is_gone{};  // Returns true once the client has disconnected. Any thread; may be null.
+  bool is_of_directory_admin = false;  // The client has read the token in the node's data directory.
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

@@ -1,7 +1,10 @@
 // Parameters, as in RabbitMQ: those of the node, and those of virtual hosts, which belong to parts of the broker. Here, limits and
 // operator policies are such; what a file of definitions brought for others is shown, and can be deleted.
 #include "access/definitions.hpp"
+#include "access/policy.hpp"
 #include "access/quota.hpp"
+#include "access/replica_count.hpp"
+#include "gateway/http/cluster_view.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -12,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace posthorn::http {
 namespace {
@@ -49,6 +53,57 @@ std::optional<response> refusal_of_reader(const call& asked) {
   return asked.find("vhost") == nullptr ? std::nullopt : refusal_of(who_may::in_vhost, asked);
 }
 
+// Only administrators change these two, as on their own paths: they bound what a policymaker may do.
+constexpr std::string_view limits_component = "vhost-limits", policy_component = "operator_policy";
+
+// Applies the commands from the last to the first, and stops at a failure.
+void change_limits(administration& node, std::vector<put_vhost_limit> left, access_answer outcome,
+                   const responder& answer) {
+  if (left.empty()) return answer(response_to(outcome));
+  auto next = std::move(left.back());
+  left.pop_back();
+  node.change(std::move(next),
+              [&node, left = std::move(left), outcome, answer](const result<access_answer>& done) {
+                if (!done) return answer(response_to(done));
+                change_limits(node, left, outcome, answer);
+              });
+}
+
+// The given limits replace all that the virtual host has. Nothing changes if one of them is invalid.
+void set_limits_parameter(const call& asked, const json::object& wanted, const responder& answer) {
+  if (asked["name"] != "limits")
+    return answer(error_response(400, "the parameter of vhost-limits is called 'limits'"));
+  const auto& vhost = asked["vhost"];
+  const auto before = to_json(asked.access->find_vhost(vhost)->what.limits);
+  std::vector<put_vhost_limit> commands;
+  for (const auto& each : before) {
+    if (!wanted.contains(each.key()))
+      commands.push_back({vhost, std::string{std::string_view{each.key()}}, {}});
+  }
+  auto trial = *asked.access;
+  access_registry::touched unused;
+  for (const auto& each : wanted) {
+    const std::string name{std::string_view{each.key()}};
+    if (!each.value().is_int64())
+      return answer(error_response(400, "the limit '" + name + "' is not a whole number"));
+    commands.push_back({vhost, name, each.value().get_int64()});
+    if (const auto valid = trial.on(commands.back(), unused); !valid) return answer(response_to(valid));
+  }
+  change_limits(asked.node.administration, std::move(commands),
+                before.empty() ? access_answer::created : access_answer::changed, answer);
+}
+
+void set_policy_parameter(const call& asked, const json::object& fields, const responder& answer) {
+  auto checked = policy_of(policy_kind::of_operator, asked["name"], fields);
+  if (checked && if_member(asked.node.cluster) != nullptr) checked = checked_for_cluster(std::move(*checked));
+  if (!checked) return answer(error_response(checked.error()));
+  change(asked, put_policy{policy_kind::of_operator, asked["vhost"], std::move(checked->value)},
+         [answer, warnings = std::move(checked->warnings)](response told) {
+           add_warnings(told, warnings);
+           answer(std::move(told));
+         });
+}
+
 }  // namespace
 
 response list_parameters(const call& asked) {
@@ -61,15 +116,32 @@ response show_parameter(const call& asked) {
   return only_one(chosen(asked), asked["name"]);
 }
 
-response refuse_parameter(const call& asked) {
-  return error_response(
-      400, "component " + asked["component"] +
-               " not found: limits and operator policies have paths of their own, and nothing else here "
-               "takes parameters");
+void set_parameter(const call& asked, const responder& answer) {
+  const auto& component = asked["component"];
+  if (component != limits_component && component != policy_component) {
+    return answer(error_response(
+        400, "component " + component + " not found: only vhost-limits and operator_policy take parameters"));
+  }
+  if (auto refused = refusal_of(who_may::vhost_administrators, asked)) return answer(std::move(*refused));
+  const auto fields = json_body(asked.request);
+  if (!fields) return answer(error_response(fields.error()));
+  const auto* const value = fields->if_contains("value");
+  if (value == nullptr || !value->is_object())
+    return answer(error_response(400, "the field 'value' is missing or is not an object"));
+  if (component == limits_component) return set_limits_parameter(asked, value->get_object(), answer);
+  set_policy_parameter(asked, value->get_object(), answer);
 }
 
 void delete_parameter(const call& asked, const responder& answer) {
-  change(asked, put_parameter{asked["vhost"], asked["component"], asked["name"], std::nullopt}, answer);
+  const auto& component = asked["component"];
+  if (component != limits_component && component != policy_component)
+    return change(asked, put_parameter{asked["vhost"], component, asked["name"], std::nullopt}, answer);
+  if (auto refused = refusal_of(who_may::vhost_administrators, asked)) return answer(std::move(*refused));
+  if (component == policy_component)
+    return change(asked, remove_policy{policy_kind::of_operator, asked["vhost"], asked["name"]}, answer);
+  if (chosen(asked).empty())
+    return answer(error_response(404, "there is no parameter '" + asked["name"] + "'"));
+  set_limits_parameter(asked, {}, answer);
 }
 
 namespace {

@@ -1,5 +1,6 @@
 #include "gateway/http/placement.hpp"
 
+#include "access/directory_admin.hpp"
 #include "gateway/http/groups.hpp"
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/json_body.hpp"
@@ -14,7 +15,9 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 
 namespace posthorn::http {
@@ -35,6 +38,27 @@ std::function<void(responder)> postponed(Handler run, const call& asked) {
       run({node, *kept, values, who, node.administration.access(), later, samples, imports}, answer);
     });
   };
+}
+
+// A node of an older version does not know the data directory's administrator, and answers 401 without doing
+// anything. It is then asked again in the name of a user who is an administrator.
+void pass_call(const call& asked, node_number to, const request& what, std::chrono::milliseconds within,
+               std::function<void(result<response>)> answer) {
+  auto& cluster = *asked.node.cluster;
+  passed_call passed{asked.who->name, what};
+  std::string substitute;
+  if (passed.user == directory_admin_name) {
+    asked.access->users().for_each_user([&](const user& each) {
+      if (each.may_administer() && (substitute.empty() || each.name == "guest")) substitute = each.name;
+    });
+  }
+  if (substitute.empty()) return cluster.pass(to, std::move(passed), within, std::move(answer));
+  cluster.pass(to, std::move(passed), within,
+               [&cluster, to, within, again = passed_call{substitute, what}, later = asked.later,
+                answer = std::move(answer)](result<response> told) {
+                 if (!told || told->status != 401) return answer(std::move(told));
+                 (*later)([&cluster, to, within, again, answer] { cluster.pass(to, again, within, answer); });
+               });
 }
 
 void run_after_survey(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
@@ -109,16 +133,16 @@ void run_at(found_home home, const route& line, const call& asked, const respond
   // The home may itself wait for a third node.
   const auto within =
       line.where == answered::home_or_here ? 2 * cluster_view::list_time : cluster_view::order_time;
-  cluster.pass(*home, {asked.who->name, asked.request}, within,
-               [answer, here = line.where == answered::home_or_here ? postponed(line.run, asked)
-                                                                    : nullptr](result<response> told) {
-                 if (told) return answer(std::move(*told));
-                 if (!here) return answer(error_response(503, told.error().text));
-                 here([answer, why = told.error().text](response own) {
-                   add_warnings(own, {why});
-                   answer(std::move(own));
-                 });
-               });
+  pass_call(asked, *home, asked.request, within,
+            [answer, here = line.where == answered::home_or_here ? postponed(line.run, asked)
+                                                                 : nullptr](result<response> told) {
+              if (told) return answer(std::move(*told));
+              if (!here) return answer(error_response(503, told.error().text));
+              here([answer, why = told.error().text](response own) {
+                add_warnings(own, {why});
+                answer(std::move(own));
+              });
+            });
 }
 
 // One slow sync or an election fails a hand-over. It does no harm to ask twice, so the operator need not.
@@ -253,8 +277,8 @@ void run_on_all(cluster_view& cluster, const route& line, const call& asked, con
                 asked.imports},
                take);
     } else {
-      cluster.pass(part.from.number, {asked.who->name, whole},
-                   whole.is_read() ? cluster_view::list_time : cluster_view::order_time, take);
+      pass_call(asked, part.from.number, whole,
+                whole.is_read() ? cluster_view::list_time : cluster_view::order_time, take);
     }
   }
 }

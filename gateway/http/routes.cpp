@@ -233,7 +233,7 @@ constexpr route table[] = {
   {"GET",    "/api/parameters/{component}",        policymakers_alone,            list_parameters},
   {"GET",    "/api/parameters/{component}/{vhost}", policymakers,        list_parameters},
   {"GET",    "/api/parameters/{component}/{vhost}/{name}", policymakers, show_parameter},
-  {"PUT",    "/api/parameters/{component}/{vhost}/{name}", policymakers, refuse_parameter},
+  {"PUT",    "/api/parameters/{component}/{vhost}/{name}", policymakers, set_parameter},
   {"DELETE", "/api/parameters/{component}/{vhost}/{name}", policymakers, delete_parameter},
   {"GET",    "/api/global-parameters",             policymakers_alone,        list_global_parameters},
   {"GET",    "/api/global-parameters/{name}",      policymakers_alone,        show_global_parameter},

@@ -279,6 +279,13 @@ result<std::unique_ptr<server>> server::listen(asio::io_context& io, std::string
   return std::unique_ptr<server>{new server{std::move(made)}};
 }
 
+std::unique_ptr<server> server::without_port(asio::io_context& io, deferring_handler handle,
+                                             server_limits limits, body_gate gate) {
+  const std::shared_ptr<session_context> shared{
+      new session_context{std::move(handle), std::move(limits), std::move(gate), [](const std::string&) {}}};
+  return std::unique_ptr<server>{new server{std::make_shared<server_state>(io, shared)}};
+}
+
 server::server(std::shared_ptr<server_state> state) : state_{std::move(state)} {}
 
 server::~server() { stop(); }

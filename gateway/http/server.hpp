@@ -66,6 +66,9 @@ public:
                                                 std::uint16_t port, deferring_handler handle,
                                                 server_limits limits = {}, body_gate gate = nullptr,
                                                 refusal_log log = nullptr);
+  // Serves only the clients that are passed to `serve`.
+  static std::unique_ptr<server> without_port(boost::asio::io_context& io, deferring_handler handle,
+                                              server_limits limits, body_gate gate);
   ~server();
   server(const server&) = delete;
   server& operator=(const server&) = delete;

@@ -1,5 +1,6 @@
 // Virtual hosts, as in RabbitMQ. A PUT with the query `if-new`, which is Posthorn's own, is refused when there is one of that
 // name.
+#include "access/directory_admin.hpp"
 #include "gateway/http/figure.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/json_answer.hpp"
@@ -46,6 +47,13 @@ json::object shown(const vhost_entry& entry, const call& asked) {
   add_figures(passed, queue_figure_names, its.passed);
   out["message_stats"] = std::move(passed);
   return out;
+}
+
+// A command line without a user acts as guest where it cannot read the data directory. Its scripts get the same
+// result where it can.
+std::string creator_of_vhost(const call& asked) {
+  const auto guest = asked.who->name == directory_admin_name ? asked.access->users().find("guest") : nullptr;
+  return guest && guest->may_administer() ? guest->name : asked.who->name;
 }
 
 }  // namespace
@@ -120,7 +128,7 @@ void set_vhost(const call& asked, const responder& answer) {
   const bool is_new = asked.access->find_vhost(name) == nullptr;
   asked.node.administration.change(
       std::move(command), [&node = asked.node.administration, name, answer, is_new, tracing,
-                           user = asked.who->name](const result<access_answer>& done) {
+                           user = creator_of_vhost(asked)](const result<access_answer>& done) {
         if (done && tracing) node.trace(name, *tracing);
         if (!done || !is_new) return answer(response_to(done));
         const auto outcome = *done;

@@ -129,8 +129,6 @@ void to_older_grammar(std::vector<std::string>& words) {
     const auto older = words_of(command);
     words.insert(words.erase(words.begin(), words.begin() + 2), older.begin(), older.end());
   }
-  if (words[0] == "memory_breakdown")
-    std::erase_if(words, [](const std::string& word) { return word.starts_with("--node="); });
   if (words[0] == "memory_breakdown" || words[0] == "list") return;
   constexpr word_pair renamed[] = {
       {"--apply-to=", "apply-to="}, {"--ack-mode=", "ackmode="}, {"--username=", "user="}};

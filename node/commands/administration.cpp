@@ -43,6 +43,7 @@ struct access_options {
   bool of_operator = false, has_vhost = false, has_user = false, if_exists = false, if_missing = false;
   bool lists_each = false, is_hashed = false, is_global = false;
   bool is_plan = false;
+  bool has_password = false, is_empty_none = false;
 };
 using options_ptr = std::shared_ptr<access_options>;
 
@@ -133,7 +134,9 @@ json::array tags_of(const command_context& c, const access_options& o) {
 }
 
 exit_code put_user(const command_context& c, const access_options& o, bool is_new) {
-  const auto password = password_of(o);
+  // With an empty password, rabbitmqctl makes a user who can log in only by a certificate.
+  const bool has_none = o.is_empty_none && o.has_password && o.password.empty();
+  const auto password = has_none ? result<std::string>{std::string{}} : password_of(o);
   if (!password) {
     c.err << "posthorn: " << printable(password.error().text) << '\n';
     return exit_code::wrong_usage;
@@ -142,7 +145,7 @@ exit_code put_user(const command_context& c, const access_options& o, bool is_ne
     c.err << "posthorn: warning: the password has a space around it, which is part of it\n";
   }
   json::object body;
-  body[o.is_hashed ? "password_hash" : "password"] = text_of(*password);
+  body[o.is_hashed || has_none ? "password_hash" : "password"] = text_of(*password);
   if (is_new) body["tags"] = tags_of(c, o);
   return order(c, "PUT", "/api/users/" + percent_encoded(o.name) + (is_new ? "?if-new" : "?if-present"), body,
                is_new ? "added user " + o.name + ": give it permissions with `posthorn permissions set`"
@@ -160,6 +163,7 @@ exit_code check_user(const command_context& c, const access_options& o) {
                                                 : password_in_line(std::cin);
   if (!password) return c.fail(password.error());
   auto as_that_user = c.access;
+  as_that_user.data_dir.clear();
   as_that_user.user = o.name;
   as_that_user.password = *password;
   const auto answer = http_get(as_that_user, "/api/whoami");
@@ -172,6 +176,14 @@ exit_code check_user(const command_context& c, const access_options& o) {
   if (!is_right) return c.fail(refused("user " + o.name + " cannot log in with this password"));
   if (!c.is_quiet) c.out << "the password is right\n";
   return exit_code::ok;
+}
+
+void take_new_password(group::command& to) {
+  to.takes("PASSWORD", &access_options::password, "Asked for; or a line on standard input");
+  to.app->get_option("PASSWORD")->each([o = to.options.get()](const std::string&) {
+    o->has_password = true;
+  });
+  to.app->add_flag("--empty-is-none", to.options->is_empty_none)->group("");
 }
 
 void add_users(CLI::App& app, command_context& context) {
@@ -189,15 +201,15 @@ void add_users(CLI::App& app, command_context& context) {
       users.add("add", "Add a user, who may do nothing yet",
                 [](const command_context& c, const access_options& o) { return put_user(c, o, true); });
   added.needs("NAME", &access_options::name, "Of the user");
-  added.takes("PASSWORD", &access_options::password, "Asked for; or a line on standard input");
+  take_new_password(added);
   added.app->add_flag("--pre-hashed-password", added.options->is_hashed,
                       "PASSWORD is a salted SHA-256, in Base64");
   with_tags(added, "--tags", false);
-  users
-      .add("password", "Give a user another password",
-           [](const command_context& c, const access_options& o) { return put_user(c, o, false); })
-      .needs("NAME", &access_options::name, "Of the user")
-      .takes("PASSWORD", &access_options::password, "Asked for; or a line on standard input");
+  auto changed =
+      users.add("password", "Give a user another password",
+                [](const command_context& c, const access_options& o) { return put_user(c, o, false); });
+  changed.needs("NAME", &access_options::name, "Of the user");
+  take_new_password(changed);
   auto tagged = users.add("tags", "Set the tags of a user; without any: none", set_tags);
   tagged.needs("NAME", &access_options::name, "Of the user");
   with_tags(tagged, "TAGS", true);
@@ -517,18 +529,26 @@ exit_code export_definitions(const command_context& c, const access_options& o) 
 }
 
 exit_code read_definitions(const command_context& c, const access_options& o) {
-  return send_definitions(c, o.file, o.has_vhost ? std::optional{o.vhost} : std::nullopt, o.lists_each);
+  if (o.file.empty() && has_somebody_to_ask()) {
+    c.err << "posthorn: FILE is required, or definitions on standard input\n";
+    return exit_code::wrong_usage;
+  }
+  return send_definitions(c, o.file.empty() ? "-" : o.file,
+                          o.has_vhost ? std::optional{o.vhost} : std::nullopt, o.lists_each);
 }
 
 void add_definitions(CLI::App& app, command_context& context) {
   group definitions{app, context, "definitions", "Users, queues, … as a file in RabbitMQ's format"};
-  definitions.add("export", "Write users, virtual hosts, queues, bindings, …", export_definitions)
-      .in_vhost(true)
-      .takes("FILE", &access_options::file, "Without it: standard output");
+  auto exporting =
+      definitions.add("export", "Write users, virtual hosts, queues, bindings, …", export_definitions)
+          .in_vhost(true)
+          .takes("FILE", &access_options::file, "Without it: standard output");
   auto reading =
       definitions.add("import", "Read such a file; what is there and not in it, stays", read_definitions)
           .in_vhost(true)
-          .needs("FILE", &access_options::file, "As RabbitMQ or Posthorn wrote it; -: standard input");
+          .takes("FILE", &access_options::file, "As RabbitMQ or Posthorn wrote it; -: standard input");
+  for (auto* const command : {exporting.app, reading.app})
+    command->add_option("--format")->check(CLI::IsMember({"json"}))->group("");
   reading.app->add_flag("--each", reading.options->lists_each, "List what became of each object");
 }
 

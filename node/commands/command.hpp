@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <ostream>
+#include <string>
 
 namespace CLI {
 class App;
@@ -24,6 +25,7 @@ struct command_context {
   terminal screen;  // that `out` is shown on
   std::function<exit_code()> action;
   std::string* last_failure = nullptr;  // `fail` leaves its sentence there
+  std::string named_node{};             // from -n; empty if the option is absent
 
   // One line to `err`; the exit code that fits the error.
   [[nodiscard]] exit_code fail(const error& failure) const;
@@ -53,6 +55,8 @@ void add_familiar_checks(CLI::App& app, command_context& context);
 void add_familiar_cluster(CLI::App& app, command_context& context);
 void add_familiar_life(CLI::App& app, command_context& context);
 void add_familiar_lists(CLI::App& app, command_context& context);
+void add_familiar_plugins(CLI::App& app, command_context& context);
+void add_familiar_setup(CLI::App& app, command_context& context);
 void add_familiar_orders(CLI::App& app, command_context& context);
 void add_familiar_settings(CLI::App& app, command_context& context);
 void add_import_config(CLI::App& app, command_context& context);

@@ -31,6 +31,7 @@ namespace json = boost::json;
 struct given_words {
   std::string vhost = "/", word, unit = "weeks", size_unit = "gb", formatter;
   unsigned within = 4;
+  bool has_vhost = false, is_across = false;
 };
 
 // One of the node's own checks: 0 when all is well, and why not otherwise.
@@ -40,7 +41,7 @@ exit_code check(const command_context& context, const std::string& path) {
   boost::system::error_code failed;
   const auto body = json::parse(answer->body, failed);
   if (answer->status != 200) {
-    const auto reason = text_at(body, "reason");
+    const auto reason = text_at(body, part(body, "detail").is_string() ? "detail" : "reason");
     return context.fail(refused(reason.empty() ? "status " + std::to_string(answer->status) : reason));
   }
   if (!context.is_quiet) context.out << "ok\n";
@@ -141,8 +142,10 @@ exit_code check_deprecated(const command_context& context, const given_words&) {
 }
 
 exit_code check_leaders(const command_context& context, const given_words& given) {
+  const auto scope =
+      given.has_vhost && !given.is_across ? "vhost/" + percent_encoded(given.vhost) : "all-vhosts";
   return check(context,
-               "quorum-queues-without-elected-leaders/all-vhosts/pattern/" + percent_encoded(given.word));
+               "quorum-queues-without-elected-leaders/" + scope + "/pattern/" + percent_encoded(given.word));
 }
 
 struct familiar_check {
@@ -193,14 +196,17 @@ void add_familiar_checks(CLI::App& app, command_context& context) {
     command->fallthrough();
     command->group("");
     if (each.word != nullptr) command->add_option(each.word, given->word)->required()->option_text(" ");
-    if (each.run == &check_leaders) command->add_flag("--across-all-vhosts", "All are looked at anyway");
+    if (each.run == &check_leaders)
+      command->add_flag("--across-all-vhosts", given->is_across, "The default without --vhost");
     if (each.run == &memory_breakdown) {
       command->add_option("--unit", given->size_unit, "bytes, mb or gb (gb)")
           ->option_text("UNIT")
           ->transform(CLI::IsMember({"bytes", "mb", "megabytes", "gb", "gigabytes"}, CLI::ignore_case));
     }
     if (each.run == &quorum_status || each.run == &check_leaders)
-      command->add_option("--vhost", given->vhost, "The virtual host (/)")->option_text("NAME");
+      command->add_option("--vhost", given->vhost, "The virtual host (/)")
+          ->option_text("NAME")
+          ->each([given](const std::string&) { given->has_vhost = true; });
     if (each.run == &listeners || each.run == &memory_breakdown) {
       command->add_option("--formatter", given->formatter, "json")
           ->option_text("FORMAT")

@@ -65,7 +65,7 @@ exit_code await_members(const command_context& context, const node_words& given)
 }
 
 exit_code await_spare_replica(const command_context& context, const node_words& given) {
-  const auto name = check_asked_node(context, given);
+  const auto name = check_asked_node(context);
   if (!name) return context.fail(name.error());
   const auto is_spare = wait_for_node(given.seconds, [&]() -> result<void> {
     const auto told = http_get_ok(context.access, "/api/health/checks/node-is-quorum-critical");
@@ -153,8 +153,8 @@ exit_code rebalance_any_type(const command_context& context, const node_words& g
 
 // Any member passes these on, so `-n` may name another than the one at --url.
 exit_code change_service(const command_context& context, const node_words& given, bool drains) {
-  auto name = check_asked_node(context, given);
-  if (!name && !given.asked.empty()) name = find_member(context, given.asked);
+  auto name = check_asked_node(context);
+  if (!name && !context.named_node.empty()) name = find_member(context, context.named_node);
   if (!name) return context.fail(name.error());
   const drain_order wanted{.node = *name, .closes_clients = true, .seconds = given.seconds};
   return drains ? drain_a_node(context, wanted) : resume_a_node(context, wanted);
@@ -211,6 +211,8 @@ void add_replica_verbs(CLI::App& app, command_context& context) {
       ->check(CLI::IsMember({"all", "quorum", "classic", "stream", "queues"}))  // rabbitmqadmin says the last
       ->option_text(" ");
   take_patterns(*rebalance, *spread);
+  add_node_verb(app, context, "post_upgrade", "Spread leaders and replicas over the nodes",
+                rebalance_any_type);
 }
 
 }  // namespace
@@ -227,7 +229,8 @@ void add_familiar_cluster(CLI::App& app, command_context& context) {
   await->add_option("COUNT", awaited->count, "At least")->required()->option_text(" ");
   add_node_verb(app, context, "await_online_quorum_plus_one",
                 "Wait until the cluster and every group have a majority without this node",
-                await_spare_replica);
+                await_spare_replica)
+      .first->alias("await_online_synchronized_mirror");
 
   const auto [transfer, lead] = add_node_verb(
       app, context, "transfer_leadership", "Let another node lead a replicated queue", transfer_by_node_name);

@@ -27,7 +27,7 @@ result<void> check_serving(const command_context& context) {
 }
 
 exit_code stop_the_app(const command_context& context, const node_words& given) {
-  const auto name = check_asked_node(context, given);
+  const auto name = check_asked_node(context);
   if (!name) return context.fail(name.error());
   if (const auto taken = order_the_app(context, "stop", given); !taken) return context.fail(taken.error());
   const auto stopped = wait_for_node(given.seconds, [&]() -> result<void> {
@@ -55,7 +55,7 @@ exit_code tell_admission(const command_context& context, const std::string& name
 }
 
 exit_code start_the_app(const command_context& context, const node_words& given) {
-  const auto name = check_asked_node(context, given);
+  const auto name = check_asked_node(context);
   if (!name) return context.fail(name.error());
   const auto taken = order_the_app(context, "start", given);
   if (!taken) return context.fail(taken.error());
@@ -66,7 +66,7 @@ exit_code start_the_app(const command_context& context, const node_words& given)
 }
 
 exit_code empty_the_node(const command_context& context, const node_words& given, const std::string& verb) {
-  const auto name = check_asked_node(context, given);
+  const auto name = check_asked_node(context);
   if (!name) return context.fail(name.error());
   const auto done = order_the_app(context, verb, given);
   if (!done) return context.fail(done.error());
@@ -91,7 +91,7 @@ bool is_fellow_member(const command_context& context, const std::string& own, co
 }
 
 exit_code join_by_node_name(const command_context& context, const node_words& given) {
-  const auto name = check_asked_node(context, given);
+  const auto name = check_asked_node(context);
   if (!name) return context.fail(name.error());
   if (given.is_ram)
     context.err << "posthorn: warning: --ram is ignored: every node keeps what it has on its disk\n";

@@ -3,6 +3,7 @@
 //   posthorn list_queues -p / name messages consumers --formatter json
 #include "node/commands/answer_field.hpp"
 #include "node/commands/command.hpp"
+#include "node/commands/feature_flags.hpp"
 #include "node/commands/list_formats.hpp"
 #include "node/typed_text.hpp"
 
@@ -104,6 +105,7 @@ struct wishes {
   std::string vhost = "/", formatter = "table";
   std::vector<std::string> words;
   bool is_quiet = false, is_silent = false, are_used = false, of_all_vhosts = false, are_offline = false;
+  bool are_online = false, are_local = false;
   bool has_json_in_text = false;  // rabbitmqctl has JSON in a text in JSON
 };
 
@@ -152,12 +154,18 @@ result<json::array> entries_for(const command_context& context, const familiar_l
   }
   auto found = http_get_json(context.access, filled(path, wanted, name, true));
   if (!found) return found.error();
+  if (path == "/api/feature-flags") return familiar_feature_flags();
   json::array out;
   if (found->is_object()) out.push_back(*found);
-  // Every queue is on the node that has just answered, so that none is offline.
-  if (!found->is_array() || wanted.are_offline) return out;
+  if (!found->is_array()) return out;
+  const auto own =
+      wanted.are_local ? http_get_json(context.access, "/api/overview") : result<json::value>{json::value{}};
+  if (!own) return own.error();
   const bool is_cut_here = path == "/api/parameters" && !wanted.of_all_vhosts;
   for (auto& each : found->get_array()) {
+    const bool is_down = text_at(each, "state") == "down";
+    if (wanted.are_online != wanted.are_offline && is_down != wanted.are_offline) continue;
+    if (wanted.are_local && text_at(each, "node") != text_at(*own, "node")) continue;
     if (each.is_object() && (!is_cut_here || text_at(each, "vhost") == wanted.vhost))
       out.push_back(std::move(each));
   }
@@ -217,7 +225,8 @@ void add_familiar_lists(CLI::App& app, command_context& context) {
     command->add_flag("-s,--silent,--no-table-headers", wanted->is_silent, "Nothing but the rows");
     command->add_flag("--all-vhosts", wanted->of_all_vhosts, "In all virtual hosts");
     if (std::string_view{what.name} == "list_queues") {
-      command->add_flag("--online,--local")->group("");
+      command->add_flag("--online", wanted->are_online)->group("");
+      command->add_flag("--local", wanted->are_local)->group("");
       command->add_flag("--offline", wanted->are_offline)->group("");
     }
     command->add_flag("--json-in-text", wanted->has_json_in_text)->group("");

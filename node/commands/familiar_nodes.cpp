@@ -2,8 +2,13 @@
 
 #include "mailbox/readable_text.hpp"
 #include "node/commands/answer_field.hpp"
-#include "node/commands/verb.hpp"
+#include "node/commands/own_node.hpp"
 
+#include <CLI/CLI.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
 #include <thread>
 #include <vector>
 
@@ -19,7 +24,68 @@ bool is_node_on_host(std::string_view name, std::string_view given) {
   return given.starts_with(usual_node_prefix) && behind_at_sign(name) == behind_at_sign(given);
 }
 
+// `mq1` and `mq1.example.org` are the short and the long name of one host.
+bool is_same_host(std::string_view a, std::string_view b) {
+  if (a.size() > b.size()) std::swap(a, b);
+  return a == b || (a.find('.') == std::string_view::npos && b.starts_with(a) && b[a.size()] == '.');
+}
+
+bool has_usual_prefix(std::string_view name) {
+  return name.find('@') == std::string_view::npos || name.starts_with("posthorn@") ||
+         name.starts_with(usual_node_prefix);
+}
+
+bool is_default_node(std::string_view given) {
+  return given.empty() || given == "rabbit" || given == "rabbit@localhost";
+}
+
+// Scripts write `rabbit@$(hostname)` for the only node of their machine, whatever it is called.
+bool is_default_node_of_machine(const command_context& context) {
+  return context.named_node.starts_with(usual_node_prefix) && is_url_of_this_machine(context.access.url) &&
+         is_this_machine(std::string{behind_at_sign(context.named_node)});
+}
+
+// Health checks need no user, and the metrics name the node without one.
+result<std::string> name_of_answering_node(const command_context& context) {
+  const auto app = http_get_json(context.access, "/api/app");
+  if (app) return text_at(*app, "name");
+  if (app.error().code != errc::refused) return app.error();
+  constexpr std::string_view label = "rabbitmq_node=\"";
+  const auto metrics = http_get_ok(context.access, "/metrics");
+  const auto at = metrics ? metrics->find(label) : std::string::npos;
+  if (at == std::string::npos) return app.error();
+  const auto rest = std::string_view{*metrics}.substr(at + label.size());
+  return std::string{rest.substr(0, rest.find('"'))};
+}
+
+result<void> check_name(const command_context& context, const std::string& name, command_reach reach) {
+  const auto& given = context.named_node;
+  if (is_default_node(given) || means_node(name, given)) return {};
+  const auto cluster = http_get_json(context.access, "/api/cluster");
+  const auto members = cluster ? items_at(*cluster, "nodes") : boost::json::array{};
+  const auto found = member_called(members, given);
+  if (!found && has_usual_prefix(name) && is_default_node_of_machine(context)) return {};
+  if (found && reach == command_reach::cluster) {
+    const bool runs = std::any_of(members.begin(), members.end(), [&](const auto& one) {
+      return text_at(one, "name") == *found && part(one, "running") == true;
+    });
+    return runs ? result<void>{} : error{errc::unreachable, "the node " + in_quotes(*found) + " is down"};
+  }
+  if (found && *found == name && has_usual_prefix(name)) return {};
+  return refused("the node at " + context.access.url + " is " + in_quotes(name) + ", and not " +
+                 in_quotes(given) + ": give that node's management port, as in --url http://HOST:15672");
+}
+
 }  // namespace
+
+bool means_node(std::string_view name, std::string_view given) {
+  if (name == given) return true;
+  const auto prefix = given.substr(0, given.find('@'));
+  const bool has_prefix = name.starts_with(std::string{prefix} + '@');
+  if (prefix == given || behind_at_sign(given) == "localhost") return has_prefix;
+  return (has_prefix || (given.starts_with(usual_node_prefix) && has_usual_prefix(name))) &&
+         is_same_host(behind_at_sign(name), behind_at_sign(given));
+}
 
 std::string cluster_address_of(std::string_view node) {
   const std::string host{behind_at_sign(node)};
@@ -44,28 +110,53 @@ result<std::string> member_called(const boost::json::array& nodes, std::string_v
                  ": name one of " + all);
 }
 
-std::pair<CLI::App*, node_words*> add_node_verb(CLI::App& app, command_context& context, const char* name,
-                                                const char* help, node_command run) {
-  const auto [command, given] = add_verb(app, context, name, help, run);
-  command->group("");
-  command->add_option("-n,--node", given->asked, "The node that is meant; --url says where to ask")
-      ->option_text("NAME");
-  command->add_option("-t,--timeout", given->seconds, "How long to wait at most (60)")
-      ->option_text("SECONDS")
-      ->check(CLI::Range(1U, 604800U));
-  return {command, given};
+std::pair<CLI::Option*, CLI::Option*> add_node_options(CLI::App& command, command_context& context) {
+  constexpr unsigned week = 604800;
+  auto* const node =
+      command.add_option("-n,--node", context.named_node, "Refuse if another node would answer")
+          ->option_text("NAME");
+  auto* const timeout =
+      command
+          .add_option_function<unsigned>(
+              "-t,--timeout",
+              [&context](unsigned given) { context.access.timeout = std::chrono::seconds{given}; },
+              "How long to wait at most (60)")
+          ->option_text("SECONDS")
+          ->transform([](const std::string& given) {
+            return given == "infinity" || given == "-1" ? std::to_string(week) : given;
+          })
+          ->check(CLI::Range(1U, week));
+  return {node, timeout};
 }
 
-result<std::string> check_asked_node(const command_context& context, const node_words& given) {
+std::pair<CLI::App*, node_words*> add_node_verb(CLI::App& app, command_context& context, const char* name,
+                                                const char* help, node_command run) {
+  auto* const command = app.add_subcommand(name, help);
+  const auto given = std::make_shared<node_words>();
+  command->fallthrough();
+  command->group("");
+  add_node_options(*command, context);
+  command->callback([&context, given, run] {
+    context.action = [&context, given, run] {
+      if (context.access.timeout) given->seconds = static_cast<unsigned>(context.access.timeout->count());
+      return run(context, *given);
+    };
+  });
+  return {command, given.get()};
+}
+
+result<void> check_named_node(const command_context& context, command_reach reach) {
+  if (is_default_node(context.named_node)) return {};
+  const auto name = name_of_answering_node(context);
+  return name ? check_name(context, *name, reach) : name.error();
+}
+
+result<std::string> check_asked_node(const command_context& context) {
   const auto app = http_get_json(context.access, "/api/app");
   if (!app) return app.error();
   auto name = text_at(*app, "name");
-  const auto& meant = given.asked;
-  if (meant.empty() || meant == name || meant == "rabbit" || meant == "rabbit@localhost" ||
-      is_node_on_host(name, meant))
-    return name;
-  return refused("the node at " + context.access.url + " is " + in_quotes(name) + ", and not " +
-                 in_quotes(meant) + ": give that node's management port, as in --url http://HOST:15672");
+  if (const auto meant = check_name(context, name, command_reach::node); !meant) return meant.error();
+  return name;
 }
 
 result<void> wait_for_node(unsigned seconds, const std::function<result<void>()>& why_not) {

@@ -1,16 +1,22 @@
 // RabbitMQ's tools call a node `rabbit@HOST`. This finds out which node that is here, and gives their commands for clusters
 // the options that all of them have.
 //
-// Threads   any; only `check_asked_node` waits, for the node.
+// Threads   any; the `check_` functions wait for the node.
 #pragma once
 
 #include "node/commands/command.hpp"
 
 #include <boost/json/array.hpp>
 
+#include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
+
+namespace CLI {
+class Option;
+}
 
 namespace posthorn {
 
@@ -21,9 +27,21 @@ namespace posthorn {
 // its address.
 [[nodiscard]] result<std::string> member_called(const boost::json::array& nodes, std::string_view given);
 
+// Returns true if `-n given` means the node that has this name.
+[[nodiscard]] bool means_node(std::string_view name, std::string_view given);
+
+// A command is about the node that answers it, or has the same effect on every member of a cluster.
+enum class command_reach : std::uint8_t { node, cluster };
+
+// Refuses if `-n` names another node than the one that would answer. For a command that reaches the whole
+// cluster, it may also name any member that runs.
+[[nodiscard]] result<void> check_named_node(const command_context& context, command_reach reach);
+
+// Adds `-n` and `--timeout`, which fill the context. Returns the two options.
+std::pair<CLI::Option*, CLI::Option*> add_node_options(CLI::App& command, command_context& context);
+
 // The arguments of these commands.
 struct node_words {
-  std::string asked;  // the node of -n; empty: the one at --url
   unsigned seconds = 60;
   std::string node, queue, vhost = "/", choice;
   std::string vhost_pattern = ".*", queue_pattern = ".*";
@@ -38,7 +56,7 @@ std::pair<CLI::App*, node_words*> add_node_verb(CLI::App& app, command_context& 
                                                 const char* help, node_command run);
 
 // Gives the name of the node at --url, and refuses if `-n` means another: a reset must not hit the wrong one.
-[[nodiscard]] result<std::string> check_asked_node(const command_context& context, const node_words& given);
+[[nodiscard]] result<std::string> check_asked_node(const command_context& context);
 
 // Asks again and again until `why_not` has no objection. The error is the last one, when the time is over.
 [[nodiscard]] result<void> wait_for_node(unsigned seconds, const std::function<result<void>()>& why_not);

@@ -42,9 +42,11 @@ exit_code show_limits(const command_context& context, const std::string& path) {
   return exit_code::ok;
 }
 
-// Those of `wanted` apply from now on, and no others.
-exit_code replace_limits(const command_context& context, const std::string& path,
-                         const json::object& wanted) {
+// As in RabbitMQ, new limits replace all of a virtual host, and are added to those of a user.
+enum class other_limits : bool { removed, kept };
+
+exit_code replace_limits(const command_context& context, const std::string& path, const json::object& wanted,
+                         other_limits others = other_limits::removed) {
   const auto before = limits_at(context, path);
   if (!before) return context.fail(before.error());
   for (const auto& [name, value] : wanted) {
@@ -54,7 +56,7 @@ exit_code replace_limits(const command_context& context, const std::string& path
     if (!done) return context.fail(done.error());
   }
   for (const auto& [name, value] : *before) {
-    if (wanted.contains(name)) continue;
+    if (others == other_limits::kept || wanted.contains(name)) continue;
     const auto done = http_order_ok(context.access, {"DELETE", path + '/' + percent_encoded(name), {}, {}});
     if (!done) return context.fail(done.error());
   }
@@ -62,10 +64,11 @@ exit_code replace_limits(const command_context& context, const std::string& path
   return exit_code::ok;
 }
 
-exit_code set_limits(const command_context& context, const std::string& path, const std::string& text) {
+exit_code set_limits(const command_context& context, const std::string& path, const std::string& text,
+                     other_limits others) {
   boost::system::error_code failed;
   const auto wanted = json::parse(text, failed);
-  if (!failed && wanted.is_object()) return replace_limits(context, path, wanted.get_object());
+  if (!failed && wanted.is_object()) return replace_limits(context, path, wanted.get_object(), others);
   context.err << "posthorn: limits are a JSON object, as '{\"max-connections\": 100}'\n";
   return exit_code::wrong_usage;
 }
@@ -118,16 +121,18 @@ struct familiar_setting {
   exit_code (*run)(const command_context&, const setting_words&);
   const char* third = nullptr;
 };
-constexpr std::array<familiar_setting, 12> settings = {
+constexpr std::array<familiar_setting, 12> setting_commands = {
     {{"set_vhost_limits", "JSON", nullptr,
-      [](const command_context& c, const setting_words& g) { return set_limits(c, of_vhost(g), g.first); }},
+      [](const command_context& c, const setting_words& g) {
+        return set_limits(c, of_vhost(g), g.first, other_limits::removed);
+      }},
      {"clear_vhost_limits", nullptr, nullptr,
       [](const command_context& c, const setting_words& g) { return replace_limits(c, of_vhost(g), {}); }},
      {"list_vhost_limits", nullptr, nullptr,
       [](const command_context& c, const setting_words& g) { return show_limits(c, of_vhost(g)); }},
      {"set_user_limits", "USER", "JSON",
       [](const command_context& c, const setting_words& g) {
-        return set_limits(c, of_user(g.first), g.second);
+        return set_limits(c, of_user(g.first), g.second, other_limits::kept);
       }},
      {"clear_user_limits", "USER", "LIMIT", clear_user_limits},
      {"list_user_limits", nullptr, nullptr,
@@ -153,7 +158,7 @@ constexpr std::array<familiar_setting, 12> settings = {
 }  // namespace
 
 void add_familiar_settings(CLI::App& app, command_context& context) {
-  for (const auto& each : settings) {
+  for (const auto& each : setting_commands) {
     const auto given = std::make_shared<setting_words>();
     auto* const command = app.add_subcommand(each.name, "As rabbitmqctl does");
     command->fallthrough();
@@ -166,6 +171,8 @@ void add_familiar_settings(CLI::App& app, command_context& context) {
       command->add_option("--vhost", given->vhost, "The virtual host (/)")->option_text("NAME");
     if (std::string_view{each.name} == "list_user_limits")
       command->add_option("--user", given->user, "Whose")->required()->option_text("NAME");
+    if (std::string_view{each.name}.starts_with("list_"))  // They print JSON in any case.
+      command->add_option("--formatter")->check(CLI::IsMember({"json"}))->group("");
     command->callback([&context, run = each.run, given] {
       context.action = [&context, run, given] { return run(context, *given); };
     });

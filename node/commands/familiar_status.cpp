@@ -1,6 +1,8 @@
 #include "node/commands/familiar_status.hpp"
 
 #include "node/commands/answer_field.hpp"
+#include "node/commands/familiar_report.hpp"
+#include "node/commands/feature_flags.hpp"
 
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
@@ -85,10 +87,10 @@ json::array listeners_on(const json::value& overview, const std::string& node) {
 json::object cluster_status_of(const json::value& overview, const json::array& nodes) {
   json::object out;
   out["cluster_name"] = part(overview, "cluster_name");
-  for (const char* key : {"cluster_tags", "disk_nodes", "running_nodes", "alarms", "feature_flags"})
-    out[key].emplace_array();
+  for (const char* key : {"cluster_tags", "disk_nodes", "running_nodes", "alarms"}) out[key].emplace_array();
   for (const char* key : {"partitions", "listeners", "cpu_cores", "maintenance_status", "versions"})
     out[key].emplace_object();
+  out["feature_flags"] = familiar_feature_flags();
   for (const auto& node : nodes) {
     const auto name = text_at(node, "name");
     out["disk_nodes"].get_array().push_back(part(node, "name"));
@@ -116,6 +118,10 @@ result<json::value> the_node(const command_context& context) {
   return http_get_json(context.access, "/api/nodes/" + percent_encoded(text_at(*overview, "node")));
 }
 
+std::string heading_of(const std::string& what, const command_context& context, const json::value& overview) {
+  return context.is_quiet ? "" : what + " of node " + printable(text_at(overview, "node")) + " ...\n";
+}
+
 }  // namespace
 
 json::array familiar_listeners(const json::value& overview) {
@@ -131,13 +137,16 @@ result<json::value> familiar_memory(const command_context& context) {
   return part(*answer, "memory");
 }
 
-exit_code print_familiar_status(const command_context& context, bool is_of_cluster) {
+exit_code print_familiar_status(const command_context& context, bool is_of_cluster,
+                                const std::optional<std::string>& text_unit) {
   const auto overview = http_get_json(context.access, "/api/overview");
   if (!overview) return context.fail(overview.error());
   if (is_of_cluster) {
     const auto nodes = http_get_list(context.access, "/api/nodes");
     if (!nodes) return context.fail(nodes.error());
-    context.out << json::serialize(cluster_status_of(*overview, *nodes)) << '\n';
+    const json::value all = cluster_status_of(*overview, *nodes);
+    context.out << (text_unit ? heading_of("Cluster status", context, *overview) + cluster_report(all)
+                              : json::serialize(all) + '\n');
     return exit_code::ok;
   }
   const auto node = the_node(context);
@@ -146,7 +155,10 @@ exit_code print_familiar_status(const command_context& context, bool is_of_clust
   if (!memory) return context.fail(memory.error());
   const auto vhosts = http_get_list(context.access, "/api/vhosts?columns=name");
   if (!vhosts) return context.fail(vhosts.error());
-  context.out << json::serialize(status_of(*overview, *node, *memory, vhosts->size())) << '\n';
+  const json::value all = status_of(*overview, *node, *memory, vhosts->size());
+  context.out << (text_unit ? heading_of("Status", context, *overview) +
+                                  node_report(all, text_at(*overview, "node"), *text_unit)
+                            : json::serialize(all) + '\n');
   return exit_code::ok;
 }
 

@@ -1,4 +1,4 @@
-// The state of a node as rabbitmqctl has it in JSON, made of what the management API says.
+// The state of a node as rabbitmqctl has it, made of what the management API says.
 //
 // Threads   the calling one, which waits for the node's answers.
 #pragma once
@@ -9,6 +9,9 @@
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
 
+#include <optional>
+#include <string>
+
 namespace posthorn {
 
 // Takes the listeners out of the answer to /api/overview: node, port, protocol, interface, purpose.
@@ -17,7 +20,8 @@ namespace posthorn {
 // Asks the node what its memory is used for, in bytes.
 [[nodiscard]] result<boost::json::value> familiar_memory(const command_context& context);
 
-// `status --formatter json`, or `cluster_status --formatter json`.
-exit_code print_familiar_status(const command_context& context, bool is_of_cluster);
+// Prints rabbitmqctl's `status` or `cluster_status`: as text with sizes in `text_unit`, or as JSON without one.
+exit_code print_familiar_status(const command_context& context, bool is_of_cluster,
+                                const std::optional<std::string>& text_unit = std::nullopt);
 
 }  // namespace posthorn

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <initializer_list>
 #include <iterator>
 #include <string_view>
 #include <utility>
@@ -43,6 +44,7 @@ constexpr auto translations =
                                 {"import_definitions", "definitions import"},
                                 {"cluster_status", "status --of-cluster"},
                                 {"authenticate_user", "users check"},
+                                {"check_if_node_is_mirror_sync_critical", "check_if_node_is_quorum_critical"},
                                 {"set_vhost_limits", "set_vhost_limits"},
                                 {"clear_vhost_limits", "clear_vhost_limits"},
                                 {"list_vhost_limits", "list_vhost_limits"},
@@ -54,6 +56,8 @@ constexpr auto translations =
                                 {"quorum_status", "quorum_status"},
                                 {"ping", "health"},
                                 {"check_running", "health"},
+                                {"is_running", "health"},
+                                {"node_health_check", "health"},
                                 {"check_virtual_hosts", "health"},
                                 {"check_port_connectivity", "health"},
                                 {"check_if_metadata_store_initialized", "health"},
@@ -75,6 +79,8 @@ constexpr auto by_their_names =
     std::to_array<translation>({{"add_vhost", "vhosts add --if-missing"},
                                 {"delete_user", "users delete --if-exists"},
                                 {"clear_permissions", "permissions clear --if-exists"},
+                                {"add_user", "users add --empty-is-none"},
+                                {"change_password", "users password --empty-is-none"},
                                 {"alarms", "alarms list"},
                                 {"version", "familiar_version"},
                                 {"server_version", "familiar_server_version"},
@@ -86,6 +92,7 @@ constexpr auto by_their_names =
 constexpr std::string_view no_stream_protocol =
     "streams are read and written over AMQP: list_connections, list_consumers";
 constexpr std::string_view no_plugins = "there are no plugins: a version has all that it can do";
+constexpr std::string_view built_in = "there are no plugins: `posthorn plugins list` shows what is built in";
 constexpr auto advices = std::to_array<translation>(
     {{"stop", "a node is stopped with its program: systemctl stop posthorn; stop_app leaves the program"},
      {"shutdown", "a node is stopped with its program: systemctl stop posthorn; stop_app leaves the program"},
@@ -99,12 +106,12 @@ constexpr auto advices = std::to_array<translation>(
      {"list_stream_connections", no_stream_protocol},
      {"list_stream_consumers", no_stream_protocol},
      {"list_stream_publishers", no_stream_protocol},
-     {"enable", no_plugins},
-     {"disable", no_plugins},
-     {"is_enabled", no_plugins},
+     {"enable", built_in},
+     {"disable", built_in},
+     {"is_enabled", built_in},
      {"shovels", no_plugins},
      {"federation", no_plugins},
-     {"feature_flags", no_plugins},
+     {"feature_flags", "list_feature_flags shows them; all are enabled"},
      {"log_tail", "the log goes to standard error: journalctl -u posthorn -n 50"},
      {"log_tail_stream", "the log goes to standard error: journalctl -u posthorn -f"},
      {"consume_event_stream", "bind a queue to the exchange amq.rabbitmq.event, and consume from it"},
@@ -116,19 +123,38 @@ constexpr auto advices = std::to_array<translation>(
      {"stream_status", "posthorn list queues --streams shows offsets, segments and lag"},
      {"peek", "posthorn messages list QUEUE shows messages, and takes none"},
      {"set_qos", "each consumer sets its own prefetch, with basic.qos"},
-     {"eval", "there is no Erlang here"},
-     {"enable_feature_flag", "there are no feature flags here: a version has all that it can do"}});
+     {"eval", "there is no Erlang here"}});
 
 // These read themselves which node is meant, and how long they may wait: familiar_nodes.hpp.
-constexpr auto node_verbs = std::to_array<std::string_view>(
-    {"stop_app", "start_app", "reset", "force_reset", "join_cluster", "forget_cluster_node",
-     "await_online_nodes", "await_online_quorum_plus_one", "transfer_leadership", "grow", "shrink",
-     "add_member", "delete_member", "add_replica", "delete_replica", "rebalance", "drain", "revive"});
+constexpr auto node_verbs = std::to_array<std::string_view>({"stop_app",
+                                                             "start_app",
+                                                             "reset",
+                                                             "force_reset",
+                                                             "join_cluster",
+                                                             "forget_cluster_node",
+                                                             "await_online_nodes",
+                                                             "await_online_quorum_plus_one",
+                                                             "transfer_leadership",
+                                                             "grow",
+                                                             "shrink",
+                                                             "add_member",
+                                                             "delete_member",
+                                                             "add_replica",
+                                                             "delete_replica",
+                                                             "rebalance",
+                                                             "drain",
+                                                             "revive",
+                                                             "post_upgrade",
+                                                             "await_online_synchronized_mirror",
+                                                             "wait"});
 
-// Global options with a value, which may stand before the command.
-constexpr std::array<std::string_view, 12> with_value = {
-    "--url", "--user", "--password", "--password-file", "--ca",           "--key", "--certificate",
-    "-n",    "--node", "-t",         "--timeout",       "--erlang-cookie"};
+// These options have a value, and may stand before the command.
+constexpr auto with_value = std::to_array<std::string_view>(
+    {"--url", "--user", "--password", "--password-file", "--ca", "--key", "--certificate", "--data-dir", "-n",
+     "--node", "-t", "--timeout", "--erlang-cookie", "-p", "--vhost", "--formatter"});
+
+// No argument of a process can contain this byte.
+constexpr char literal_mark = '\0';
 
 template <class All>
 bool has(const All& all, std::string_view word) {
@@ -165,26 +191,68 @@ bool translate(std::vector<std::string>& arguments, std::size_t at, const All& a
   return true;
 }
 
-// Options that mean nothing here are left out. For most commands, these include which node is asked, and how long at most.
+// Appends an option with its value, and moves `at` to the last word that it took.
+void take_option(std::vector<std::string>& from, std::size_t& at, std::vector<std::string>& to) {
+  const bool has_value = has(with_value, from[at]) && at + 1 < from.size();
+  to.push_back(std::move(from[at]));
+  if (has_value) to.push_back(std::move(from[++at]));
+}
+
+// RabbitMQ's tools take every option anywhere. Here, -n and --timeout move to the front, and the command's own
+// options that stand before it move to the end. Options of Erlang's distribution have nothing to change.
 std::vector<std::string> own_options(std::vector<std::string> given, bool is_list = false) {
-  constexpr std::array<std::string_view, 4> of_node_verbs = {"-n", "--node", "-t", "--timeout"};
   const auto at = command_in(given);
   const bool is_node_verb = at != given.size() && has(node_verbs, given[at]);
-  std::vector<std::string> out;
+  std::vector<std::string> front, middle, back, unused;
   for (std::size_t i = 0; i < given.size(); ++i) {
-    const auto name = std::string_view{given[i]}.substr(0, given[i].find('='));
-    if (name == "-l" || name == "--longnames" || name == "--skip-if-unchanged") continue;
-    if (!is_list && (name == "-s" || name == "--silent")) given[i] = "--quiet";
-    if (name == "--erlang-cookie" || (!is_node_verb && has(of_node_verbs, name))) {
-      if (name.size() == given[i].size()) ++i;
-      continue;
+    const auto name = given[i].substr(0, given[i].find('='));
+    const auto is = [&name](std::initializer_list<std::string_view> names) { return has(names, name); };
+    if (!is_list && is({"-s", "--silent"})) given[i] = "--quiet";
+    if (!is_list && name == "-p") given[i].replace(0, 2, "--vhost");
+    if (is({"-l", "--longnames", "--skip-if-unchanged", "--erlang-cookie"})) {
+      take_option(given, i, unused);
+    } else if (!is_node_verb && is({"-n", "--node", "-t", "--timeout"})) {
+      take_option(given, i, front);
+    } else if (i < at && is({"-p", "--vhost", "--formatter", "--no-table-headers"})) {
+      take_option(given, i, back);
+    } else {
+      take_option(given, i, middle);
     }
-    out.push_back(given[i] == "-p" && !is_list ? "--vhost" : std::move(given[i]));
   }
-  return out;
+  front.insert(front.end(), middle.begin(), middle.end());
+  front.insert(front.end(), back.begin(), back.end());
+  return front;
+}
+
+// The first argument of this command becomes the value of --user, so no option may stand between the two.
+void put_user_behind_command(std::vector<std::string>& arguments, std::size_t at) {
+  const auto command = arguments.begin() + static_cast<std::ptrdiff_t>(at);
+  const auto user = command + 1 + static_cast<std::ptrdiff_t>(command_in({command + 1, arguments.end()}));
+  if (user != arguments.end()) std::rotate(command + 1, user, user + 1);
 }
 
 }  // namespace
+
+std::vector<std::string> with_literals_marked(std::vector<std::string> arguments) {
+  bool is_literal = false;
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    auto& word = arguments[i];
+    if (is_literal) {
+      if (word.size() > 1 && word.starts_with('-')) word.insert(word.begin(), literal_mark);
+    } else if (word == "--") {
+      word = end_of_options;
+      is_literal = true;
+    } else if (has(with_value, word)) {
+      ++i;
+    }
+  }
+  return arguments;
+}
+
+std::string without_literal_marks(std::string text) {
+  std::erase(text, literal_mark);
+  return text;
+}
 
 std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
   const auto at = command_in(arguments);
@@ -202,6 +270,7 @@ std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
     arguments[at] = "list_overview";
     return arguments;
   }
+  if (arguments[at] == "close_all_user_connections") put_user_behind_command(arguments, at);
   if (translate(arguments, at, translations)) return own_options(std::move(arguments));
   if (const bool is_list = arguments[at].starts_with("list_"); is_list || has(node_verbs, arguments[at])) {
     // Its options may stand before it.
@@ -212,13 +281,22 @@ std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
   if (arguments[at] == "list" && at + 1 < arguments.size() && lists_otherwise(arguments, at + 1)) {
     arguments[at] += '_' + arguments[at + 1];
     arguments.erase(arguments.begin() + static_cast<std::ptrdiff_t>(at) + 1);
-    return arguments;
+    return in_own_words(std::move(arguments));
   }
-  return arguments;
+  const bool is_familiar = arguments[at].find('_') != std::string::npos;
+  return is_familiar ? own_options(std::move(arguments)) : arguments;
 }
 
 std::vector<std::string> arguments_of(std::string_view program, std::vector<std::string> arguments) {
-  if (program == "rabbitmqadmin") return arguments_of_admin(arguments);
+  if (program == "rabbitmqadmin") {
+    std::erase(arguments, end_of_options);
+    return arguments_of_admin(arguments);
+  }
+  if (program == "rabbitmq-plugins") {
+    const auto verb = command_in(arguments);
+    if (verb == arguments.size() || (arguments[verb] != "version" && arguments[verb] != "help"))
+      arguments.emplace(arguments.begin() + static_cast<std::ptrdiff_t>(verb), "plugins");
+  }
   const auto at = command_in(arguments);
   if (!program.starts_with("rabbitmq") || at == arguments.size()) return arguments;
   const bool is_list = arguments[at].starts_with("list_");
@@ -251,6 +329,8 @@ int exit_code_of(std::string_view program, const std::vector<std::string>& argum
                             {"clear_", "", not_so},
                             {"check_", "", not_so},
                             {"ping", "", not_so},
+                            {"is_", "", not_so},
+                            {"wait", "", not_so},
                             {"quorum_status", "", not_so},
                             {"", "the node is stopped", wrong_usage},
                             {"", "give stop_app first", wrong_usage},

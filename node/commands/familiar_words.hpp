@@ -10,6 +10,12 @@
 
 namespace posthorn {
 
+// Nothing after `--` is an option. This replaces `--` with the flag `end_of_options`, which does nothing, and
+// marks later words that begin with a dash, so that no later step takes them for options.
+inline constexpr std::string_view end_of_options = "--end-of-options";
+[[nodiscard]] std::vector<std::string> with_literals_marked(std::vector<std::string> arguments);
+[[nodiscard]] std::string without_literal_marks(std::string text);
+
 // `posthorn set_permissions -p / anna ".*" ".*" ".*"` becomes `posthorn permissions set --vhost / anna ".*" ".*" ".*"`. What is none of
 // RabbitMQ's words stays as it is.
 [[nodiscard]] std::vector<std::string> in_own_words(std::vector<std::string> arguments);

@@ -1,17 +1,21 @@
 // posthorn health: whether a node serves clients, for containers and scripts that have no user.
 #include "node/commands/command.hpp"
+#include "node/commands/familiar_nodes.hpp"
 #include "node/commands/terminal.hpp"
 
 #include <CLI/CLI.hpp>
 
 #include <chrono>
 #include <memory>
+#include <sstream>
+#include <string>
 #include <thread>
 
 namespace posthorn {
 namespace {
 
 exit_code health(const command_context& context, std::chrono::seconds wait_max) {
+  if (context.access.timeout && wait_max.count() > 0) wait_max = *context.access.timeout;
   const auto end = std::chrono::steady_clock::now() + wait_max;
   auto answer = http_get(context.access, "/healthz");
   while ((!answer || answer->status != 200) && std::chrono::steady_clock::now() < end) {
@@ -20,10 +24,12 @@ exit_code health(const command_context& context, std::chrono::seconds wait_max) 
   }
   if (!answer) return context.fail(answer.error());
   const bool is_healthy = answer->status == 200;
+  // A node that starts cannot tell its name yet, so -n is checked after the wait.
+  if (const auto meant = is_healthy ? check_named_node(context, command_reach::node) : result<void>{}; !meant)
+    return context.fail(meant.error());
   if (is_healthy && wait_max.count() > 0 && context.is_quiet) return exit_code::ok;
-  auto text = answer->body;
-  while (text.ends_with('\n')) text.pop_back();
-  context.out << printable(text) << '\n';
+  std::istringstream lines{answer->body};
+  for (std::string line; std::getline(lines, line);) context.out << printable(line) << '\n';
   return is_healthy ? exit_code::ok : exit_code::check_failed;
 }
 

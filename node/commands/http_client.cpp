@@ -1,7 +1,11 @@
 #include "node/commands/http_client.hpp"
 
 #include "gateway/http/authorization.hpp"
+#include "node/admin_token.hpp"
+#include "node/commands/answer_field.hpp"
+#include "node/commands/own_node.hpp"
 
+#include <unistd.h>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
@@ -20,7 +24,9 @@
 #include <boost/json/value.hpp>
 
 #include <algorithm>
+#include <charconv>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <sstream>
@@ -97,8 +103,9 @@ struct exchange {
     is_tls = url.is_tls;
     std::ostringstream text;
     text << question.base() << question.body();
-    sent = std::move(text).str();
+    sent += std::move(text).str();
     parser.eager(true);
+    if (stream->next_layer().is_open()) return send(0);
     resolver.async_resolve(
         url.host, url.port, [this](beast::error_code e, const tcp::resolver::results_type& found) {
           if (e) return finish(e);
@@ -220,12 +227,34 @@ error tls_error(const node_access& access, exchange& talk, const target_url& url
                  ')');
 }
 
+// Returns false if the request has to go to the URL. The token is sent only on the node's own Unix socket. It is
+// read for each request, because some commands restart the node.
+bool connect_as_directory_admin(exchange& talk, const node_access& access) {
+  const auto token = access.data_dir.empty() ? std::nullopt : read_admin_token(access.data_dir);
+  if (!token || (!access.follows_data_dir && !is_url_of(*token, access.url))) return false;
+  const auto descriptor = connect_to_admin_socket(*token);
+  if (!descriptor) return false;
+  boost::system::error_code failed;
+  talk.stream.emplace(talk.io, talk.tls).next_layer().assign(tcp::v4(), *descriptor, failed);
+  if (failed) {
+    ::close(*descriptor);
+    return false;
+  }
+  talk.sent = token->secret;
+  return true;
+}
+
 result<http_answer> talk_to(const node_access& access, beast::http::verb method, std::string_view path,
                             std::chrono::milliseconds timeout, const http_order* order = nullptr) {
-  const auto url = parse_url(access.url);
+  auto url = parse_url(access.url);
   if (!url) return url.error();
+  if (access.timeout) timeout = *access.timeout;
   exchange talk;
-  if (url->is_tls) {
+  const bool is_admin = connect_as_directory_admin(talk, access);
+  if (is_admin) {
+    url->is_tls = false;
+    url->prefix.clear();
+  } else if (url->is_tls) {
     if (const auto ready = prepare_tls(talk, access, *url); !ready) return ready.error();
   } else {
     talk.stream.emplace(talk.io, talk.tls);
@@ -241,8 +270,9 @@ result<http_answer> talk_to(const node_access& access, beast::http::verb method,
   }
   talk.question.set(beast::http::field::host, url->host);
   talk.question.set(beast::http::field::user_agent, "posthorn");
-  talk.question.set(beast::http::field::authorization,
-                    http::basic_authorization({access.user, access.password}));
+  if (!is_admin)
+    talk.question.set(beast::http::field::authorization,
+                      http::basic_authorization({access.user, access.password}));
   talk.question.keep_alive(false);
   if (order == nullptr && method == beast::http::verb::post) talk.question.content_length(0);
   talk.parser.body_limit(std::uint64_t{256} << 20U);
@@ -282,9 +312,12 @@ error refusal_of(const node_access& access, const http_answer& answer) {
   if (!failure && body.is_object() && body.as_object().contains("reason") && body.at("reason").is_string()) {
     reason = body.at("reason").as_string().c_str();
   }
+  // The reason of a 404 is RabbitMQ's "Not Found", and this field says what is missing.
+  if (auto detail = text_at(body, "detail"); !detail.empty()) reason = std::move(detail);
   if (answer.status == 401) {
     return refused("the node at " + access.url + " does not let the user " + access.user + " in: " + reason +
-                   ". Give --user and --password, or ask from the node's own machine");
+                   ". Give --user and --password, or ask from the node's own machine, as a user who can read "
+                   "its data directory");
   }
   return refused("the node at " + access.url + " answered: " + reason);
 }
@@ -294,6 +327,19 @@ error no_posthorn(const node_access& access) {
 }
 
 }  // namespace
+
+bool is_url_of(const admin_token& token, std::string_view url) {
+  const auto target = parse_url(url);
+  if (!target) return false;
+  std::uint16_t port = 0;
+  std::from_chars(target->port.data(), target->port.data() + target->port.size(), port);
+  return is_listener_of(token, target->host, port);
+}
+
+bool is_url_of_this_machine(std::string_view url) {
+  const auto target = parse_url(url);
+  return target && is_this_machine(target->host);
+}
 
 result<http_answer> http_get(const node_access& access, std::string_view path,
                              std::chrono::milliseconds timeout) {

@@ -10,10 +10,13 @@
 #include <boost/json/value.hpp>
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <string_view>
 
 namespace posthorn {
+
+struct admin_token;
 
 struct node_access {
   std::string url = "http://127.0.0.1:15672";
@@ -23,7 +26,16 @@ struct node_access {
   std::string ca{};           // who vouches for the node; empty: whom the system trusts
   std::string certificate{};  // shown to the node, with its key
   std::string key{};
+  // If this directory's node listens at `url`, requests go to its admin socket instead, without a user.
+  std::string data_dir{};
+  bool follows_data_dir = false;  // the directory's node is meant, whatever `url` says
+  // From --timeout. It replaces the timeout of each request.
+  std::optional<std::chrono::seconds> timeout{};
 };
+
+// Returns true if the URL leads to the node that wrote the token.
+[[nodiscard]] bool is_url_of(const admin_token& token, std::string_view url);
+[[nodiscard]] bool is_url_of_this_machine(std::string_view url);
 
 struct http_answer {
   unsigned status = 0;
