@@ -23,7 +23,7 @@ import harness  # noqa: E402
 import pairs  # noqa: E402
 import trios  # noqa: E402
 
-TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "live", "following", "closes", "lingering_close",
+TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "http_limits", "live", "following", "closes", "lingering_close",
           "repair", "exchange_types", "behaviours_declaration",
           "behaviours_publishing", "behaviours_consuming", "behaviours_expiry_and_limits", "behaviours_lifecycle", "access",
           "policies", "problems", "quotas", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
