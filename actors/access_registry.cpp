@@ -248,6 +248,17 @@ void access_port::publish(access_registry_ptr next) noexcept {
   const auto version = next->version();
   snapshot_.store(std::move(next), std::memory_order_release);
   version_.store(version, std::memory_order_release);
+  const std::lock_guard guard{listeners_mutex_};
+  for (const auto& [owner, listener] : listeners_) listener();
+}
+
+void access_port::listen(const void* owner, std::function<void()> listener) {
+  const std::lock_guard guard{listeners_mutex_};
+  if (listener) {
+    listeners_[owner] = std::move(listener);
+  } else {
+    listeners_.erase(owner);
+  }
 }
 
 child_definition access_child(node_context& node) {

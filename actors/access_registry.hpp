@@ -20,7 +20,9 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <variant>
@@ -86,6 +88,9 @@ public:
   // The snapshot's version, which is cheaper to read.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_.load(std::memory_order_acquire); }
   void publish(access_registry_ptr next) noexcept;
+  // `listener` is called in the actor after each new snapshot, and must not block. Null removes the listener of `owner`, which
+  // is not called any more when this returns.
+  void listen(const void* owner, std::function<void()> listener);
   [[nodiscard]] access_logic& logic() noexcept { return *state; }
 
   inbox<access_message> in;
@@ -96,6 +101,8 @@ public:
 private:
   std::atomic<access_registry_ptr> snapshot_;
   std::atomic<std::uint64_t> version_;
+  std::mutex listeners_mutex_;
+  std::map<const void*, std::function<void()>> listeners_;
 };
 
 [[nodiscard]] child_definition access_child(node_context& node);

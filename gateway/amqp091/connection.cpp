@@ -15,6 +15,8 @@ namespace {
 
 // The memory for so many messages of the actor is kept between two bursts.
 constexpr std::size_t inbox_capacity_max = 64;
+// Input that waits for the check of a password is kept, so a client without a login is read in small pieces.
+constexpr std::size_t read_size_before_login = 8192;
 constexpr auto closing_timeout = std::chrono::seconds{5};
 // How long a failed login without `authentication_failure_close` keeps its socket [amqp 69].
 constexpr auto failed_login_delay = std::chrono::seconds{3};
@@ -108,6 +110,10 @@ void connection::alarm(const std::string& reason) {
   caf::anon_send(self_, alarm_changed{!reason.empty(), reason});
 }
 
+void connection::follow_permissions() {
+  if (auto* open = in<session>()) guarded([open] { open->follow_permissions(); });
+}
+
 void connection::evict(const broker::eviction& who) {
   const auto* open = in<session>();
   if (open != nullptr && open->is_evicted_by(who)) caf::anon_send(self_, close_connection{who.reason});
@@ -166,6 +172,7 @@ void connection::change_phase() {
 
 void connection::enter_session(admission who) {
   heartbeat_ = who.terms.heartbeat;
+  is_admitted_ = true;
   // The handshake has counted the connection, and only a complete session takes that back.
   const std::string vhost{who.vhost->name()}, user{who.terms.user};
   try {
@@ -247,7 +254,8 @@ void connection::end_broken(io_worker& worker) {
 bool connection::may_read() noexcept {
   if (is_gone() || stalled_ || yielded_ || socket_.is_congested()) return false;
   const auto* open = in<session>();
-  return open == nullptr || open->may_read();
+  // A client without a login cannot make replies pile up by not reading them.
+  return open != nullptr ? open->may_read() : is_admitted_ || !socket_.is_writing();
 }
 
 void connection::arm_read() {
@@ -264,8 +272,8 @@ void connection::on_readable(const boost::system::error_code& failed) {
   // While much is on its way to the queues, each publisher takes a little at a time, so that everybody else's turn comes soon.
   const auto& publishes = server_.node.context().publishes;
   const bool a_little = !socket_.has_input() && publishes.used() > publishes.max() / 4;
-  const auto size = socket_.read_some(
-      std::span{worker_.chunk}.first(a_little ? worker_.chunk.size() / 8 : worker_.chunk.size()), error);
+  const auto wanted = !is_admitted_ ? read_size_before_login : worker_.chunk.size() / (a_little ? 8 : 1);
+  const auto size = socket_.read_some(std::span{worker_.chunk}.first(wanted), error);
   if (error == boost::asio::error::would_block) return arm_read();
   if (error) {
     return on_broken(error == boost::asio::error::eof ? "the client closed the socket" : error.message());

@@ -18,7 +18,8 @@
 //           of the messages of its actor; it sends what it has, and goes on after them. It reads no more meanwhile.
 // Failure   An exception closes this connection alone, with 541 INTERNAL_ERROR. Every event of the I/O thread enters through
 //           `guarded`.
-// Limits    The socket is not read while a phase or the output says so: client_socket.hpp, session.hpp.
+// Limits    The socket is not read while a phase or the output says so: client_socket.hpp, session.hpp. Until a
+//           virtual host is open, it is read 8 KiB at a time, and not at all while output waits.
 #pragma once
 
 #include "gateway/amqp091/client_socket.hpp"
@@ -66,6 +67,8 @@ public:
   void abandon();
   // Publishers have to wait for this reason, or, if it is empty, no longer.
   void alarm(const std::string& reason);
+  // Users or permissions may have changed. On the I/O thread.
+  void follow_permissions();
   // Ends if it is among those who have to go. On the I/O thread.
   void evict(const broker::eviction& who);
   // Nothing, as long as no virtual host is open. On the I/O thread.
@@ -202,9 +205,10 @@ private:
   client_socket socket_;
   std::uint32_t frame_max_ = 8192;  // until it is negotiated
   std::chrono::milliseconds heartbeat_{0};
-  bool stalled_ = false;  // input waits for an answer
-  bool yielded_ = false;  // input waits for the other connections
-  bool killed_ = false;   // the companion ended, and we did not end it
+  bool is_admitted_ = false;  // it has opened a virtual host
+  bool stalled_ = false;      // input waits for an answer
+  bool yielded_ = false;      // input waits for the other connections
+  bool killed_ = false;       // the companion ended, and we did not end it
 
   std::variant<handshake, session, closing, gone> phase_;
   std::variant<std::monostate, refused_by_us, admission, closed_by_client, login_failed> next_;

@@ -47,7 +47,8 @@ struct channel_holder {
   queue_ptr queue;
   bool no_ack = false;
   bool consuming = false;
-  bool cancels = false;  // the client has asked for its end, and hears of it by `basic.cancel-ok` alone
+  bool cancels = false;     // the client has asked for its end, and hears of it by `basic.cancel-ok` alone
+  bool is_revoked = false;  // its user may no longer read the queue, and the queue was asked to cancel it
   bool in_use = false;
   bool is_lost = false;  // its queue's node was down: what it holds went back, whatever the client answers
   bool counts = false;   // its queue is a quorum queue, which says how often a message came back [amqp 48]

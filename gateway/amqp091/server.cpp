@@ -1,5 +1,6 @@
 #include "gateway/amqp091/server.hpp"
 
+#include "actors/access_registry.hpp"
 #include "actors/connection_failures.hpp"
 #include "actors/runtime/processors.hpp"
 #include "actors/runtime/run_here.hpp"
@@ -11,6 +12,7 @@
 #include <caf/actor_companion.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <thread>
 
 namespace posthorn::amqp091 {
@@ -60,6 +62,7 @@ struct server::impl {
     io_worker shared;
     boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard{shared.io.get_executor()};
     std::thread thread;
+    std::atomic<bool> is_access_stale{false};  // a pass over the connections is posted and has not begun
     // Only the thread touches these.
     std::unordered_map<protocol_detector*, std::shared_ptr<protocol_detector>> detectors;
     std::unordered_map<connection*, std::shared_ptr<connection>> connections;
@@ -258,6 +261,17 @@ struct server::impl {
     return {};
   }
 
+  // An import makes many changes in a row, which share one pass over the connections.
+  void on_access_changed() {
+    for (auto& w : workers) {
+      if (w->is_access_stale.exchange(true)) continue;
+      boost::asio::post(w->shared.io, [worker = w.get()] {
+        worker->is_access_stale = false;
+        for (auto& [key, c] : worker->connections) c->follow_permissions();
+      });
+    }
+  }
+
   template <class Visit>
   void each_connection(Visit visit) {
     for (auto& w : workers) {
@@ -308,6 +322,7 @@ result<std::unique_ptr<server>> server::listen(broker& node, const server_settin
   node.on_eviction([self = made.get()](const broker::eviction& who) {
     self->each_connection([who](connection& c) { c.evict(who); });
   });
+  node.context().access->listen(made.get(), [self = made.get()] { self->on_access_changed(); });
   node.alarms().listen([self = made.get()](const std::string& reason) {
     self->each_connection([reason](connection& c) { c.alarm(reason); });
   });
@@ -397,6 +412,7 @@ void server::stop(std::chrono::milliseconds timeout) {
   if (!impl_ || impl_->workers.empty()) return;
   impl_->context.node.alarms().listen(nullptr);
   impl_->context.node.on_eviction(nullptr);
+  impl_->context.node.context().access->listen(impl_.get(), nullptr);
   impl_->context.node.context().answers.store({});
   // First the listener ends, then each connection, when its client has answered.
   impl_->amqp_tree->shut_down();

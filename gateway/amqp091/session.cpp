@@ -77,8 +77,7 @@ void session::begin_input(bool has_new) {
   if (has_new) closed_last_ = 0;
   lease_ = lease_of(server_.node.context().schema);
   snapshot_ = vhost_->snapshot();
-  if (server_.node.context().access->version() != permissions_.version()) [[unlikely]]
-    look_at_permissions();
+  follow_permissions();
 }
 
 void session::end_input(bool yielded) {
@@ -434,6 +433,8 @@ void session::on(reply& message) {
       on(consumer_cancelled{{message.token ^ entered_again}});
     return;
   }
+  if ((message.token & permission_revoked) != 0) [[unlikely]]
+    return on_revoked({message.token ^ permission_revoked});
   if (committing_ != nullptr) [[unlikely]] {
     // Each queue that had answers of the transaction says that they are written.
     if (message.token != requests_.last_token()) return;
@@ -474,15 +475,18 @@ bool session::refuse_access(channel& c, method_id about, const refusal& why) {
 
 // All that was found with the old permissions is forgotten, and looked up again.
 void session::look_at_permissions() {
-  permissions_ = {*server_.node.access(), terms_.user, vhost_->name()};
+  const auto access = server_.node.access();
+  permissions_ = {*access, terms_.user, vhost_->name()};
   for (auto& [number, c] : channels_) {
     c->may_publish_to.reset();
     c->route.version = 0;
   }
+  // The connections of a deleted user or virtual host are closed as a whole.
+  const auto vhost = access->find_vhost(vhost_->name());
+  if (permissions_.who() != nullptr && vhost && !vhost->closing) revoke_consumers();
 }
 
-// With a new secret, consumers of queues that the user may not read any more are cancelled, as in RabbitMQ [amqp 77]. The
-// secret itself is not looked at: the node knows its users by itself.
+// The secret itself is not checked, because the node has its own list of users [amqp 77].
 bool session::on_new_secret(method_id about) {
   look_at_permissions();
   if (!permissions_.may_open()) {
@@ -490,23 +494,7 @@ bool session::on_new_secret(method_id about) {
     return connection_.refuse(reply_code::not_allowed, vhost_refused(vhost_->name(), terms_.user).text,
                               about);
   }
-  for (auto& [number, c] : channels_) {
-    if (c->closing) continue;
-    for (std::uint32_t index = 0; index < c->holders.size(); ++index) {
-      const auto& h = c->holders[index];
-      if (!h.in_use || !h.consuming || h.takes_replies() || !permissions_->read_queue(h.queue->name))
-        continue;
-      auto& r = ask(*c, about, true);
-      r.name = h.tag;
-      r.holder = index;
-      port_of(*h.queue).post(posthorn::cancel_consumer{self_, r.token, h.id});
-    }
-  }
-  if (requests_.empty()) {
-    send(0, method::connection_update_secret_ok{});
-  } else {
-    requests_.last().no_wait = false;  // the last of them answers the client, too
-  }
+  send(0, method::connection_update_secret_ok{});
   return true;
 }
 
@@ -523,16 +511,6 @@ bool session::on(channel& c, const method::access_request&) {
 }
 
 void session::answer(const request& r, reply& message) {
-  if (r.about == id_of<method::connection_update_secret>) {
-    // All that was on its way to the consumer has come by now.
-    auto* c = find_channel(r.channel);
-    if (c != nullptr && !c->closing) {
-      const auto found = c->consumers.find(r.name);
-      if (found != c->consumers.end() && found->second == r.holder) end_consumer(*c, r.holder);
-    }
-    if (!r.no_wait) send(0, method::connection_update_secret_ok{});
-    return;
-  }
   if (r.about == id_of<method::connection_close>) {
     // The input stops at the close, which is read again and answered then.
     return connection_.on_client_close();

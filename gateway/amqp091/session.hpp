@@ -21,6 +21,7 @@
 //           Transactions that were not committed: `transactions_max`; beyond it the channel is closed.
 #pragma once
 
+#include "actors/access_registry.hpp"
 #include "actors/broker.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/quota_book.hpp"
@@ -81,6 +82,11 @@ public:
   void on(reply& message);
   void on(const consumer_cancelled& message);
   void on(const alarm_changed& message);
+  // Applies the user's permissions anew if they may have changed.
+  void follow_permissions() {
+    if (server_.node.context().access->version() != permissions_.version()) [[unlikely]]
+      look_at_permissions();
+  }
 
   // --- output ---
 
@@ -184,6 +190,8 @@ private:
   bool answer_now(channel& c, std::uint64_t tag, bool multiple, outcome how, method_id about);
   bool limit_channel(channel& c, std::uint16_t most);
   void on_fetched(channel& c, const request& r, const fetched& answer);
+  void revoke_consumers();
+  void on_revoked(consumer_id which);
   void end_consumer(channel& c, std::uint32_t index);
   void send_deliveries(const std::vector<delivery>& all);
   void withhold(deliver& message);
@@ -212,6 +220,7 @@ private:
   [[nodiscard]] bool waits_for_room(publish_budget& of);
   [[nodiscard]] bool waits_for_quota();
   [[nodiscard]] bool waits_for_lease(const frame& f);
+  [[nodiscard]] bool waits_for_queues() const;
   void send_blocked(std::string_view reason);
   void send_unblocked();
   void return_message(channel& c, const envelope& message);
@@ -303,8 +312,6 @@ private:
     quota_turn turn;
     bool is_timed = false;
   } quota_;
-  // A client that has published hears of an alarm at once: it may wait for a confirm, and publish nothing meanwhile.
-  bool has_published_ = false;
 
   // transactions
   std::size_t transactions_size_ = 0;  // bytes that all channels' transactions hold

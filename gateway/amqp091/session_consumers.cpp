@@ -314,6 +314,7 @@ void session::look_at_headers(const channel_holder& holder, const delivery& d, s
 }
 
 void session::on(deliver& message) {
+  follow_permissions();
   if (message.permit && (!withheld_.empty() || message.permit->at(server_.node.context().now()) !=
                                                    delivery_permit::state::valid)) [[unlikely]]
     return withhold(message);
@@ -353,6 +354,11 @@ void session::send_deliveries(const std::vector<delivery>& all) {
       continue;  // its channel was closed: the queue puts the message back when it hears of that
     auto& c = static_cast<channel&>(*to->channel);
     auto& holder = c.holders[to->index];
+    // A message that needs no acknowledgement has left its queue, so it would be lost if it were not delivered.
+    if (holder.is_revoked && !holder.no_ack) [[unlikely]] {
+      if (!holder.tells_offsets) traffic_.return_unsent(d);
+      continue;
+    }
     const auto tag = queue_traffic::enter_delivery(c, to->index, d);
     c.count(holder.no_ack ? node_total::deliver_no_ack : node_total::deliver);
     if (d.redelivered) [[unlikely]]
@@ -403,13 +409,44 @@ bool session::enter_again(channel& c, channel_holder& holder) {
   send_gathered();
   holder.queue = *queue;
   const auto arguments = decode_table(std::as_bytes(std::span{holder.arguments}));
-  if (!holder.consuming || holder.cancels || !arguments) return false;
+  if (!holder.consuming || holder.cancels || holder.is_revoked || !arguments) return false;
   holder.credit_owed = 0;
   posthorn::consume wanted{self_, id_, entered_again | holder.id.value, spec_of(holder, *arguments),
                            holder.exclusive};
   if (holder.shares_limit) wanted.limit = c.limit;
   port_of(**queue).post(std::move(wanted));
   return true;
+}
+
+// Cancels the consumers of queues that the user may no longer read [amqp 71]. The client did not ask for that, so it is not a
+// request and does not wait for its turn among them.
+void session::revoke_consumers() {
+  for (auto& [number, c] : channels_) {
+    for (auto& h : c->holders) {
+      if (!h.in_use || !h.consuming || h.cancels || h.is_revoked || h.takes_replies()) continue;
+      const auto denied = permissions_->read_queue(h.queue->name);
+      if (!denied) continue;
+      h.is_revoked = true;
+      connection_.log(node_context::severity::info, "connection " + peer_ + ", channel " +
+                                                        std::to_string(number) +
+                                                        ": a consumer is cancelled: " + denied->text);
+      port_of(*h.queue).post(posthorn::cancel_consumer{self_, permission_revoked | h.id.value, h.id});
+    }
+  }
+}
+
+// The queue sends this consumer nothing more. A client that does not understand basic.cancel loses its channel instead.
+void session::on_revoked(consumer_id which) {
+  const auto* found = traffic_.find(which);
+  if (found == nullptr) return;
+  auto& c = static_cast<channel&>(*found->channel);
+  const auto& holder = c.holders[found->index];
+  if (!holder.consuming || holder.cancels) return;
+  if (terms_.wants_cancel_notify) return end_consumer(c, found->index);
+  (void)refuse_channel(c.number, reply_code::access_refused,
+                       "the permission of user '" + terms_.user + "' to read " +
+                           port_of(*holder.queue).described + " was withdrawn",
+                       {});
 }
 
 // The queue is gone, or sends this consumer nothing more, and the client hears so once. From then on, the consumer's tag is

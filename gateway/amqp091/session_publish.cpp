@@ -39,7 +39,6 @@ bool session::on(channel& c, const method::confirm_select& m) {
 
 bool session::on_publish(channel& c, const method::basic_publish& m) {
   if (!requests_.empty()) return stall();
-  has_published_ = true;
   if (alarm_.is_on) [[unlikely]] {
     // This publish, and all input behind it, waits until there is room [amqp 75].
     send_blocked(alarm_.reason);
@@ -62,13 +61,25 @@ bool session::on_publish(channel& c, const method::basic_publish& m) {
   return true;
 }
 
-// A client that has published may be waiting for a confirm, which comes only when there is room. It hears of the alarm at
-// once, so that it can begin its own time-out [amqp 75].
+// Returns true if the client waits for a confirm or a commit, or its socket is not read until publishes are stored.
+bool session::waits_for_queues() const {
+  const auto lacks_confirm = [](const auto& entry) {
+    const channel& c = *entry.second;
+    return c.confirming && c.published.answered() < c.published.last();
+  };
+  const bool commits_publishes =
+      committing_ != nullptr && committing_->published.answered() < committing_->published.last();
+  return traffic_.is_full() || commits_publishes ||
+         std::any_of(channels_.begin(), channels_.end(), lacks_confirm);
+}
+
+// A client that waits for a confirm may wait until the alarm is over, so it is notified at once and can start its own timeout.
+// Any other client is notified with its next publish, because a consumer may hang up when it is blocked [amqp 75].
 void session::on(const alarm_changed& message) {
   alarm_.is_on = message.blocked;
   alarm_.reason = message.reason;
   if (alarm_.is_on) {
-    if (has_published_) send_blocked(alarm_.reason);
+    if (waits_for_queues()) send_blocked(alarm_.reason);
     return;
   }
   alarm_.blocks = false;
