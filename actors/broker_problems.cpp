@@ -38,14 +38,19 @@ void note_end_of_group(const supervision_event& last, const supervisor& tree, pr
 }
 
 void find_ending_certificate(const node_context& node, std::vector<problem>& out) {
-  constexpr std::int64_t hour = 3'600'000, day = 24 * hour;
-  const std::int64_t end = node.certificate_ends_at, left = end - node.clock.date();
-  if (end == 0 || left >= 14 * day) return;
-  const auto time =
-      left < 2 * day ? std::to_string(left / hour) + " h" : std::to_string(left / day) + " days";
-  out.push_back({problem_kind::certificate, "/",
-                 left < 0 ? "the node's certificate has ended, and clients refuse it"
-                          : "the node's certificate ends in " + time});
+  const auto check = [&](std::int64_t end, const char* path, const std::string& which, const char* users) {
+    constexpr std::int64_t hour = 3'600'000, day = 24 * hour;
+    const auto left = end - node.clock.date();
+    if (end == 0 || left >= 14 * day) return;
+    const auto time =
+        left < 2 * day ? std::to_string(left / hour) + " h" : std::to_string(left / day) + " days";
+    out.push_back(
+        {problem_kind::certificate, path,
+         left < 0 ? which + " has ended, and " + users + " refuse it" : which + " ends in " + time});
+  };
+  check(node.certificate_ends_at, "/", "the node's certificate", "clients");
+  check(node.cluster_certificate_ends_at, "cluster", "the node's cluster certificate or its issuer",
+        "other nodes");
 }
 
 }  // namespace

@@ -31,6 +31,7 @@ namespace {
 
 // A member that starts again waits so long for a majority, and then serves what its store has.
 constexpr std::chrono::seconds majority_wait_max{3};
+constexpr std::chrono::days certificate_warning_time{14};
 
 // Whether the store has anything that a new one has not, and that would be lost if it took another node's schema.
 bool has_content(const node_context& node, const recovered_store& recovered) {
@@ -66,6 +67,8 @@ public:
     std::error_code unknown;
     was_member_ = std::filesystem::exists(directory_ / member_file, unknown);
     if (auto made = make_parts(node, recovered); !made) return made;
+    node_ = &node;
+    note_certificate_expiry();
     if (auto started = start_discovery(); !started) return started;
     if (on_waiting) on_waiting();
     links_->start();
@@ -143,6 +146,11 @@ public:
   [[nodiscard]] remote_actors& actors() noexcept override { return *actors_; }
   [[nodiscard]] std::optional<std::chrono::milliseconds> clock_skew_of(node_number member) const override {
     return clocks_->skew_of(member);
+  }
+  result<void> reload_certificates() override {
+    auto loaded = links_->reload_certificates(settings_);
+    if (loaded) note_certificate_expiry();
+    return loaded;
   }
   [[nodiscard]] std::uint64_t schema_index() const noexcept override { return schema_->followed_index(); }
   [[nodiscard]] std::uint64_t outbox_count() const noexcept override { return queues_->outboxes().waiting; }
@@ -231,6 +239,18 @@ private:
     return {};
   }
 
+  void note_certificate_expiry() const {
+    const auto end = links_->certificate_expires_at();
+    node_->cluster_certificate_ends_at = end;
+    const std::chrono::milliseconds left{end - node_->clock.date()};
+    if (end == 0 || left >= certificate_warning_time) return;
+    const auto days = std::chrono::duration_cast<std::chrono::days>(left).count();
+    log_(severity::warning,
+         "the cluster certificate " + settings_.certificate.string() + " or its issuer " +
+             (left.count() < 0 ? "has expired" : "expires in " + std::to_string(days) + " days") +
+             ": replace the files, and send the node SIGHUP");
+  }
+
   result<void> start_discovery() {
     if (settings_.discovery.source.empty()) return {};
     auto started =
@@ -289,6 +309,7 @@ private:
   const std::function<void()> on_removed_;
   const std::shared_ptr<surroundings> around_;
   logger log_;
+  node_context* node_ = nullptr;
   // These belong to the thread that starts and stops the broker.
   bool was_member_ = false, is_running_ = false, serves_ = false;
   // These belong to the cluster's thread.

@@ -72,6 +72,8 @@ public:
                                std::function<void(const result<void>&)> done) = 0;
   // Returns how far that member's wall clock is ahead of this node's, or nullopt if that is unknown.
   [[nodiscard]] virtual std::optional<std::chrono::milliseconds> clock_skew_of(node_number member) const = 0;
+  // Reads the certificate files again and waits for the disk. After an error, the certificates in use stay.
+  virtual result<void> reload_certificates() = 0;
   // The broker has followed the schema's log up to here.
   [[nodiscard]] virtual std::uint64_t schema_index() const noexcept = 0;
   // So many messages wait in this node's outboxes for other nodes.

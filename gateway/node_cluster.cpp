@@ -34,6 +34,7 @@ struct node_cluster::state {
 
   void listen();
   void tick();
+  void close_clients_if_fenced() const;
   void on_question(wire::Management::Reader asked, const peers::questions::reply& reply);
   void on_backup_step(wire::Management::BackupStep::Reader asked, const peers::questions::reply& reply);
   peers::backup_source& source_of_backups();
@@ -99,11 +100,29 @@ void node_cluster::state::listen() {
 
 void node_cluster::state::tick() {
   members.on_tick();
+  close_clients_if_fenced();
   questions.end_overdue();
   part.network().post([this, at = desk, &network = part.network()] {
     at->post([this, figures = network.figures()] { members.on_links(figures); });
   });
   desk->after(status_interval, [this] { tick(); });
+}
+
+// New clients are refused, but one may have passed that check just before, so every tick looks again.
+void node_cluster::state::close_clients_if_fenced() const {
+  const auto reason = members.fenced_because();
+  if (reason.empty()) return;
+  for (const auto& one : doors) {
+    if (one.amqp == nullptr || one.amqp->counts().connections == 0) continue;
+    one.amqp->describe_clients([at = desk, this, reason](const std::vector<client_report>& all) {
+      at->post([this, reason, all] {
+        for (const auto& open : doors) {
+          if (open.amqp == nullptr) continue;
+          for (const auto& client : all) open.amqp->close_client(client.id, reason);
+        }
+      });
+    });
+  }
 }
 
 void node_cluster::state::on_question(wire::Management::Reader asked, const peers::questions::reply& reply) {
@@ -273,7 +292,7 @@ void node_cluster::after(std::chrono::milliseconds delay, std::function<void()> 
 
 bool node_cluster::keep_fresh() {
   const auto now = state_->running.context().now();
-  if (now - state_->survey_began_at >= survey_interval) {
+  if (const auto age = now - state_->survey_began_at; age >= survey_interval || age <= -survey_interval) {
     state_->survey_began_at = now;
     survey([] {});
   }
@@ -376,7 +395,10 @@ void node_cluster::drain(bool is_drained) {
 
 http::service_summary node_cluster::own_service() const {
   http::service_summary out{.is_drained = is_drained_};
+  if (is_forgotten_) out.fenced_because = forgotten_reason;
   if (!is_member_) return out;
+  out.fenced_because = state_->members.fenced_because();
+  out.is_catching_up = state_->members.is_catching_up();
   out.has_majority = state_->members.has_majority();
   out.is_busy = state_->members.is_busy();
   for (const auto& group : state_->part.groups().figures()) {

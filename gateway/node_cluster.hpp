@@ -23,6 +23,9 @@ namespace cluster {
 class cluster_node;
 }
 
+// A forgotten node gives this reason to clients and health checks.
+inline constexpr const char* forgotten_reason = "this node was removed from its cluster: connect to another";
+
 class node_cluster final : public http::cluster_view {
 public:
   // Other nodes get their answers from these.
@@ -44,6 +47,9 @@ public:
   void close(const http::broker_view& status);
   // Nobody is asked or answered any more.
   void detach();
+
+  // The node was forgotten by its cluster, and must serve no client. It is never attached.
+  void mark_forgotten() noexcept { is_forgotten_ = true; }
 
   void drain(bool is_drained) override;
   [[nodiscard]] http::service_summary own_service() const override;
@@ -72,7 +78,7 @@ public:
 private:
   struct state;
   std::unique_ptr<state> state_;  // is set before `is_member_`
-  std::atomic<bool> is_member_ = false, is_drained_ = false;
+  std::atomic<bool> is_member_ = false, is_drained_ = false, is_forgotten_ = false;
 };
 
 }  // namespace posthorn

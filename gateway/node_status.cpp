@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
@@ -64,6 +65,15 @@ void add_figures(const node_numbers& from, http::node_summary& out) {
   for (std::size_t i = 0; i < out.churn.size(); ++i) out.churn[i] = at(node_total::connection_created, i);
   out.ready_rate = at(node_total::ready, 0).rate;
   out.unacknowledged_rate = at(node_total::held, 0).rate;
+}
+
+void add_certificate_metrics(const node_context& node, metrics_text& out) {
+  const std::int64_t of_clients = node.certificate_ends_at, of_cluster = node.cluster_certificate_ends_at;
+  if (of_clients == 0 && of_cluster == 0) return;
+  out.begin("posthorn_certificate_expiry_timestamp_seconds", "gauge",
+            "When the certificate expires, since 1970.");
+  if (of_clients > 0) out.add(static_cast<std::uint64_t>(of_clients / 1000), {{"listener", "clients"}});
+  if (of_cluster > 0) out.add(static_cast<std::uint64_t>(of_cluster / 1000), {{"listener", "cluster"}});
 }
 
 // The memory that is this process's own: pages of the store's map do not count.
@@ -122,6 +132,12 @@ http::node_summary node_status::overview(const std::function<bool(std::string_vi
     out.connections = counts.connections;
     out.channels = counts.channels;
     if (const auto certificate = door_->certificate()) out.certificate_days = certificate->second;
+  }
+  if (const std::int64_t end = running->context().cluster_certificate_ends_at; end != 0) {
+    using namespace std::chrono;
+    const auto left =
+        static_cast<int>(floor<days>(milliseconds{end - running->context().clock.date()}).count());
+    out.certificate_days = std::min(out.certificate_days.value_or(left), left);
   }
   out.actors = running->context().system.registry().running();
   auto& context = running->context();
@@ -233,10 +249,19 @@ std::optional<std::string> node_status::unkept_reason() const {
   return "the disk is full, and acknowledgements are not kept: free some space";
 }
 
+void node_status::add_problem_if_forgotten(std::vector<http::problem_summary>& to) const {
+  if (cluster_ != nullptr || service_ == nullptr || service_->own_service().fenced_because.empty()) return;
+  to.insert(to.begin(),
+            {"forgotten", "cluster", "this node was removed from its cluster, and refuses clients",
+             "`posthorn cluster join HOST:PORT` makes it a member again, and `posthorn cluster leave` "
+             "lets it serve alone"});
+}
+
 std::vector<http::problem_summary> node_status::list_problems() const {
   const broker* const running = broker_;
   if (running == nullptr) return {};
   auto out = summaries_of_problems(running->problems());
+  add_problem_if_forgotten(out);
   if (cluster_ == nullptr) return out;
   const auto now = cluster_->summary();
   for (auto& one : http::problems_of(now)) out.push_back(std::move(one));
@@ -254,6 +279,7 @@ std::vector<http::problem_summary> node_status::list_actor_problems() const {
   const broker* const running = broker_;
   if (running == nullptr) return {};
   auto out = summaries_of_problems(running->actor_problems());
+  add_problem_if_forgotten(out);
   if (cluster_ == nullptr) return out;
   for (auto& one : http::problems_of(cluster_->summary())) out.push_back(std::move(one));
   return out;
@@ -334,6 +360,7 @@ std::string node_status::metrics() const {
     return out.text();
   }
   out.gauge("posthorn_actors", "Actors in the supervision tree.", count_actors(running->tree()));
+  add_certificate_metrics(running->context(), out);
   std::size_t ordinary = 0, of_operator = 0;
   for (const auto& vhost : running->access()->vhosts()) {
     ordinary += vhost->policies.ordinary.size();

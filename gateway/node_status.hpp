@@ -31,6 +31,7 @@ public:
   // From here on there is something to show. Both stay until the HTTP server no longer calls its handler; there need
   // not be an AMQP door.
   void attach(broker& running, const amqp091::server* door, http::cluster_view* cluster = nullptr) noexcept {
+    service_ = cluster;
     cluster_ = http::if_member(cluster);
     door_ = door;
     broker_ = &running;
@@ -88,6 +89,7 @@ public:
   result<void> set_alarm(std::string_view resource, bool is_raised) override;
 
 private:
+  void add_problem_if_forgotten(std::vector<http::problem_summary>& to) const;
   [[nodiscard]] std::string cluster_name(const broker& running) const;
   [[nodiscard]] http::node_summary own_share(const broker& running) const;
 
@@ -96,6 +98,7 @@ private:
   const amqp091::server* door_ = nullptr;              // set before `broker_`
   std::vector<http::listener_summary> listeners_;      // the same
   const http::cluster_view* cluster_ = nullptr;        // the same; null: the node is alone
+  const http::cluster_view* service_ = nullptr;        // the same, but also set for a node alone
   std::string settings_;                               // fixed before the first request
   std::atomic<broker*> broker_ = nullptr;              // null while the store is read
   std::atomic<std::uint64_t> read_ = 0, to_read_ = 0;  // records of messages

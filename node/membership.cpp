@@ -1,6 +1,7 @@
 #include "node/membership.hpp"
 
 #include "actors/durable/actor_registry.hpp"
+#include "actors/node_events.hpp"
 #include "actors/other_nodes.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/groups/journal_groups.hpp"
@@ -121,6 +122,13 @@ bool node_membership::gives_up_joining(const std::string& why) {
 }
 
 result<void> node_membership::prepare(broker_settings& wanted) {
+  if (is_forgotten()) {
+    log_.write(
+        log_level::warning,
+        "the node was forgotten by its cluster and serves no client: `posthorn cluster join HOST:PORT` makes "
+        "it a member again, and `posthorn cluster leave` lets it serve alone");
+    return {};
+  }
   if (!cluster_) return {};
   if (auto checked = cluster::check_credentials(*cluster_); !checked) return checked;
   if (auto checked = cluster::check_discovery(cluster_->discovery); !checked) return checked;
@@ -143,6 +151,16 @@ void node_membership::serve(broker& running) {
   if (part_ == nullptr) return;
   part_->serve(running);
   tell_of_standby();
+}
+
+void node_membership::reload_certificates() {
+  if (part_ == nullptr || cluster_->certificate.empty() || is_changing()) return;
+  if (const auto loaded = part_->reload_certificates(); !loaded) {
+    return log_.write(log_level::error,
+                      "SIGHUP: the cluster certificate in use stays: " + loaded.error().text);
+  }
+  keep_event(broker_->context(), "settings", "cluster.certificate", "read again");
+  log_.write(log_level::info, "SIGHUP: new links between nodes use the cluster certificate as it is now");
 }
 
 std::string node_membership::address() const {
@@ -227,6 +245,10 @@ void node_membership::on_probed(const std::string& address, const result<cluster
 
 void node_membership::leave(bool is_forced, outcome answer) {
   if (is_changing()) return answer(change_under_way());
+  if (is_forgotten()) {
+    asked_ = std::move(answer);
+    return change_to({});
+  }
   if (part_ == nullptr) return answer(refused("this node is alone: there is no cluster to leave"));
   const bool has_heir = this->has_heir();
   if (const auto own = residents_of(*broker_, has_heir, /*durable_only=*/true); !is_forced && !own.empty()) {
@@ -268,10 +290,11 @@ void node_membership::on_removed() {
   later_([this] { change_to(choice_after_removal()); });
 }
 
-// Where members are forgotten without an operator, nobody takes such a node out of the load balancer, so it must not serve alone.
+// A load balancer may still list a node that was forgotten, so only one that has asked to leave serves alone.
 cluster_choice node_membership::choice_after_removal() const {
-  const bool returns = cluster_->discovery.forget_after.count() != 0 && !was_asked_to_leave_;
-  return {returns ? cluster_choice::by_discovery : ""};
+  if (was_asked_to_leave_) return {};
+  if (cluster_->discovery.forget_after.count() != 0) return {cluster_choice::by_discovery};
+  return {.is_forgotten = true};
 }
 
 void node_membership::refuse(const error& why) {

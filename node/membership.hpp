@@ -52,7 +52,11 @@ public:
   // Waits for the cluster, if there is one.
   void serve(broker& running);
   [[nodiscard]] bool is_removed() const noexcept { return is_removed_; }
+  // The node was forgotten before this start, and no operator has reset it since.
+  [[nodiscard]] bool is_forgotten() const noexcept { return choice_ && choice_->is_forgotten; }
   [[nodiscard]] bool is_standby() const { return part_ != nullptr && part_->standbys().is_standby(); }
+  // Reads the cluster's certificate files again, if the node uses any. Runs on the thread of HTTP.
+  void reload_certificates();
   // Is called when HTTP has stopped, and before the broker does. True: the next start has another store or cluster.
   result<bool> record_change();
   // Is called at the same time. Nothing: nobody has given `stop_app`.

@@ -141,8 +141,10 @@ public:
     if (membership_.is_removed()) return to_int(stop());
     // The node has locked its directory by now.
     admin_ = open_admin_socket(outside_, {settings_.node_data_dir, *http_, management, limits}, log_);
-    // A program begins on a standby when that is promoted.
-    if (const auto added = add && !membership_.is_standby() ? add(*broker_) : result<void>{}; !added)
+    if (membership_.is_forgotten()) peers_.mark_forgotten();
+    // A program begins on a standby when that is promoted, and on a forgotten node when that is reset.
+    const bool serves = !membership_.is_standby() && !membership_.is_forgotten();
+    if (const auto added = add && serves ? add(*broker_) : result<void>{}; !added)
       return to_int(fail(exit_code_of(added.error()), added.error().text));
     if (const auto code = start_amqp(); code != exit_code::ok) return to_int(code);
     announce();
@@ -276,6 +278,7 @@ private:
     if (membership_.is_standby())
       wanted.closed_because =
           "this node is a standby: connect to the main site, or see 'posthorn cluster promote'";
+    if (membership_.is_forgotten()) wanted.closed_because = forgotten_reason;
     wanted.on_http = [this](asio::ip::tcp::socket from, const std::string& first,
                             const asio::ip::address& client) {
       http_->serve(std::move(from), first, client);
@@ -409,6 +412,7 @@ private:
     }
     if (!has_change) log_.write(log_level::info, "SIGHUP: the settings are as they were");
     reload_certificates(read->values);
+    if (!is_starting_ && !is_stopping_) membership_.reload_certificates();
   }
 
   // The files may be others behind the same names.

@@ -100,7 +100,8 @@ result<void> write_choice(const fs::path& folder, const std::optional<cluster_ch
     fs::remove(file, failure);
     return failure ? cannot_change(file, failure) : result<void>{};
   }
-  if (choice->joins.empty()) return write_private_file(file, "alone\n");
+  if (choice->joins.empty())
+    return write_private_file(file, choice->is_forgotten ? "forgotten\n" : "alone\n");
   return write_private_file(file, (choice->ends_standby ? "serve " : "join ") + choice->joins +
                                       (choice->was_empty ? " empty\n" : "\n"));
 }
@@ -118,7 +119,8 @@ result<std::optional<cluster_choice>> read_cluster_choice(const fs::path& direct
   std::istringstream{text ? *text : ""} >> verb >> out.joins >> before;
   out.was_empty = before == "empty";
   out.ends_standby = verb == "serve" && !out.joins.empty();
-  if (!out.ends_standby && verb != (out.joins.empty() ? "alone" : "join"))
+  out.is_forgotten = verb == "forgotten" && out.joins.empty();
+  if (!out.ends_standby && !out.is_forgotten && verb != (out.joins.empty() ? "alone" : "join"))
     return refused(file.string() +
                    R"( has to say "alone" or "join HOST:PORT"; without it, cluster.nodes counts)");
   return std::optional{out};

@@ -5,7 +5,7 @@
 //   former-store-N/        is a data directory as the node left it.
 //   cluster-choice         says "alone" or "join HOST:PORT", and counts more than cluster.nodes. "empty" behind the address
 //                          says that the node was reset before, and has no store to go back to. "serve HOST:PORT" joins
-//                          whatever cluster.standby says.
+//                          whatever cluster.standby says. "forgotten" is "alone" for a node that must serve no client.
 //
 // Each step is a rename, so the next start completes a change wherever a crash has cut it off.
 //
@@ -29,6 +29,7 @@ struct cluster_choice {
   std::string joins{};  // is empty if the node has left
   bool was_empty = false;
   bool ends_standby = false;  // the node follows its site's promotion
+  bool is_forgotten = false;  // the node was removed without having asked for it
 };
 
 // Nothing: the node has never joined or left by a command.

@@ -5,7 +5,9 @@
 
 #include <openssl/err.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <ctime>
 #include <fstream>
 
 namespace posthorn::cluster::linking {
@@ -79,6 +81,33 @@ result<void> use_certificates(SSL_CTX* context, const cluster_settings& settings
   return {};
 }
 
+std::int64_t expiry_of_certificate(const X509* certificate) {
+  std::tm parts{};
+  if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts) != 1) return INT64_MAX;
+  return std::max<std::int64_t>(::timegm(&parts), 1) * 1000;
+}
+
+// Only the issuers of this node's certificate count: during a rotation, the CA file has old ones too.
+std::int64_t expiry_of_chain(SSL_CTX* context) {
+  auto* const own = SSL_CTX_get0_certificate(context);
+  auto first = expiry_of_certificate(own);
+  STACK_OF(X509)* between = nullptr;
+  SSL_CTX_get0_chain_certs(context, &between);
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> check{X509_STORE_CTX_new(),
+                                                                              X509_STORE_CTX_free};
+  if (check != nullptr &&
+      X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), own, between) == 1) {
+    X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_PARTIAL_CHAIN);
+    // A check that fails leaves the part of the chain that it has found.
+    static_cast<void>(X509_verify_cert(check.get()));
+    const auto* const chain = X509_STORE_CTX_get0_chain(check.get());
+    for (int i = 0; i < sk_X509_num(chain); ++i)
+      first = std::min(first, expiry_of_certificate(sk_X509_value(chain, i)));
+  }
+  ERR_clear_error();
+  return first;
+}
+
 }  // namespace
 
 result<credentials> credentials::load(const cluster_settings& settings, const logger& log) {
@@ -94,6 +123,7 @@ result<credentials> credentials::load(const cluster_settings& settings, const lo
   if (out.context == nullptr) return refused("this machine's OpenSSL offers no TLS 1.3: " + openssl_reason());
   if (has_certificate) {
     if (const auto used = use_certificates(out.context.get(), settings); !used) return used.error();
+    out.expires_at = expiry_of_chain(out.context.get());
     return out;
   }
   const auto secret = read_secret(settings.secret_file, log);

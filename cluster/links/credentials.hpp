@@ -9,6 +9,7 @@
 #include <openssl/ssl.h>
 
 #include <array>
+#include <cstdint>
 #include <memory>
 #include <optional>
 
@@ -22,6 +23,8 @@ struct credentials {
 
   std::shared_ptr<SSL_CTX> context;
   std::optional<key> shared_key{};  // is empty where certificates are used
+  // The node's certificate or one of its issuers expires then, in milliseconds since 1970. 0 with a secret.
+  std::int64_t expires_at = 0;
 };
 
 }  // namespace posthorn::cluster::linking

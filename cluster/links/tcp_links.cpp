@@ -8,6 +8,7 @@
 #include <boost/asio/ip/host_name.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <random>
 
 namespace posthorn::cluster {
@@ -79,6 +80,17 @@ public:
   }
 
   const node_identity& self() const noexcept override { return self_.node; }
+
+  std::int64_t certificate_expires_at() const noexcept override { return certificate_expires_at_; }
+
+  // Each connection holds a reference to the OpenSSL context that it began with.
+  result<void> reload_certificates(const cluster_settings& settings) override {
+    auto loaded = credentials::load(settings, [](severity, const std::string&) {});
+    if (!loaded) return loaded.error();
+    certificate_expires_at_ = loaded->expires_at;
+    loop_.post([this, proof = std::move(*loaded)] { context_.proof = proof; });
+    return {};
+  }
 
   void start() override {
     beat(time_since_boot());
@@ -329,6 +341,7 @@ private:
   connection_context context_;
   door door_;
   dialer dialer_;
+  std::atomic<std::int64_t> certificate_expires_at_{context_.proof.expires_at};
 
   peer_listener peer_listener_;
   std::map<topic, listener> listeners_;

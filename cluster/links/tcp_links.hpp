@@ -4,6 +4,7 @@
 #include "cluster/links/links.hpp"
 #include "cluster/settings.hpp"
 
+#include <cstdint>
 #include <memory>
 
 namespace posthorn::cluster {
@@ -16,6 +17,11 @@ public:
                                                  logger log);
 
   [[nodiscard]] virtual const node_identity& self() const noexcept = 0;
+  // Both may be called from any thread but the cluster's. The first returns when the certificate or an issuer
+  // expires, in milliseconds since 1970, or 0 if the links use a secret.
+  [[nodiscard]] virtual std::int64_t certificate_expires_at() const noexcept { return 0; }
+  // Reads the files again, for new connections. After an error, the certificates in use stay.
+  virtual result<void> reload_certificates(const cluster_settings& /*settings*/) { return {}; }
   virtual void start() = 0;
   // Sends what still waits, for half a second at most, takes leave of the other nodes, and ends the thread. Listeners have
   // heard `on_down` of every node by then, and all work that was posted is destroyed. Called from another thread.

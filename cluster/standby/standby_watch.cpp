@@ -2,8 +2,10 @@
 
 #include "actors/broker.hpp"
 #include "cluster/standby/standby.capnp.h"
+#include "persist/file_system.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <fstream>
 
 namespace posthorn::cluster {
@@ -18,6 +20,8 @@ constexpr auto silence_wait_max = 1500ms, catch_up_wait_max = 10'000ms;
 constexpr auto unused_after = 2s;
 // The file has the date of the recovery point. It is never synced: an older date, or none, only shows more lag.
 constexpr const char* point_file = "cluster/recovery-point";
+// An empty file with this prefix and a standby's number in the folder `cluster` says that it was promoted.
+constexpr std::string_view promoted_prefix = "promoted-standby-";
 // No clock of a node comes near this, and the sum of a few such times cannot overflow.
 constexpr std::int64_t told_time_max = std::int64_t{1} << 56U;
 
@@ -25,6 +29,23 @@ std::optional<std::chrono::milliseconds> kept_point(const standby_watch::parts& 
   std::int64_t date = 0;
   if (!(std::ifstream{with.data_directory / point_file} >> date) || date <= 0) return std::nullopt;
   return with.network.now() - std::chrono::milliseconds{std::max<std::int64_t>(with.date - date, 0)};
+}
+
+std::filesystem::path promoted_file(const std::filesystem::path& data_directory, node_number standby) {
+  return data_directory / "cluster" / (std::string{promoted_prefix} + std::to_string(standby.value));
+}
+
+std::vector<node_number> kept_promotions(const std::filesystem::path& data_directory) {
+  std::vector<node_number> out;
+  std::error_code failure;
+  for (std::filesystem::directory_iterator at{data_directory / "cluster", failure}, end;
+       !failure && at != end; at.increment(failure)) {
+    const auto name = at->path().filename().string();
+    if (!name.starts_with(promoted_prefix)) continue;
+    std::from_chars(name.data() + promoted_prefix.size(), name.data() + name.size(),
+                    out.emplace_back().value);
+  }
+  return out;
 }
 
 std::chrono::milliseconds told_time(std::int64_t value) {
@@ -43,9 +64,11 @@ void put_positions(wire::StandbyFrame::Builder root, const std::map<group_id, st
 }  // namespace
 
 standby_watch::standby_watch(parts with) : with_{std::move(with)}, point_{kept_point(with_)} {
+  for (const auto standby : kept_promotions(with_.data_directory)) reports_[standby].is_promoted = true;
   with_.network.listen(
       topic::standby,
       {.on_frame = [this](node_number from, const frame& what) { on_frame(from, what); },
+       .on_up = [this](node_number other) { announce_promoted(other); },
        .on_down = [this](node_number other) { clocks_ahead_.erase(other); },
        .on_parted = [this](node_number other, const std::string& address) { on_parted(other, address); }});
   with_.schema.on_groups([this](const std::vector<group_definition>& all) {
@@ -58,6 +81,7 @@ standby_watch::standby_watch(parts with) : with_{std::move(with)}, point_{kept_p
 
 void standby_watch::serve(broker& running) {
   broker_ = &running;
+  keep_promoted();
   if (is_standby()) on_tick();
 }
 
@@ -65,6 +89,7 @@ void standby_watch::serve(broker& running) {
 
 void standby_watch::on_frame(node_number from, const frame& what) {
   const auto read = read_frame<wire::StandbyFrame>(what, [&](wire::StandbyFrame::Reader root) {
+    if (root.isPromoted()) return on_promoted({root.getPromoted()});
     positions told;
     for (const auto one : root.getPositions()) told[{one.getGroupId()}] = one.getIndex();
     if (root.isQuestion()) {
@@ -74,6 +99,7 @@ void standby_watch::on_frame(node_number from, const frame& what) {
       report its{std::move(told)};
       if (root.getQuestion().getHasPoint()) its.point = told_time(root.getQuestion().getPoint());
       const std::lock_guard guard{mutex_};
+      its.is_promoted = reports_[from].is_promoted;
       reports_[from] = std::move(its);
     } else if (root.isAnswerTo()) {
       const auto now = with_.network.now();
@@ -119,12 +145,43 @@ void standby_watch::on_parted(node_number who, const std::string& address) {
   const auto* const other = all ? all->find(who) : nullptr;
   if (other == nullptr) return;
   if (other->is_standby && is_standby()) promoted_address_ = address;
+  on_promoted(who);
+}
+
+void standby_watch::on_promoted(node_number who) {
+  const auto all = with_.group.members();
+  const auto* const other = all->find(who);
+  if (other == nullptr || who == all->self) return;
   {
     const std::lock_guard guard{mutex_};
     if (std::exchange(reports_[who].is_promoted, true)) return;
   }
   with_.log(severity::warning,
             "the node '" + other->name + "' was promoted, and serves clients in a cluster of its own");
+  keep_promoted();
+  for (const auto& one : all->members) announce_promoted(one.number);
+}
+
+void standby_watch::announce_promoted(node_number to) const {
+  for (const auto& one : promoted_standbys()) {
+    with_.network.send(to, topic::standby, make_frame<wire::StandbyFrame>([&](auto root) {
+                         root.setPromoted(one.number.value);
+                       }));
+  }
+}
+
+// An empty file needs no free block, and cannot be torn.
+void standby_watch::keep_promoted() const {
+  if (broker_ == nullptr) return;  // `serve` calls this again.
+  for (const auto& one : promoted_standbys()) {
+    broker_->context().to_committer(
+        write_replicas{[file = promoted_file(with_.data_directory, one.number), log = with_.log] {
+          if (std::ofstream{file} && sync_directory(file.parent_path())) return;
+          log(severity::error, "cannot create " + file.string() +
+                                   ": after a restart, this node may serve clients until it learns of the "
+                                   "promotion again");
+        }});
+  }
 }
 
 // --- the standby's own lag ---
@@ -231,6 +288,23 @@ void standby_watch::judge(bool is_forced, time ordered_at, const verdict_taker& 
 bool standby_watch::is_standby() const {
   const auto all = with_.group.members();
   return all && all->is_standby(all->self);
+}
+
+std::vector<member> standby_watch::promoted_standbys() const {
+  std::vector<member> out;
+  const auto all = with_.group.members();
+  if (!all || all->is_standby(all->self)) return out;
+  const std::lock_guard guard{mutex_};
+  for (const auto& one : all->members) {
+    const auto found = reports_.find(one.number);
+    if (one.is_standby && found != reports_.end() && found->second.is_promoted) out.push_back(one);
+  }
+  return out;
+}
+
+std::optional<std::string> standby_watch::promoted_standby() const {
+  const auto all = promoted_standbys();
+  return all.empty() ? std::nullopt : std::optional{all.front().name};
 }
 
 standby_lag standby_watch::lag_of(node_number standby) const {

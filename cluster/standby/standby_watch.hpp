@@ -4,6 +4,9 @@
 // answer is newer than its question, so the question's time is a mark (recovery_point.hpp) that needs no common clock. Other
 // members only answer.
 //
+// A member of the main site that finds a standby in another cluster tells the other members, and notes it in a file, so
+// that the whole site stays fenced until the standby is forgotten.
+//
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
 
@@ -13,6 +16,9 @@
 
 #include <filesystem>
 #include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
 
 namespace posthorn::cluster {
 
@@ -64,6 +70,8 @@ public:
   // Any thread may call the following.
   [[nodiscard]] bool is_standby() const;
   [[nodiscard]] standby_lag lag_of(node_number standby) const;
+  // Returns the name of a promoted standby, or nullopt if there is none or this node is a standby itself.
+  [[nodiscard]] std::optional<std::string> promoted_standby() const;
   void note_promotion(promotion_figures figures);
   // Nothing: this process has promoted no node.
   [[nodiscard]] std::optional<promotion_figures> promotion() const;
@@ -78,6 +86,10 @@ private:
 
   void on_frame(node_number from, const frame& what);
   void on_parted(node_number who, const std::string& address);
+  void on_promoted(node_number who);
+  void announce_promoted(node_number to) const;
+  void keep_promoted() const;
+  [[nodiscard]] std::vector<member> promoted_standbys() const;
   void on_tick();
   void answer(node_number to, std::int64_t asked_at);
   void ask(node_number whom, const report& own);

@@ -13,13 +13,14 @@
 #include "gateway/http/topology_order.hpp"
 
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace posthorn::http {
 namespace {
 
-response out_of_service(const char* reason) {
-  return json_response(boost::json::object{{"status", "failed"}, {"reason", reason}}, 503);
+response out_of_service(std::string_view reason) {
+  return json_response(boost::json::object{{"status", "failed"}, {"reason", text_of(reason)}}, 503);
 }
 
 std::optional<response> refusal_to_drain(const call& asked) {
@@ -83,6 +84,7 @@ void rebalance_queues(const call& asked, const responder& answer) {
 response check_in_service(const call& asked) {
   if (auto own = check_service(asked); own.status != 200 || asked.node.cluster == nullptr) return own;
   const auto now = asked.node.cluster->own_service();
+  if (!now.fenced_because.empty()) return out_of_service(now.fenced_because);
   if (now.is_drained) return out_of_service("the node is being drained");
   if (!now.has_majority) return out_of_service("the node reaches no majority of its cluster");
   return check_service(asked);
@@ -91,9 +93,11 @@ response check_in_service(const call& asked) {
 response check_ready(const call& asked) {
   if (auto as_standby = check_serves_clients(asked); as_standby.status != 200) return as_standby;
   auto own = check_in_service(asked);
-  if (own.status != 200 || asked.node.cluster == nullptr || !asked.node.cluster->own_service().is_busy)
-    return own;
-  return out_of_service("the node has far more connections than another");
+  if (own.status != 200 || asked.node.cluster == nullptr) return own;
+  const auto now = asked.node.cluster->own_service();
+  if (now.is_catching_up) return out_of_service("the node's replicas are still catching up after its start");
+  if (now.is_busy) return out_of_service("the node has far more connections than another");
+  return own;
 }
 
 }  // namespace posthorn::http

@@ -106,13 +106,14 @@ std::vector<problem_summary> problems_of_groups(const cluster_summary& cluster) 
       ++lacking;
     }
   }
-  const auto* const remedy =
-      "start the nodes that `posthorn cluster status` shows as down, or mend the network";
+  const std::string remedy =
+      "start the nodes that `posthorn cluster status` shows as down, or fix the network";
   std::vector<problem_summary> out;
   if (leaderless != 0) {
     out.push_back({"no_leader", "cluster",
-                   groups_have(leaderless) + " no leader: the queues and actors there cannot be used", remedy,
-                   0, leaderless});
+                   groups_have(leaderless) + " no leader: the queues and actors there cannot be used",
+                   remedy + "; if they are gone for good, see `posthorn cluster recover --help`", 0,
+                   leaderless});
   }
   if (lacking != 0) {
     out.push_back({"few_replicas", "cluster",

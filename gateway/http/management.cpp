@@ -119,6 +119,15 @@ responder kept_as_event(const management& m, const std::string& name, const requ
   };
 }
 
+// A fenced node still answers operators, but takes and hands out no messages.
+std::optional<response> refusal_while_fenced(const management& m, const route& line) {
+  const auto last = line.pattern.substr(line.pattern.rfind('/') + 1);
+  const bool is_traffic = last == "publish" || last == "get" || last == "send" || last == "ask";
+  if (!is_traffic || m.node.cluster == nullptr) return std::nullopt;
+  const auto reason = m.node.cluster->own_service().fenced_because;
+  return reason.empty() ? std::nullopt : std::optional{error_response(503, reason)};
+}
+
 enum class asked_at : std::uint8_t { this_node, another_node };
 
 // The user `name` has shown who it is. The node that was asked keeps the event, and chooses who answers.
@@ -138,6 +147,7 @@ void run(const management& m, const std::string& name, route_match& found, reque
   if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
+  if (auto refused = refusal_while_fenced(m, *found.line)) return answer(std::move(*refused));
   if (door == asked_at::another_node) return found.line->run(one, answer);
   run_in_its_place(*found.line, one, answer);
 }

@@ -15,6 +15,7 @@
 #include <boost/json/object.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <utility>
 
@@ -129,6 +130,16 @@ std::optional<response> refusal_to_lose_queues(const call& asked, const cluster_
   return error_response(409, why + "Start the node again, or forget it with --force (?force=true)");
 }
 
+void add_clock_skew(const member_summary& one, std::vector<problem_summary>& out) {
+  constexpr std::chrono::seconds skew_max{2};
+  if (!one.clock_skew || std::chrono::abs(*one.clock_skew) <= skew_max) return;
+  const auto seconds = std::chrono::round<std::chrono::seconds>(std::chrono::abs(*one.clock_skew));
+  out.push_back({"clock_skew", one.name,
+                 "its wall clock is " + std::to_string(seconds.count()) +
+                     (one.clock_skew->count() > 0 ? " s ahead of" : " s behind") + " this node's",
+                 "synchronize the clocks of both machines, for example with NTP"});
+}
+
 }  // namespace
 
 std::vector<member_summary> other_members(const call& asked) {
@@ -159,7 +170,9 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
   if (const auto spare = cluster.spare_voters(); spare < 0) {
     out.push_back({"no_majority", "cluster",
                    "this node reaches no majority: nothing can be declared, bound or deleted",
-                   "start " + std::to_string(-spare) + " more of the voting nodes, or mend the network"});
+                   "start " + std::to_string(-spare) +
+                       " more of the voting nodes, or fix the network; if they are gone for good, see "
+                       "`posthorn cluster recover --help`"});
   }
   for (const auto& one : cluster.members) {
     if (one.is_self) continue;
@@ -181,6 +194,8 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
   }
   for (auto& one : problems_of_groups(cluster)) out.push_back(std::move(one));
   for (auto& one : problems_of_standbys(cluster)) out.push_back(std::move(one));
+  for (const auto& one : cluster.members) add_clock_skew(one, out);
+  for (const auto& one : cluster.standbys) add_clock_skew(one, out);
   return out;
 }
 

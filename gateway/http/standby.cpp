@@ -53,8 +53,10 @@ std::vector<problem_summary> problems_of_standbys(const cluster_summary& cluster
       out.push_back({code, one.name, std::move(reason), remedy, one.down_since});
     };
     if (one.lag.is_promoted) {
-      add("standby_promoted", "this standby was promoted, and serves clients in a cluster of its own",
-          "stop this site; or, if that was a trial, `posthorn cluster forget` the standby");
+      add("standby_promoted",
+          "this standby was promoted to a cluster of its own, so the main site refuses clients",
+          "send clients there and reset the main site's nodes; or, if that was a trial, `posthorn cluster "
+          "forget` the standby");
     } else if (!one.is_running) {
       add("standby_behind", "this standby has stopped or is cut off, and does not follow",
           "start it again, or mend the network");

@@ -55,6 +55,13 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
   for (const auto& one : cluster.members) out.add(one.is_running ? 1 : 0, {{"member", one.name}});
   out.begin("posthorn_cluster_member_drained", "gauge", "1 while the member is being drained.");
   for (const auto& one : cluster.members) out.add(one.is_drained ? 1 : 0, {{"member", one.name}});
+  out.begin("posthorn_cluster_clock_skew_seconds", "gauge",
+            "How far the member's wall clock differs from this node's.");
+  for (const auto& one : cluster.members) {
+    if (!one.clock_skew) continue;
+    out.add_fraction(std::chrono::duration<double>{std::chrono::abs(*one.clock_skew)}.count(),
+                     {{"member", one.name}});
+  }
   out.gauge("posthorn_cluster_spreading", "1 while leads or replicas may yet move to other nodes.",
             cluster.is_spreading ? 1 : 0);
   out.gauge("posthorn_cluster_majority", "1 while this node reaches a majority of the voters.",

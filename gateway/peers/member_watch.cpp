@@ -94,6 +94,7 @@ http::cluster_summary member_watch::summary() const {
     if ((is_self ? own : its.told).disk_alarm) shown.alarms.emplace_back("disk");
     shown.is_drained = (is_self ? own : its.told).standing.is_drained;
     shown.zone = (is_self ? own : its.told).standing.zone;
+    shown.clock_skew = part_.clock_skew_of(one.number);
     if (roster->leader == one.number && shown.is_running) out.leader = one.name;
     if (!one.is_standby) continue;
     shown.is_standby = true;
@@ -122,6 +123,19 @@ bool member_watch::has_majority() const {
     if (one.votes) surplus += runs ? 1 : -1;
   }
   return surplus > 0;
+}
+
+bool member_watch::is_catching_up() const {
+  const std::lock_guard guard{catch_up_mutex_};
+  if (catch_up_.is_done()) return false;
+  if (!has_majority()) return true;
+  catch_up_.update(part_.groups().figures(), broker_.context().number, part_.network().now());
+  return !catch_up_.is_done();
+}
+
+std::string member_watch::fenced_because() const {
+  if (!part_.standbys().promoted_standby()) return {};
+  return "the standby site of this cluster was promoted: connect to that site";
 }
 
 std::vector<http::link_summary> member_watch::links() const {
@@ -194,13 +208,28 @@ void member_watch::count_with(amqp091::connection_counts* counts) {
     counts_->turn_away_while_busy({});
   }
   counts_ = counts;
+  watch_fence();
   apply_statuses();
 }
 
 void member_watch::on_tick() {
   on_own_change();
   watch_connections();
+  watch_fence();
   apply_quota_reports();
+  // Asking notes what the replicas have to reach, which must not wait for the first health check.
+  if (counts_ != nullptr) static_cast<void>(is_catching_up());
+}
+
+void member_watch::watch_fence() {
+  const auto reason = fenced_because();
+  if (counts_ != nullptr) counts_->turn_away_while_fenced(reason);
+  if (std::exchange(is_fenced_, !reason.empty()) == !reason.empty()) return;
+  broker_.context().log(node_context::severity::warning,
+                        is_fenced_
+                            ? "a standby was promoted, so this node serves no client: reset the node, or "
+                              "`posthorn cluster forget` the standby if that was a trial"
+                            : "the promoted standby is forgotten, and this node serves clients again");
 }
 
 // A quota may be heard of here after the others have reported on it, so this is done at each tick.
@@ -219,7 +248,7 @@ void member_watch::on_own_change() {
   status now{alarms.of(resource::memory).is_raised(), alarms.of(resource::disk).is_raised()};
   if (counts_ != nullptr) now.counts = counts_->own();
   now.standing = {is_drained_, part_.settings().zone};
-  now.takes_clients = counts_ != nullptr && !now.standing.is_drained && has_majority() &&
+  now.takes_clients = counts_ != nullptr && !now.standing.is_drained && !is_fenced_ && has_majority() &&
                       !part_.group().members()->is_standby(broker_.context().number);
   now.quotas = broker_.context().quotas->report();
   if (now == own_) return;

@@ -10,6 +10,7 @@
 #include "cluster/standby/standby_watch.hpp"
 #include "gateway/amqp091/connection_counts.hpp"
 #include "gateway/http/cluster_view.hpp"
+#include "gateway/peers/catch_up.hpp"
 
 #include <atomic>
 #include <deque>
@@ -33,6 +34,9 @@ public:
   [[nodiscard]] std::vector<http::link_summary> links() const;
   [[nodiscard]] bool has_majority() const;
   [[nodiscard]] bool is_busy() const noexcept { return is_busy_; }
+  [[nodiscard]] bool is_catching_up() const;
+  // Returns why this node must serve no client, or an empty string.
+  [[nodiscard]] std::string fenced_because() const;
 
   void on_up(node_number who);
   void on_down(node_number who);
@@ -70,6 +74,7 @@ private:
   void watch_majority();
   void watch_standings();
   void watch_connections();
+  void watch_fence();
 
   broker& broker_;
   cluster::cluster_node& part_;
@@ -80,6 +85,10 @@ private:
   std::map<node_number, cluster::node_standing> standings_;  // the cluster's thread was told these
   std::deque<std::uint64_t> recent_counts_;                  // of the own connections, one for each tick
   std::atomic<bool> is_busy_ = false;
+  bool is_fenced_ = false;
+
+  mutable std::mutex catch_up_mutex_;
+  mutable catch_up catch_up_;
 
   mutable std::mutex mutex_;  // The desk holds it to change the two below, and others to read them.
   std::map<node_number, known_member> known_;

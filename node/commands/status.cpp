@@ -15,8 +15,10 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace posthorn {
 namespace {
@@ -82,12 +84,24 @@ bool is_in_a_cluster(const command_context& context) {
   return answer && part(*answer, "clustered") == true;
 }
 
+// /healthz stays 200 in these cases, because ending the process would not help. Its text lists them.
+std::optional<std::string> reason_to_be_out_of_service(const std::string& health) {
+  constexpr std::pair<const char*, const char*> reasons[] = {{"forgotten", "removed from its cluster"},
+                                                             {"standby_promoted", "a standby was promoted"},
+                                                             {"no_majority", "no majority"}};
+  for (const auto& [code, reason] : reasons) {
+    if (health.find(std::string{"\nproblem: "} + code + ' ') != std::string::npos) return reason;
+  }
+  return std::nullopt;
+}
+
 exit_code status(const command_context& context) {
   const auto health = http_get(context.access, "/healthz");
   if (!health) return context.fail(health.error());
-  const bool is_healthy = health->status == 200;
-  std::string reason = "ok";
-  if (!is_healthy) {
+  const auto out_of_service = reason_to_be_out_of_service(health->body);
+  const bool is_healthy = health->status == 200 && !out_of_service;
+  std::string reason = out_of_service.value_or("ok");
+  if (health->status != 200) {
     boost::system::error_code ignored;
     reason = text_at(json::parse(health->body, ignored), "reason");
     if (reason.empty()) reason = "status " + std::to_string(health->status);
