@@ -9,6 +9,7 @@ namespace posthorn {
 
 result<void> user_accounts::set(user value) {
   if (value.name.empty()) return refused("a user must have a name");
+  if (value.name == directory_admin_name) return refused("the name '" + value.name + "' is reserved");
   account next;
   if (const auto* present = accounts_.find(value.name)) next.vhosts = present->vhosts;
   const std::string name = value.name;

@@ -4,6 +4,7 @@
 #include "node/first_start.hpp"
 #include "node/private_file.hpp"
 
+#include <algorithm>
 #include <future>
 #include <memory>
 #include <optional>
@@ -44,6 +45,28 @@ result<void> make_first_user(const settings& chosen, http::administration& node)
   return {};
 }
 
+// A folder stands for its files *.json, in the order of their names. Hidden entries are those of Kubernetes.
+result<std::vector<std::filesystem::path>> files_of_definitions(const std::filesystem::path& given,
+                                                                node_log& log) {
+  std::error_code failure;
+  if (!std::filesystem::is_directory(given, failure)) return std::vector{given};
+  std::vector<std::filesystem::path> out;
+  for (std::filesystem::directory_iterator at{given, failure}, end; !failure && at != end;
+       at.increment(failure)) {
+    const auto& path = at->path();
+    if (path.filename().string().starts_with('.')) continue;
+    if (path.extension() == ".json") {
+      out.push_back(path);
+    } else {
+      log.write(log_level::warning, "access.definitions: only files *.json are read",
+                {{"ignored", path.string()}});
+    }
+  }
+  if (failure) return refused("access.definitions: cannot read " + given.string() + ": " + failure.message());
+  std::sort(out.begin(), out.end());
+  return out;
+}
+
 }  // namespace
 
 result<first_definitions> first_definitions::prepare(const settings& chosen, bool has_changed_store) {
@@ -61,9 +84,13 @@ result<first_definitions> first_definitions::prepare(const settings& chosen, boo
 }
 
 result<void> first_definitions::load(http::administration& node, node_log& log) const {
-  const auto& file = settings_.access_definitions;
-  if (file && (is_first_ || settings_.access_definitions_at == definitions_time::each_start)) {
-    const auto octets = whole_input(file->string());
+  const auto& given = settings_.access_definitions;
+  result<std::vector<std::filesystem::path>> files = std::vector<std::filesystem::path>{};
+  if (given && (is_first_ || settings_.access_definitions_at == definitions_time::each_start))
+    files = files_of_definitions(*given, log);
+  if (!files) return files.error();
+  for (const auto& file : *files) {
+    const auto octets = whole_input(file.string());
     if (!octets) return refused("access.definitions: " + octets.error().text);
     const auto taken = answer_of<import_report>(
         [&](auto answer) { http::import_file(node, *octets, std::nullopt, std::move(answer)); });
@@ -73,7 +100,7 @@ result<void> first_definitions::load(http::administration& node, node_log& log) 
       return {};
     }
     if (!taken)
-      return error{taken.error().code, "access.definitions: " + file->string() + ": " + taken.error().text};
+      return error{taken.error().code, "access.definitions: " + file.string() + ": " + taken.error().text};
   }
   if (!is_first_) return {};
   if (node.access()->users().size() == 0) {

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <utility>
@@ -25,6 +26,11 @@ enum class how : std::uint8_t {
   address,  // a port, or IP:PORT
   http_port,
   http_ip,
+  metrics_port,
+  metrics_ip,
+  site,  // one of a list
+  hashing,
+  proxy,
   verification,
   is_required,  // with verify_peer
   login,
@@ -34,7 +40,6 @@ enum class how : std::uint8_t {
   formation,   // together with the other keys of its kind
   all_names,   // a pattern that is .* already
   is_default,  // what the node does anyway
-  told,        // it has a name here, but no value of the same meaning
 };
 
 struct known_key {
@@ -43,6 +48,12 @@ struct known_key {
   how way = how::as_it_is;
   std::string_view why{};  // it cannot, or not as it is written
 };
+
+constexpr std::string_view locator_advice =
+    "set the policy key queue-leader-locator, or the argument x-queue-leader-locator, to balanced or "
+    "client-local";
+constexpr std::string_view replicas_advice =
+    "a quorum queue has 3 replicas unless it is declared with the argument x-quorum-initial-group-size";
 
 // The first row that fits counts.
 constexpr auto rows = std::to_array<known_key>({
@@ -79,7 +90,7 @@ constexpr auto rows = std::to_array<known_key>({
     {"default_queue_type",
      "",
      {},
-     "a virtual host has it: `posthorn vhosts add NAME --default-queue-type TYPE`"},
+     "a virtual host has it: `posthorn update_vhost_metadata NAME --default-queue-type TYPE`"},
     {"default_limits.*", "", {}, "set them with `posthorn limits set`"},
     {"default_policies.*", "", {}, "set them with `posthorn policies set`"},
     {"loopback_users.guest", "", how::is_default,
@@ -89,9 +100,10 @@ constexpr auto rows = std::to_array<known_key>({
     {"load_definitions", "access.definitions"},
     {"management.load_definitions", "access.definitions"},
     {"definitions.local.path", "access.definitions"},
-    {"definitions.import_backend", "", how::is_default, "definitions are read from a file only"},
+    {"definitions.import_backend", "", how::is_default,
+     "definitions are read from a local file or folder only"},
     {"definitions.skip_if_unchanged", "", {}, "access.definitions_at says when the file is read"},
-    {"definitions.*", "", {}, "definitions are read from a file only"},
+    {"definitions.*", "", {}, "definitions are read from a local file or folder only"},
     {"disk_free_limit.absolute", "store.disk_free_min", how::size},
     {"disk_free_limit.relative",
      "",
@@ -118,7 +130,7 @@ constexpr auto rows = std::to_array<known_key>({
     {"ssl_cert_login_from", "tls.login_from", how::login},
     {"ssl_cert_login_san_type", "tls.login_from", how::san_type},
     {"ssl_cert_login_san_index", "", {}, "the first name of its kind is taken"},
-    {"proxy_protocol", "amqp.proxy_trusted", how::told,
+    {"proxy_protocol", "amqp.proxy_trusted", how::proxy,
      "say which proxies are trusted: amqp.proxy_trusted = \"10.0.0.0/8\""},
     {"management.path_prefix", "http.path_prefix"},
     {"management.tcp.port", "http.listen", how::http_port},
@@ -130,10 +142,15 @@ constexpr auto rows = std::to_array<known_key>({
     {"management.ssl.ip", "", {}, "http.tls_listen has it before the port"},
     {"management.ssl.*", "", {}, "tls.certificate and what is beside it are for HTTPS, too"},
     {"management.listener.ssl_opts.*", "", {}, "tls.certificate and what is beside it are for HTTPS, too"},
+    {"management.cors.allow_origins.*", "http.allow_origins", how::site},
+    {"management.http.max_body_size", "http.definitions_size_max", how::size},
     {"management.*", "", {}, "the management API has no such setting"},
     {"management_agent.*", "", {}, "the management API has no such setting"},
-    {"prometheus.tcp.port", "http.listen", how::told, "/metrics is answered at http.listen"},
-    {"prometheus.*", "", {}, "/metrics is answered at http.listen"},
+    {"prometheus.tcp.port", "http.metrics_listen", how::metrics_port},
+    {"prometheus.tcp.ip", "http.metrics_listen", how::metrics_ip},
+    {"prometheus.return_per_object_metrics", "", {}, "/metrics/per-object has the series of each queue"},
+    {"prometheus.ssl.*", "", {}, "with tls.certificate, http.listen serves /metrics over HTTPS, too"},
+    {"prometheus.*", "", {}, "metrics have one setting, their address: http.metrics_listen"},
     {"log.console.level", "log.level", how::level},
     {"log.file.level", "log.level", how::level},
     {"log.default.level", "log.level", how::level},
@@ -152,10 +169,17 @@ constexpr auto rows = std::to_array<known_key>({
     {"auth_mechanisms.*", "", {}, "the node takes PLAIN, AMQPLAIN and, with certificates, EXTERNAL"},
     {"auth_backends.*", "", {}, "users are the node's own"},
     {"auth_*", "", {}, "users are the node's own"},
-    {"password_hashing_module", "", {}, "passwords are hashed with Argon2id"},
-    {"queue_master_locator", "", {}, "a queue lives on the node where it is declared"},
-    {"queue_leader_locator", "", {}, "a queue lives on the node where it is declared"},
-    {"quorum_queue.*", "", {}, "a node is alone: quorum queues need no tuning"},
+    {"password_hashing_module", "access.password_hash", how::hashing,
+     "new passwords are hashed with Argon2id, or with SHA-256 if access.password_hash says so"},
+    {"queue_master_locator", "", {}, locator_advice},
+    {"queue_leader_locator", "", {}, locator_advice},
+    {"quorum_queue.initial_cluster_size", "", {}, replicas_advice},
+    {"quorum_cluster_size", "", {}, replicas_advice},
+    {"quorum_queue.continuous_membership_reconciliation.*",
+     "",
+     {},
+     "the cluster moves replicas by itself: see cluster.spread"},
+    {"quorum_queue.*", "", {}, "quorum queues have no such setting"},
     {"raft.*", "", {}, "consensus has no settings"},
     {"classic_queue.*", "", {}, "classic queues have one way to be stored"},
     {"stream.*", "", {}, "streams are read and written over AMQP"},
@@ -222,6 +246,17 @@ bool is_number(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
+bool is_port(std::string_view text) {
+  std::uint16_t port = 0;
+  return is_number(text) && std::from_chars(text.data(), text.data() + text.size(), port).ec == std::errc{};
+}
+
+// People also write True and FALSE. Returns nullopt for any other word.
+std::optional<bool> truth_of(std::string_view value) {
+  const auto word = in_capitals(value);
+  return word == "TRUE" || word == "FALSE" ? std::optional{word == "TRUE"} : std::nullopt;
+}
+
 // "5672", "127.0.0.1:5672", ":::5672", "[::1]:5672".
 std::optional<std::string> address_from(std::string_view text) {
   if (is_number(text)) return "*:" + std::string{text};
@@ -267,6 +302,12 @@ public:
           address_from(ip + ':' + (http_port_.empty() ? "15672" : http_port_)).value_or("*:15672"),
           "management.tcp");
     }
+    if (!metrics_port_.empty() || !metrics_ip_.empty()) {
+      const auto ip = metrics_ip_.empty() ? "*" : metrics_ip_;
+      set("http.metrics_listen",
+          address_from(ip + ':' + (metrics_port_.empty() ? "15692" : metrics_port_)).value_or("*:15692"),
+          "prometheus.tcp");
+    }
     std::string out;
     std::string_view table;
     for (const auto& row : setting_table()) {
@@ -307,7 +348,7 @@ private:
     const auto unlike = [&] { return "the value " + value + " is not understood"; };
     const auto take = [&](const std::string& ours) { return set(r.ours, ours, line.key); };
     const bool is_unlimited =
-        value == "infinity" || value == "unlimited" || value == "undefined" || value == "false";
+        value == "infinity" || value == "unlimited" || value == "undefined" || truth_of(value) == false;
     switch (r.way) {
       case how::as_it_is:
         if (r.ours.empty()) return std::string{r.why};
@@ -334,14 +375,20 @@ private:
         // 0.0.0.0 and :: with one port are what one * is.
         return before->second.value == '"' + *address + '"' ? std::string{} : std::string{r.why};
       }
-      case how::http_port: return is_number(value) ? (http_port_ = value, std::string{}) : unlike();
+      case how::http_port: return is_port(value) ? (http_port_ = value, std::string{}) : unlike();
+      case how::metrics_port: return is_port(value) ? (metrics_port_ = value, std::string{}) : unlike();
+      case how::metrics_ip: return metrics_ip_ = value, std::string{};
+      case how::site: return add_site(line);
+      case how::hashing:
+        return value == "rabbit_password_hashing_sha256" ? take("sha256") : std::string{r.why};
       case how::http_ip: return http_ip_ = value, std::string{};
       case how::verification:
         if (value == "verify_none") return take("none");
         if (value != "verify_peer") return unlike();
         return take(is_required_ ? "required" : "peer");
       case how::is_required:
-        is_required_ = value == "true";
+        if (!truth_of(value)) return unlike();
+        is_required_ = truth_of(value) == true;
         if (const auto verify = taken_.find("tls.verify");
             is_required_ && verify != taken_.end() && verify->second.value == "\"peer\"") {
           return take("required");
@@ -356,17 +403,26 @@ private:
       case how::level:
         if (value == "critical" || value == "none") return take("error");
         return take(value == "notice" ? "info" : value);
-      case how::format: return take(value == "json" ? "json" : "text");
+      case how::format:
+        if (value == "json") return take("json");
+        return value == "plaintext" || value == "text" ? take("text") : unlike();
       case how::formation: formation_.push_back({line.number, line.key, value}); return {};
       case how::all_names: return value == ".*" ? std::string{} : std::string{r.why};
-      case how::told: return std::string{r.why};
+      case how::proxy: return truth_of(value) == false ? std::string{} : std::string{r.why};
       case how::is_default: {
-        const bool is_so = value == "true" || value == "local_filesystem" ||
-                           (r.key == "management.listener.ssl" && value == "false");
+        const bool is_so = truth_of(value) == true || value == "local_filesystem" ||
+                           (r.key == "management.listener.ssl" && truth_of(value) == false);
         return is_so ? std::string{} : std::string{r.why};
       }
     }
     return {};
+  }
+
+  std::string add_site(const config_line& line) {
+    const auto all = sites_.empty() ? line.value : sites_ + ", " + line.value;
+    auto why = set("http.allow_origins", all, "management.cors.allow_origins");
+    if (why.empty()) sites_ = all;
+    return why;
   }
 
   // Without a port for plain AMQP, RabbitMQ wants clients to use TLS.
@@ -379,7 +435,7 @@ private:
   imported_config& out_;
   std::map<std::string, entry, std::less<>> taken_;
   std::vector<formation_key> formation_;
-  std::string http_port_, http_ip_;
+  std::string http_port_, http_ip_, metrics_port_, metrics_ip_, sites_;
   bool is_required_ = false;
 };
 

@@ -9,6 +9,7 @@
 #include <iterator>
 #include <memory>
 #include <set>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -22,6 +23,24 @@ constexpr std::size_t logged_max = 100;
 
 void append(std::vector<std::string>& to, std::vector<std::string> more) {
   to.insert(to.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
+}
+
+// These parameters are kept for an export, but their messages would pile up unnoticed. Values may contain
+// passwords, so a warning has only names.
+std::vector<std::string> links_that_do_not_run(const boost::json::array& parameters) {
+  std::vector<std::string> out;
+  for (const auto& each : parameters) {
+    const auto field = [&each](std::string_view name) {
+      const auto* const value = each.get_object().if_contains(name);
+      return value != nullptr && value->is_string() ? shortened(std::string_view{value->get_string()}) : "";
+    };
+    const auto component = field("component");
+    if (component != "shovel" && !component.starts_with("federation")) continue;
+    out.push_back(component + " '" + field("name") + "' in virtual host '" + field("vhost") +
+                  "' will not run: Posthorn has no " + (component == "shovel" ? "shovels" : "federation") +
+                  "; it is kept for an export");
+  }
+  return out;
 }
 
 // The import of one file, from its first step to its answer.
@@ -38,6 +57,7 @@ public:
         answer_{std::move(answer)},
         progress_{progress ? std::move(progress) : std::make_shared<import_progress>()} {
     report_ = std::exchange(file_.report, {});
+    append(report_.warnings, links_that_do_not_run(file_.parameters));
     append(report_.left_out, std::exchange(topology_.report.left_out, {}));
     append(report_.warnings, std::exchange(topology_.report.warnings, {}));
   }
