@@ -1,5 +1,6 @@
 #include "cluster/links/peers.hpp"
 
+#include "actors/runtime/fault_injection.hpp"
 #include "cluster/links/loop.hpp"
 #include "mailbox/readable_text.hpp"
 
@@ -117,6 +118,7 @@ void peers::on_frames(connection& from, std::vector<addressed_frame>& arrived) {
   auto& with = peers_.at(from.other().node.store);
   const auto index = from.lane_index();
   with.now.silence.at(index) = {};
+  if (!arrived.empty()) fault_site("link.frames", with.who.node.name);
   for (auto& one : arrived) {
     if (!with.shared.is_open() || with.now.is_dropped) return;
     told_.on_frame(with, one);

@@ -1,6 +1,7 @@
 #include "gateway/amqp091/connection.hpp"
 
 #include "actors/connection_failures.hpp"
+#include "actors/runtime/fault_injection.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -285,6 +286,7 @@ void connection::on_readable(const boost::system::error_code& failed) {
 void connection::consume_input(bytes chunk) {
   if (auto* open = in<session>()) open->begin_input(!chunk.empty());
   socket_.take_input(chunk, [this](bytes input) { return decode(input); });
+  fault_site("amqp.input", peer_);
   if (auto* open = in<session>()) open->end_input(yielded_);
   write_out();
   if (is_gone()) return;

@@ -1,6 +1,7 @@
 #include "gateway/amqp091/protocol_detector.hpp"
 
 #include "actors/connection_failures.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "gateway/amqp091/proxy_protocol.hpp"
 #include "mailbox/exception_text.hpp"
 
@@ -89,6 +90,7 @@ void protocol_detector::on_readable(const boost::system::error_code& failed) {
   }
   if (error) return refuse(node_context::severity::debug, error.message());
   octets_.append(reinterpret_cast<const char*>(room.data()), size);
+  fault_site("amqp.detect", from_.name);
   look();
 }
 

@@ -1,6 +1,7 @@
 // The consumers of a session, deliveries to them, and the client's answers.
 #include "gateway/amqp091/session.hpp"
 
+#include "actors/runtime/fault_injection.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/names.hpp"
 #include "mailbox/consumer_arguments.hpp"
@@ -373,6 +374,7 @@ void session::send_deliveries(const std::vector<delivery>& all) {
                    m.body(), terms_.frame_max, out_);
     traffic_.owe_credit(holder, m.footprint());
   }
+  fault_site("amqp.delivered", peer_);
 }
 
 void session::grant_credit() {

@@ -1,6 +1,7 @@
 #include "gateway/http/live_door.hpp"
 
 #include "access/json_text.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "gateway/http/cluster_view.hpp"
 #include "gateway/http/handlers.hpp"
 #include "gateway/http/live_client.hpp"
@@ -172,6 +173,7 @@ void live_door_state::greet(const visitor& who) const {
 void live_door_state::hear(visitor& who, const std::string& text) {
   const auto said = live_request_of(text);
   const auto fault = who.client.on(said);
+  fault_site("websocket.text", who.user);
   // A new want is often a click, which does not wait for the next tick.
   if (!fault) return wake(std::holds_alternative<live_want>(said) ? live_first_tick : live_tick);
   if (!fault->id)
@@ -260,6 +262,7 @@ void live_door_state::tick() {
 
 void live_door_state::tell(visitor& who, std::int64_t now, std::int64_t date) {
   if (who.client.wants_nothing()) return;
+  fault_site("websocket.tick", who.user);
   const auto unsent = who.socket->unsent();
   if (who.is_behind && unsent > 0) return;
   who.is_behind = false;

@@ -164,11 +164,11 @@ void server_state::accept(listener& from) {
               });
               return;
             }
+            self->accept(from);  // first, so that an exception below does not stop the listener
             beast::error_code ignored;
             const auto client = socket.remote_endpoint(ignored);
             self->open(net::transport{std::move(socket)},
                        {.client = client.address(), .name = name_of(client), .tls_only = from.tls_only}, {});
-            self->accept(from);
           }));
 }
 

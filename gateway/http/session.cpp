@@ -1,5 +1,6 @@
 #include "gateway/http/session.hpp"
 
+#include "actors/runtime/fault_injection.hpp"
 #include "gateway/http/letter_case.hpp"
 
 #include <boost/asio/buffer.hpp>
@@ -446,6 +447,7 @@ void session::on_request(error_code failure) {
   if (!asked.path.starts_with('/')) {
     return write(error_response(400, "the target is not a path"), message.version(), keep_alive, is_head);
   }
+  fault_site("http.request", asked.path);
   owner_->handle(
       asked, [self = shared_from_this(), version = message.version(), keep_alive, is_head](response answer) {
         asio::dispatch(self->bytes_.get_executor(),
