@@ -46,6 +46,20 @@ result<void> put_plain(write_transaction& txn, table_id table, std::span<const s
   return {};
 }
 
+// A damaged state does not say which mailbox its actor has, so the whole table is searched.
+result<void> erase_mailbox_owner(write_transaction& txn, table_id actors, std::string_view path) {
+  auto c = cursor::open(txn.handle(), actors);
+  if (!c) return c.error();
+  auto item = c->first();
+  for (; item && *item; item = c->next()) {
+    const auto owner = read_actor_record((*item)->key, (*item)->value);
+    if (!owner) return owner.error();
+    if (*owner == path) return c->erase();
+  }
+  if (!item) return item.error();
+  return {};
+}
+
 }  // namespace
 
 std::string actor_keys::timer(std::int64_t due, std::string_view path, std::string_view name) {
@@ -199,6 +213,10 @@ result<void> actor_tables::erase(write_transaction& txn, std::string_view path, 
 
 result<void> actor_tables::erase_state(write_transaction& txn, std::string_view path) const {
   const auto present = state_of(txn.handle(), path);
+  if (!present && present.error().code == errc::corrupted) {
+    if (auto r = erase_mailbox_owner(txn, actors_, path); !r) return r;
+    return txn.erase(state_, as_key(path));
+  }
   if (!present) return present.error();
   if (!*present) return {};
   if (auto r = txn.erase(actors_, id_key{(*present)->mailbox.value}); !r) return r;

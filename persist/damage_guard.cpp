@@ -1,5 +1,6 @@
 #include "persist/damage_guard.hpp"
 
+#include "persist/damage_remedy.hpp"
 #include "persist/lock_file.hpp"
 
 #include <unistd.h>
@@ -32,7 +33,7 @@ extern "C" void report_damage(int signal, siginfo_t* about, void*) {
 damage_guard::damage_guard(const char* program, const std::filesystem::path& directory) {
   const auto text = std::string{program} + ": the store in " + directory.string() +
                     " is damaged and was left as it is; see what can still be read with `posthorn verify " +
-                    directory.string() + "`, then restore a copy of the directory\n";
+                    directory.string() + "`, then " + damage_remedy(directory) + "\n";
   wait_for_room_in_lock_file();  // also when this guard is gone
   sentence_size = std::min(text.size(), sentence.size());
   std::memcpy(sentence.data(), text.data(), sentence_size);

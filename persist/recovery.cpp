@@ -1,6 +1,7 @@
 #include "persist/recovery.hpp"
 
 #include "mailbox/past_deliveries.hpp"
+#include "persist/damage_remedy.hpp"
 #include "persist/keys.hpp"
 #include "persist/read_ahead.hpp"
 #include "persist/replica_tables.hpp"
@@ -29,8 +30,8 @@ result<recovered_store> store::recover() {
       if (r.error().code != errc::corrupted) return r.error();
       const auto directory = settings_.directory.string();
       return corrupted("the store in " + directory + " is damaged and was left as it is: " + r.error().text +
-                       "; see what can still be read with `posthorn verify " + directory +
-                       "`, then restore a copy of the directory");
+                       "; see what can still be read with `posthorn verify " + directory + "`, then " +
+                       damage_remedy(settings_.directory));
     }
   }
   const auto tell_progress = [&] {

@@ -129,6 +129,26 @@ public:
     return encoded_slice({.mailboxes = writes, .clock_ahead = clock_ahead}, from, to);
   }
 
+  // A leader reads these records of the slice's mailboxes, too, and a copy does not need them.
+  [[nodiscard]] result<void> check_indices(group_id group) const {
+    const auto tables = from_.read();
+    for (const auto& [id, batch] : batches_) {
+      const auto standing = tables.standing(id);
+      if (!standing) return standing.error();
+      if (standing->group != group)
+        return corrupted("mailbox " + std::to_string(id.value) + " does not name its group");
+      const auto listed = tables.each_member(group, replica_key::listed, as_text(id_key{id.value}),
+                                             [](auto, auto) { return false; });
+      if (!listed) return listed;
+      if (batch.appends.empty()) continue;
+      const auto is_inside = [last = batch.appends.back().at](std::string_view key, auto) {
+        return id_key::read(as_key(key)) <= last.value;
+      };
+      if (auto r = tables.each_outline_block(id, is_inside, batch.appends.front().at); !r) return r;
+    }
+    return {};
+  }
+
   void add_to(group_digest& digest) {
     if (size_ == 0) return;
     for (auto& [id, batch] : batches_) {
@@ -276,14 +296,22 @@ result<void> erase_group_range(replica_transaction& txn, group_id group, std::st
   return {};
 }
 
+result<std::string> check_group_slice(const store_snapshot& from, group_id group, std::string_view name,
+                                      group_digest& digest) {
+  slice_reader reader{from, std::size_t{1} << 20};
+  auto next = reader.read(group, name);
+  if (!next) return next;
+  if (auto r = reader.check_indices(group); !r) return r.error();
+  reader.add_to(digest);
+  return next;
+}
+
 result<group_digest> digest_of_group(const store_snapshot& from, group_id group) {
   group_digest out;
   std::string name;
   do {
-    slice_reader reader{from, std::size_t{1} << 20};
-    auto next = reader.read(group, name);
+    auto next = check_group_slice(from, group, name, out);
     if (!next) return next.error();
-    reader.add_to(out);
     name = std::move(*next);
   } while (!name.empty());
   return out;

@@ -24,6 +24,9 @@ struct group_slice {
 // Two empty names stand for all of the group.
 [[nodiscard]] result<void> erase_group_range(replica_transaction& txn, group_id group, std::string_view from,
                                              std::string_view to);
+// Reads and checks one slice of a group, adds it to the digest, and returns the name of the next; the last returns the empty name.
+[[nodiscard]] result<std::string> check_group_slice(const store_snapshot& from, group_id group,
+                                                    std::string_view name, group_digest& digest);
 // It leaves the index to its caller.
 [[nodiscard]] result<group_digest> digest_of_group(const store_snapshot& from, group_id group);
 

@@ -61,6 +61,13 @@ std::optional<receipt> receipt_in_record(std::string_view key, std::string_view 
   return read ? std::optional{std::move(*read)} : std::nullopt;
 }
 
+outline_block outline_block_in(const cursor::item& item) {
+  if (item.key.size() < 9 || static_cast<replica_key>(item.key[8]) != replica_key::outlines) return {};
+  const auto content = read_replica_record("replica_notes", item);
+  if (!content) return {};
+  return {{id_key::read(item.key)}, decode_outlines({id_key::read(item.key.subspan(9))}, *content)};
+}
+
 result<void> replica_tables::each(std::string_view name, table_id table, const std::string& prefix,
                                   std::string_view from, const visitor& visit) const {
   auto c = cursor::open(txn_, table);
@@ -159,9 +166,10 @@ result<std::vector<message_outline>> replica_tables::outlines(mailbox_id mailbox
   return decode_outlines(first, *content);
 }
 
-result<void> replica_tables::each_outline_block(mailbox_id mailbox, const visitor& visit) const {
-  return each("replica_notes", tables_.replica_notes, key_under(mailbox.value, replica_key::outlines), {},
-              visit);
+result<void> replica_tables::each_outline_block(mailbox_id mailbox, const visitor& visit,
+                                                sequence from) const {
+  return each("replica_notes", tables_.replica_notes, key_under(mailbox.value, replica_key::outlines),
+              as_text(id_key{outline_block_of(from).first.value}), visit);
 }
 
 }  // namespace posthorn

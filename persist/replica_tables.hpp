@@ -47,6 +47,13 @@ struct replica_standing {
 // Nothing: this record of a replicated mailbox is no receipt.
 [[nodiscard]] std::optional<receipt> receipt_in_record(std::string_view key, std::string_view value);
 
+struct outline_block {
+  mailbox_id mailbox{};
+  std::vector<message_outline> outlines{};
+};
+// Decodes a record of `replica_notes`. The block is empty if the record is of another kind, or damaged.
+[[nodiscard]] outline_block outline_block_in(const cursor::item& item);
+
 class replica_tables {
 public:
   // A visit gets the key without its prefix, and the record's content. It answers whether to go on.
@@ -66,7 +73,9 @@ public:
   [[nodiscard]] result<std::string> record_of(mailbox_id mailbox, std::string_view key) const;
   // Gives those of the block in which `at` lies.
   [[nodiscard]] result<std::vector<message_outline>> outlines(mailbox_id mailbox, sequence at) const;
-  [[nodiscard]] result<void> each_outline_block(mailbox_id mailbox, const visitor& visit) const;
+  // Begins with the block in which `from` lies.
+  [[nodiscard]] result<void> each_outline_block(mailbox_id mailbox, const visitor& visit,
+                                                sequence from = {}) const;
 
 private:
   // Empty: there is none.

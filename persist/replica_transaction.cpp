@@ -74,10 +74,12 @@ result<void> replica_transaction::write_messages(const mailbox_extract& one) {
 result<void> replica_transaction::write_block(cursor& messages, mailbox_id mailbox,
                                               std::span<const unwritten_message> block) {
   auto outlines = read().outlines(mailbox, block.front().at);
-  if (!outlines) return outlines.error();
-  const auto lacks_some = outlines->empty()
+  // A damaged record stays as it is, for readers to find. The replica has to go on until it is refilled.
+  const bool is_damaged = !outlines;
+  if (is_damaged) outlines = std::vector<message_outline>{};
+  const auto lacks_some = outlines->empty() && !is_damaged
                               ? has_messages(messages, mailbox, outline_block_of(block.front().at))
-                              : result<bool>{false};
+                              : result<bool>{is_damaged};
   if (!lacks_some) return lacks_some.error();
   for (const auto& each : block) {
     auto message = envelope::read(each.bytes);
@@ -118,7 +120,8 @@ result<void> replica_transaction::erase_outlines(mailbox_id mailbox, sequence_ra
   std::vector<std::vector<message_outline>> ends;
   for (const auto at : {first, last}) {
     auto kept = read().outlines(mailbox, at);
-    if (!kept) return kept.error();
+    // A damaged block is erased whole. Its messages are then read like those that never had outlines.
+    if (!kept) kept = std::vector<message_outline>{};
     std::erase_if(*kept, [&](const auto& one) { return range.first <= one.at && one.at <= range.last; });
     ends.push_back(std::move(*kept));
     if (first == last) break;
@@ -189,6 +192,11 @@ result<void> replica_transaction::add_member(const std::string& key) {
 }
 
 result<void> replica_transaction::erase_mailbox(group_id group, mailbox_id mailbox, sequence_range range) {
+  // This also erases the notes of a damaged mailbox whose messages are missing.
+  if (range.first == sequence{} && range.last >= sequence_end) {
+    const std::string all{as_text(id_key{mailbox.value})};
+    if (auto r = erase_notes(all, all); !r) return r;
+  }
   if (auto r = erase_range(mailbox, range); !r || range.first != sequence{}) return r;
   const auto records = key_under(mailbox.value, replica_key::record);
   if (auto r = erase_notes(records, records); !r) return r;

@@ -6,6 +6,59 @@
 
 namespace posthorn {
 
+namespace {
+
+// Follows a walk over the stored messages of a mailbox, and fails if the walk passes one that the outlines name.
+class gap_check {
+public:
+  gap_check(replica_tables tables, mailbox_id mailbox, const sequence_set& erased, sequence_range where)
+      : tables_{tables}, mailbox_{mailbox}, erased_{erased}, next_{where.first}, last_{where.last} {}
+
+  // The walk has found no message before this sequence that it has not reported to `pass`.
+  result<void> reach(sequence at) {
+    while (next_ < at && next_ <= last_) {
+      next_ = erased_.first_outside(next_);
+      if (at <= next_ || last_ < next_) break;
+      const auto named = first_outlined();
+      if (!named) return named.error();
+      next_ = std::min(*named, at);
+      if (next_ < at && next_ <= last_ && !erased_.contains(next_)) {
+        return corrupted("message " + std::to_string(next_.value) + " of mailbox " +
+                         std::to_string(mailbox_.value) + " is missing");
+      }
+    }
+    return {};
+  }
+  void pass(sequence at) noexcept { next_ = std::max(next_, sequence{at.value + 1}); }
+
+private:
+  // Returns `sequence_end` if no outline is left.
+  result<sequence> first_outlined() {
+    if (!is_exhausted_ && (block_.empty() || block_.back().at < next_)) {
+      is_exhausted_ = true;
+      const auto take = [this](std::string_view key, auto content) {
+        block_ = decode_outlines({id_key::read(as_key(key))}, content);
+        is_exhausted_ = block_.empty() || block_.back().at < next_;
+        return is_exhausted_;
+      };
+      if (auto r = tables_.each_outline_block(mailbox_, take, next_); !r) return r.error();
+    }
+    if (is_exhausted_) return sequence_end;
+    return std::partition_point(block_.begin(), block_.end(),
+                                [this](const auto& one) { return one.at < next_; })
+        ->at;
+  }
+
+  replica_tables tables_;
+  mailbox_id mailbox_;
+  const sequence_set& erased_;
+  sequence next_, last_;
+  std::vector<message_outline> block_;
+  bool is_exhausted_ = false;
+};
+
+}  // namespace
+
 result<sequence_set> replica_view::gone() const {
   if (is_dropped_) return sequence_set{{{0}, sequence_end}};
   const auto graves = stored_.erasures.of_mailbox(stored_.txn, id_);
@@ -58,11 +111,15 @@ result<void> replica_view::walk(sequence_range where, const sequence_set& erased
   auto next =
       std::partition_point(young.begin(), young.end(), [&](const auto& one) { return one.at < where.first; });
   pages_ahead ahead;
+  gap_check gaps{stored_.read(), id_, erased, where};
   auto item = c->seek(message_key{id_, where.first});
   while (item) {
     if (*item && (*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
     const bool is_its = *item && message_key::mailbox_of((*item)->key) == id_;
     const auto at = is_its ? message_key::sequence_of((*item)->key) : sequence_end;
+    if (is_its && at >= sequence_end) return corrupted("a message's key has no valid sequence");
+    if (auto r = gaps.reach(at); !r) return r;
+    if (is_its && (*item)->key.size() == message_key::size) gaps.pass(at);
     bool is_replaced = false;
     for (; next != young.end() && next->at <= std::min(at, where.last); ++next) {
       auto message = envelope::read(next->bytes);

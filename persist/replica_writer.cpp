@@ -27,6 +27,9 @@ bool found_no_room(const result<void>& written) noexcept {
 
 }  // namespace
 
+replica_writer::replica_writer(store& of)
+    : store_{of}, scrub_{*this, of.environment_.get(), of.settings_.directory} {}
+
 result<change_serial> replica_writer::carry_out(group_id group, std::uint64_t index,
                                                 std::shared_ptr<const std::string> change,
                                                 std::int64_t clock_ahead) {
@@ -250,10 +253,12 @@ result<void> replica_writer::adopt(group_id group, std::span<const mailbox_id> m
 }
 
 result<void> replica_writer::erase(group_id group) {
-  return restart_at(group, 0, [&](replica_transaction& txn) {
+  auto erased = restart_at(group, 0, [&](replica_transaction& txn) {
     if (auto r = erase_group_range(txn, group, {}, {}); !r) return r;
     return txn.write_index(group, 0);
   });
+  if (erased) scrub_.forget(group);
+  return erased;
 }
 
 result<void> replica_writer::dissolve() {

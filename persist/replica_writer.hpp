@@ -7,6 +7,7 @@
 #include "persist/backup_gate.hpp"
 #include "persist/read_ahead.hpp"
 #include "persist/replica_copy.hpp"
+#include "persist/replica_scrub.hpp"
 
 #include <atomic>
 #include <functional>
@@ -30,7 +31,7 @@ class replica_writer {
 public:
   using group_map = std::map<group_id, unwritten_group>;
 
-  explicit replica_writer(store& of) noexcept : store_{of} {}
+  explicit replica_writer(store& of);
 
   // `change` may be null.
   result<change_serial> carry_out(group_id group, std::uint64_t index,
@@ -51,6 +52,8 @@ public:
   [[nodiscard]] bool has_turns_up_to(group_id group, change_serial last) const;
   // `look` copies what it needs of the unwritten changes. These and the snapshot are of one moment.
   [[nodiscard]] result<store_snapshot> snapshot(const std::function<void(const group_map&)>& look = {}) const;
+
+  [[nodiscard]] replica_scrub& scrub() noexcept { return scrub_; }
 
   // --- the committer's ---
 
@@ -103,6 +106,7 @@ private:
   std::atomic<std::size_t> waiting_size_{0};
   std::atomic<std::uint64_t> written_count_{0};
   std::atomic<bool> is_used_{false}, is_short_{false};
+  replica_scrub scrub_;  // comes last, since its thread reads the others
 };
 
 }  // namespace posthorn

@@ -31,6 +31,15 @@ result<store_snapshot> snapshot_into(const replica_writer& writer, mailbox_extra
   });
 }
 
+// A read that finds damage marks the mailbox's group, which then gives up its leadership and is refilled.
+template <class T>
+result<T> noting_damage(const replicas& in, mailbox_id mailbox, result<T> read) {
+  if (read) return read;
+  const auto group = in.group_of(mailbox);
+  in.writer().scrub().note(group ? *group : group_id{}, read.error());
+  return read;
+}
+
 result<void> add_written_facts(const store_snapshot& stored, replicated_mailbox& to) {
   const auto standing = stored.read().standing(to.id);
   if (!standing) return standing.error();
@@ -101,6 +110,11 @@ result<sequence> replicas::used(mailbox_id mailbox) const {
 
 result<recovered_mailbox> replicas::survey(mailbox_id mailbox, sequence up_to,
                                            recovered_mailbox empty) const {
+  return noting_damage(*this, mailbox, count_messages(mailbox, up_to, std::move(empty)));
+}
+
+result<recovered_mailbox> replicas::count_messages(mailbox_id mailbox, sequence up_to,
+                                                   recovered_mailbox empty) const {
   const sequence_range where{{0}, up_to};
   mailbox_extract unwritten{mailbox};
   const auto stored = snapshot_into(*writer_, unwritten, where, SIZE_MAX);
@@ -154,7 +168,7 @@ result<std::vector<loaded_message>> replicas::load(mailbox_id mailbox, const loa
         made.expires_at = one.expires_at;
         return out.size() < request.count_max && octets < request.size_max;
       });
-  if (!read) return read.error();
+  if (!read) return noting_damage(*this, mailbox, read).error();
   return out;
 }
 

@@ -68,6 +68,9 @@ public:
   [[nodiscard]] replica_writer& writer() const noexcept { return *writer_; }
 
 private:
+  [[nodiscard]] result<recovered_mailbox> count_messages(mailbox_id mailbox, sequence up_to,
+                                                         recovered_mailbox empty) const;
+
   std::unique_ptr<replica_writer> writer_;
 };
 

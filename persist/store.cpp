@@ -1,11 +1,13 @@
 #include "persist/store.hpp"
 
 #include "persist/commit_writer.hpp"
+#include "persist/damage_remedy.hpp"
 #include "persist/environment.hpp"
 #include "persist/lock_file.hpp"
 #include "persist/message_record.hpp"
 #include "persist/replica_writer.hpp"
 #include "persist/store_file.hpp"
+#include "persist/store_rebuild.hpp"
 
 #include <sys/statvfs.h>
 
@@ -35,6 +37,11 @@ map_range map_of(const store_settings& settings) {
   return {least, std::max(open_end, 4 * least)};
 }
 
+error with_remedy(error failure, const std::filesystem::path& directory) {
+  if (failure.code == errc::corrupted) failure.text += "; " + damage_remedy(directory);
+  return failure;
+}
+
 }  // namespace
 
 result<std::unique_ptr<store>> store::open(const store_settings& settings) {
@@ -50,7 +57,10 @@ result<std::unique_ptr<store>> store::open(const store_settings& settings) {
   if (!lock) return lock.error();
   const auto ready = std::filesystem::exists(directory / "data.mdb", failed) ? check_store_file(directory)
                                                                              : make_store_file(directory);
-  if (!ready) return ready.error();
+  if (!ready) return with_remedy(ready.error(), directory);
+  const auto checked =
+      check_or_rebuild(directory, is_check_requested(directory) ? UINT64_MAX : settings.read_at_start_max);
+  if (!checked) return checked.error();
 
   std::unique_ptr<store> made{new store{std::move(*lock), settings}};
   wait_for_room_in_lock_file();
@@ -64,10 +74,14 @@ result<std::unique_ptr<store>> store::open(const store_settings& settings) {
     if (auto r = made->tables_.open(txn); !r) return r;
     return made->erasures_.open(txn);
   });
-  if (!opened) return opened.error();
+  if (!opened) return with_remedy(opened.error(), directory);
   made->replicas_ = std::make_shared<posthorn::replicas>(*made);
-  if (auto r = made->replicas_->writer().open(); !r) return r.error();
+  auto& writer = made->replicas_->writer();
+  if (auto r = writer.open(); !r) return with_remedy(r.error(), directory);
   if (auto r = made->open_log(); !r) return r.error();
+  writer.scrub().rebuilt_because = checked->rebuilt_because;
+  if (checked->is_checked && is_directory_of_member(directory)) writer.scrub().check_groups();
+  end_requested_check(directory);
   return made;
 }
 

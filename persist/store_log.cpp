@@ -1,5 +1,6 @@
 // The store's log: small commits go there, and what is left of them comes into the tables with the next large one.
 #include "persist/commit_writer.hpp"
+#include "persist/damage_remedy.hpp"
 #include "persist/keys.hpp"
 #include "persist/store.hpp"
 
@@ -108,7 +109,7 @@ result<void> store::open_log() {
     if (!entries) {
       const auto directory = settings_.directory.string();
       return corrupted("the store in " + directory + " is damaged and was left as it is: " +
-                       entries.error().text + "; restore a copy of the directory, or delete " +
+                       entries.error().text + "; " + damage_remedy(settings_.directory) + ", or delete " +
                        commit_log::file_name + " and go on without what was written last");
     }
     has_entries = !entries->empty();

@@ -34,6 +34,9 @@ inline constexpr unsigned readers_max = 2048;
 // An environment that is not open yet, with room for our tables and readers. See persist/environment.hpp for open ones.
 [[nodiscard]] result<environment_ptr> new_environment();
 
+// Returns the size of the environment's pages, or 0 if they are not laid out as persist/page_layout.hpp expects.
+[[nodiscard]] std::size_t checked_page_size(MDB_env* environment) noexcept;
+
 // As many threads can read at once as stand in LMDB's table of readers; one more waits until another is through.
 class read_transaction {
 public:
@@ -83,7 +86,8 @@ private:
 [[nodiscard]] result<std::optional<std::span<const std::byte>>> find(MDB_txn* txn, table_id table,
                                                                      std::span<const std::byte> key);
 
-// Walks over one table in the order of its keys.
+// Walks over one table in the order of its keys. In a read transaction it checks the layout of each leaf that it reaches or passes,
+// so a damaged page is an error and never a gap.
 class cursor {
 public:
   struct item {
@@ -92,7 +96,8 @@ public:
 
   static result<cursor> open(MDB_txn* txn, table_id table);
 
-  cursor(cursor&& other) noexcept : cursor_{std::exchange(other.cursor_, nullptr)} {}
+  cursor(cursor&& other) noexcept
+      : cursor_{std::exchange(other.cursor_, nullptr)}, page_size_{other.page_size_} {}
   cursor& operator=(cursor&&) = delete;
   ~cursor() {
     if (cursor_ != nullptr) mdb_cursor_close(cursor_);
@@ -120,8 +125,15 @@ public:
 private:
   explicit cursor(MDB_cursor* c) noexcept : cursor_{c} {}
   result<std::optional<item>> move(std::span<const std::byte> key, MDB_cursor_op how);
+  result<void> check_page_of(const MDB_val& key);
+  result<void> check_pages_around(std::span<const std::byte> absent);
+
+  friend result<std::optional<std::span<const std::byte>>> find(MDB_txn*, table_id,
+                                                                std::span<const std::byte>);
 
   MDB_cursor* cursor_;
+  std::size_t page_size_ = 0;  // 0: it checks no pages
+  const std::byte* checked_page_ = nullptr;
 };
 
 }  // namespace posthorn

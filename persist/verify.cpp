@@ -11,6 +11,7 @@
 #include "persist/kept_clock.hpp"
 #include "persist/keys.hpp"
 #include "persist/message_record.hpp"
+#include "persist/page_check.hpp"
 #include "persist/past_deliveries_table.hpp"
 #include "persist/pending_erasures.hpp"
 #include "persist/receipt_table.hpp"
@@ -113,8 +114,9 @@ private:
     if (report_.problems.size() < problems_listed_max) report_.problems.push_back(std::move(text));
   }
 
+  // A second pass over a table does not count as progress.
   template <class Visit>
-  void each(const char* table, Visit visit) {
+  void each(const char* table, Visit visit, bool is_first_pass = true) {
     MDB_dbi id = 0;
     const int opened = mdb_dbi_open(txn_, table, 0, &id);
     if (opened == MDB_NOTFOUND) return;
@@ -123,7 +125,7 @@ private:
     if (!c) return problem(c.error().text);
     auto item = c->first();
     for (; item && *item; item = c->next()) {
-      count_one();
+      if (is_first_pass) count_one();
       if constexpr (std::is_invocable_v<Visit, const cursor::item&, cursor&>) {
         visit(**item, *c);
       } else {
@@ -331,6 +333,28 @@ private:
         if (const auto r = read_replica_record(name, item); !r) problem(r.error().text);
       });
     }
+    each(
+        "groups",
+        [&](const cursor::item& item) {
+          const auto index = read_replica_record("groups", item);
+          if (index && id_key::read(item.key) != 0 && id_key::read(*index) != 0)
+            report_.replicas[id_key::read(item.key)].index = id_key::read(*index);
+        },
+        false);
+    const auto messages = table("messages");
+    each(
+        "replica_notes",
+        [&](const cursor::item& item) {
+          const auto block = outline_block_in(item);
+          for (const auto& one : block.outlines) {
+            if (look_up(messages, message_key{block.mailbox, one.at}) &&
+                !covers(erasures_, block.mailbox, one.at))
+              continue;
+            problem("message " + std::to_string(one.at.value) + " of mailbox " +
+                    std::to_string(block.mailbox.value) + " is missing");
+          }
+        },
+        false);
     const auto members = table("group_members");
     each("replicas", [&](const cursor::item& item) {
       const auto r = read_replica_record("replicas", item);
@@ -345,6 +369,7 @@ private:
     const auto actors = table("actors"), replicated = table("replicas");
     std::optional<mailbox_id> current;
     bool known = false, is_replica = false;
+    replica_summary* summary = nullptr;
     std::optional<std::pair<mailbox_id, sequence>> last;
     each("messages", [&](const cursor::item& item, cursor& c) {
       if (item.key.size() != message_key::size && item.key.size() != part_key::size) {
@@ -366,7 +391,12 @@ private:
       if (!r) return problem(where + r.error().text);
       if (current != mailbox) {
         current = mailbox;
-        is_replica = look_up(replicated, id_key{mailbox.value}).has_value();
+        const id_key key{mailbox.value};
+        const auto standing = look_up(replicated, key);
+        is_replica = standing.has_value();
+        const auto group =
+            read_replica_record("replicas", {key, standing.value_or(std::span<const std::byte>{})});
+        summary = group ? &report_.replicas[id_key::read(*group)] : nullptr;
         known = is_replica || mailboxes_.contains(mailbox) || source_of(mailbox) == id_source::outbox ||
                 look_up(actors, id_key{mailbox.value}).has_value();
       }
@@ -377,6 +407,10 @@ private:
       } else {
         ++report_.messages;
         report_.message_bytes += r->message->body().size();
+        if (summary == nullptr) return;
+        ++summary->messages;
+        summary->checksum =
+            seed_of(summary->checksum ^ seed_of(mailbox, at)) ^ seed_of_key(r->message->bytes());
       }
     });
   }
@@ -436,6 +470,13 @@ result<verify_report> verify(const std::filesystem::path& directory,
   if (!readable_to_its_end(made, directory)) {
     damaged.problem_count = 1;
     damaged.problems.emplace_back("data.mdb is shorter than its content");
+    return damaged;
+  }
+  // LMDB may crash on a damaged page, so the records are read only if all pages are sound.
+  if (const auto pages = check_pages(made); !pages.damage.empty()) {
+    damaged.problem_count = pages.damage.size();
+    for (const auto& one : std::span{pages.damage}.first(std::min(pages.damage.size(), problems_listed_max)))
+      damaged.problems.push_back(one.text);
     return damaged;
   }
   auto txn = read_transaction::begin(made);

@@ -9,10 +9,19 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 namespace posthorn {
+
+// Two replicas that were stopped in order at the same index have the same count and checksum.
+struct replica_summary {
+  std::uint64_t index = 0, messages = 0;
+  std::uint64_t checksum = 0;  // covers the mailbox, the sequence and the bytes of each message
+
+  friend bool operator==(const replica_summary&, const replica_summary&) = default;
+};
 
 struct verify_report {
   std::uint32_t version = 0;
@@ -27,6 +36,7 @@ struct verify_report {
   std::uint64_t to_be_erased = 0;  // records of messages that are gone
   std::uint64_t unfinished = 0;    // messages cut off while they were written: go at the next start
   std::uint64_t logged = 0;        // commits that the next start takes out of the log
+  std::map<std::uint64_t, replica_summary> replicas;  // by the number of their group
   std::uint64_t problem_count = 0;
   std::vector<std::string> problems;  // the first hundred
 

@@ -4,20 +4,29 @@
 #include "node/commands/text_table.hpp"
 #include "node/commands/work_progress.hpp"
 #include "persist/damage_guard.hpp"
+#include "persist/damage_remedy.hpp"
 
 #include <CLI/CLI.hpp>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include <iomanip>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
 
 namespace posthorn {
 namespace {
 
 namespace json = boost::json;
+
+std::string checksum_text(const replica_summary& of) {
+  std::ostringstream out;
+  out << std::hex << std::setfill('0') << std::setw(16) << of.checksum;
+  return out.str();
+}
 
 std::string as_json(const verify_report& report) {
   json::object out;
@@ -38,6 +47,14 @@ std::string as_json(const verify_report& report) {
   out["buried"] = report.to_be_erased;
   out["unfinished"] = report.unfinished;
   out["logged"] = report.logged;
+  json::array replicas;
+  for (const auto& [group, one] : report.replicas) {
+    replicas.emplace_back(json::object{{"group", group},
+                                       {"index", one.index},
+                                       {"messages", one.messages},
+                                       {"checksum", checksum_text(one)}});
+  }
+  if (!replicas.empty()) out["replicas"] = std::move(replicas);
   out["problem_count"] = report.problem_count;
   json::array problems;
   for (const auto& problem : report.problems) problems.emplace_back(problem);
@@ -67,6 +84,10 @@ std::string as_text(const verify_report& report) {
   if (report.unfinished != 0)
     add("unfinished", report.unfinished, "cut off while written, go at the next start");
   if (report.logged != 0) add("logged", report.logged, "commits that the next start takes out of the log");
+  for (const auto& [group, one] : report.replicas) {
+    table.add_row({"group " + std::to_string(group), with_thousands(one.messages),
+                   "messages at index " + std::to_string(one.index) + ", checksum " + checksum_text(one)});
+  }
   add("problems", report.problem_count);
   return table.to_string();
 }
@@ -84,9 +105,13 @@ exit_code verify_store(const command_context& context, const std::string& direct
   context.out.flush();
   if (report->clean()) return exit_code::ok;
   for (const auto& problem : report->problems) context.err << "posthorn: " << problem << '\n';
-  context.err << "posthorn: the store in " << directory
-              << " is damaged: " << with_thousands(report->problem_count)
-              << " problems; restore a copy of the directory\n";
+  context.err
+      << "posthorn: the store in " << directory << " is damaged: " << with_thousands(report->problem_count)
+      << " problems; "
+      << (is_directory_of_member(directory)
+              ? "start the node: it refills damaged replicas from the other members. If it does not start, "
+              : "")
+      << damage_remedy(directory) << '\n';
   return exit_code::data_damaged;
 }
 

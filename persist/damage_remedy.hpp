@@ -1,0 +1,24 @@
+// What an operator, and the next start, do about a damaged store.
+//
+// Threads   any.
+#pragma once
+
+#include <filesystem>
+#include <string>
+
+namespace posthorn {
+
+// Returns true if the data directory belongs to a member of a cluster.
+[[nodiscard]] bool is_directory_of_member(const std::filesystem::path& directory);
+
+// Returns the end of an error's sentence. A member must not go back to a copy of its directory: it would forget its votes, and
+// entries that it has acknowledged.
+[[nodiscard]] std::string damage_remedy(const std::filesystem::path& directory);
+
+// A running node has to end because of its store. On a member, this makes the next start check the whole store, however
+// large it is. Returns the end of the error's sentence.
+[[nodiscard]] std::string remedy_by_restart(const std::filesystem::path& directory);
+[[nodiscard]] bool is_check_requested(const std::filesystem::path& directory);
+void end_requested_check(const std::filesystem::path& directory);
+
+}  // namespace posthorn
