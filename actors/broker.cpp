@@ -22,6 +22,7 @@
 #include "actors/runtime/simulation.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "mailbox/readable_text.hpp"
+#include "persist/damage_remedy.hpp"
 #include "persist/file_system.hpp"
 #include "persist/replica_writer.hpp"
 
@@ -279,7 +280,8 @@ void broker::listen_to_actors() {
   auto& node = runtime_->context;
   node.log = settings_.log;
   node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
-                   directory = settings_.data_directory](const std::string& what) {
+                   directory = settings_.data_directory](std::string what) {
+    if (is_failure_of_store(what)) what += "; " + remedy_by_restart(directory);
     log(node_context::severity::error, what);
     if (simulated != nullptr) simulated->give_up(what);
     leave_last_error(directory, what);

@@ -23,10 +23,14 @@ std::string damage_remedy(const std::filesystem::path& directory) {
          "only it kept";
 }
 
+bool is_failure_of_store(std::string_view fatal_error) noexcept {
+  return fatal_error.starts_with("cannot ") &&
+         fatal_error.substr(0, fatal_error.find(':')).ends_with(" the store");
+}
+
 std::string remedy_by_restart(const std::filesystem::path& directory) {
   if (!is_directory_of_member(directory))
-    return "see what is damaged with `posthorn verify " + directory.string() + "`, then " +
-           damage_remedy(directory);
+    return "if `posthorn verify " + directory.string() + "` finds damage, " + damage_remedy(directory);
   // Without the file, which a full disk may refuse, a start still checks a small store.
   std::ofstream{directory / check_request_file}.flush();
   return "start the node again: it checks its store, and refills damaged replicas from the other members. If "

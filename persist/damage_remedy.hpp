@@ -5,6 +5,7 @@
 
 #include <filesystem>
 #include <string>
+#include <string_view>
 
 namespace posthorn {
 
@@ -15,6 +16,8 @@ namespace posthorn {
 // entries that it has acknowledged.
 [[nodiscard]] std::string damage_remedy(const std::filesystem::path& directory);
 
+// Returns true for the fatal errors of the form "cannot ... the store: ...".
+[[nodiscard]] bool is_failure_of_store(std::string_view fatal_error) noexcept;
 // A running node has to end because of its store. On a member, this makes the next start check the whole store, however
 // large it is. Returns the end of the error's sentence.
 [[nodiscard]] std::string remedy_by_restart(const std::filesystem::path& directory);

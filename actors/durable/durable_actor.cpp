@@ -372,9 +372,10 @@ private:
   result<void> apply(const actor_event& stored, std::uint64_t number,
                      std::optional<capnp::MallocMessageBuilder>& state) const {
     if (stored.number != number) {
-      return corrupted("event " + std::to_string(number) + " of actor '" + name_ +
-                       "' is missing: the next is " + std::to_string(stored.number) +
-                       "; restore a copy of the store");
+      return corrupted(
+          "event " + std::to_string(number) + " of actor '" + name_ + "' is missing: the next is " +
+          std::to_string(stored.number) +
+          "; restore a backup, or on a member of a cluster move the leadership to another replica");
     }
     const auto event = decode_event(stored);
     if (!event) return event.error();

@@ -170,6 +170,12 @@ struct GroupsFrame {  # groups_frame
     changing @8 :Bool;
     handingOver @9 :Bool;
   }
+  struct Check {  # replica_check
+    groupId @0 :UInt64;
+    index @1 :UInt64;
+    messages @2 :UInt64;
+    hash @3 :UInt64;
+  }
   sentAt @0 :UInt64;
   storeBehind @1 :Bool;
   storeFull @2 :Bool;
@@ -181,6 +187,8 @@ struct GroupsFrame {  # groups_frame
   missesReceiver @8 :Bool;
   asksToSpread @9 :Bool;  # this and the following: spread_orders
   placed @10 :List(UInt64);
+  damaged @11 :List(UInt64);
+  checks @12 :List(Check);
 }
 
 struct CopyFrame {

@@ -34,6 +34,19 @@ frame to_frame(const groups_frame& sent) {
       auto placed = root.initPlaced(list_size(sent.orders.placed));
       for (unsigned i = 0; i < placed.size(); ++i) placed.set(i, sent.orders.placed[i].value);
     }
+    if (!sent.damaged.empty()) {
+      auto damaged = root.initDamaged(list_size(sent.damaged));
+      for (unsigned i = 0; i < damaged.size(); ++i) damaged.set(i, sent.damaged[i].value);
+    }
+    if (!sent.checks.empty()) {
+      auto checks = root.initChecks(list_size(sent.checks));
+      for (unsigned i = 0; i < checks.size(); ++i) {
+        checks[i].setGroupId(sent.checks[i].group.value);
+        checks[i].setIndex(sent.checks[i].index);
+        checks[i].setMessages(sent.checks[i].messages);
+        checks[i].setHash(sent.checks[i].hash);
+      }
+    }
     auto notes = root.initNotes(list_size(sent.notes));
     for (unsigned i = 0; i < notes.size(); ++i) to_wire(sent.notes[i], notes[i], tail);
     if (!sent.claims) return;
@@ -65,6 +78,9 @@ result<groups_frame> read_groups_frame(const frame& from, store_id sender) {
     for (const auto one : root.getNotes()) made.notes.push_back(from_wire(one, sender, tail));
     made.orders.asks_to_spread = root.getAsksToSpread();
     for (const auto group : root.getPlaced()) made.orders.placed.push_back({group});
+    for (const auto group : root.getDamaged()) made.damaged.push_back({group});
+    for (const auto one : root.getChecks())
+      made.checks.push_back({{one.getGroupId()}, one.getIndex(), one.getMessages(), one.getHash()});
     if (!root.hasClaims()) return;
     made.claims.emplace();
     for (const auto one : root.getClaims())

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/consensus/peer_message.hpp"
+#include "cluster/groups/replica_store.hpp"
 
 namespace posthorn::cluster {
 
@@ -44,6 +45,9 @@ struct groups_frame {
   std::optional<std::vector<leader_claim>> claims{};  // the sender leads these groups, and no others
   bool misses_receiver = false;                       // the sender does not hear it
   spread_orders orders{};
+  // An older version neither sends nor reads these two.
+  std::vector<group_id> damaged{};      // the sender's replicas of these groups are damaged
+  std::vector<replica_check> checks{};  // each is sent once
 };
 
 // A replica without content asks its leader for the next piece of a copy.

@@ -68,8 +68,8 @@ void group_leader::on_request(store_id from, std::uint64_t serial, copy_request 
 void group_leader::on_carried_out(std::uint64_t index, const group_entry& entry) {
   if (!entry.replicas.empty()) is_plan_due_ = node_.has_news = true;
   if (phase_ == phase::starting && index == epoch_) {
-    phase_ = phase::leading;
-    node_.tell(&journal_groups::listener::on_begun, group_.id, epoch_);
+    phase_ = has_to_yield() ? phase::yielding : phase::leading;
+    if (phase_ == phase::leading) node_.tell(&journal_groups::listener::on_begun, group_.id, epoch_);
   } else if (phase_ == phase::leading && entry.kind == entry_kind::change) {
     node_.tell(&journal_groups::listener::on_committed, group_.id);
   }
@@ -89,7 +89,30 @@ void group_leader::lead_anew() {
   node_.wake(group_.id);
 }
 
+// A damaged replica may win an election, since it may have the longest log. It then only passes that log on.
+bool group_leader::has_to_yield() const {
+  const auto& nodes = node_.nodes;
+  const auto& all = raft_.replicas();
+  return nodes.is_damaged(nodes.self(), group_.id) &&
+         std::any_of(all.begin(), all.end(),
+                     [&](const auto& one) { return one.votes && !nodes.is_damaged(one.store, group_.id); });
+}
+
+void group_leader::yield_if_damaged() {
+  if (phase_ == phase::leading && has_to_yield()) {
+    end();
+    phase_ = phase::yielding;
+  }
+  if (phase_ != phase::yielding || is_handing_over()) return;
+  if (!has_to_yield()) {
+    if (raft_.can_submit()) begin_anew();
+  } else if (node_.nodes.awake_time() >= rests_until_) {
+    static_cast<void>(hand_over({}));
+  }
+}
+
 void group_leader::work() {
+  yield_if_damaged();
   if (std::exchange(is_plan_due_, false)) follow_roster();
   if (is_handing_over()) pass_lead_on();
   if (phase_ != phase::leading) return;
@@ -238,7 +261,7 @@ bool group_leader::gets_copy(store_id other) const {
 bool group_leader::could_lead(store_id other) const {
   return other != node_.nodes.self() && votes_in(raft_.replicas(), other) && node_.nodes.hears(other) &&
          raft_.answers(other, node_.nodes.awake_time()) && !gets_copy(other) &&
-         !node_.nodes.condition_of(other).is_unfit;
+         !node_.nodes.condition_of(other).is_unfit && !node_.nodes.is_damaged(other, group_.id);
 }
 
 bool group_leader::is_heir(store_id other) const {

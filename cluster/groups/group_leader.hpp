@@ -2,6 +2,8 @@
 //
 //   starting --its entry is carried out--> leading --release--> released --nobody takes over--> starting
 //                                          leading --sessions ended while it stood still--> starting
+//   starting or leading --its replica is damaged--> yielding --release--> released
+//                                                   yielding --all other voters are damaged, too--> starting
 //
 // Threads   the cluster's. Only `work`, `on_carried_out`, `on_session_ended` and `end` call listeners.
 #pragma once
@@ -54,7 +56,7 @@ public:
   [[nodiscard]] change_ptr take_spread(std::uint64_t index);
 
 private:
-  enum class phase : std::uint8_t { starting, leading, released };
+  enum class phase : std::uint8_t { starting, leading, yielding, released };
   struct follower {
     time echo{0}, advanced_at{0};
     std::uint64_t position = 0;  // it needs the entries from here on
@@ -68,6 +70,8 @@ private:
   void renew_lease();
   void pass_lead_on();
   void follow_roster();
+  void yield_if_damaged();
+  [[nodiscard]] bool has_to_yield() const;
   [[nodiscard]] bool has_log_room() const;
   [[nodiscard]] bool takes_entries(store_id other) const;
   [[nodiscard]] bool could_lead(store_id other) const;

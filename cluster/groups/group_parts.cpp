@@ -62,6 +62,7 @@ public:
 
   void serve() override {
     is_serving_ = true;
+    follow_store_damage();
     node_.store.on_progress([this] {
       start_defined();
       wake_all();
@@ -348,6 +349,9 @@ private:
         early_asks_[id] = std::move(note);
       }
     }
+    for (const auto& check : read->checks) {
+      if (auto* one = find(check.group)) one->on_check(store, check);
+    }
     if (!read->claims) return;
     for (auto& [id, one] : groups_) {
       const auto before = one.leader();
@@ -366,8 +370,22 @@ private:
     one->on_copy(node_.nodes.store_of(from), std::move(*read));
   }
 
+  void follow_store_damage() {
+    std::vector<group_id> damaged;
+    for (const auto& [id, why] : node_.store.damaged_groups()) {
+      if (!node_.nodes.is_damaged(node_.nodes.self(), id))
+        node_.say(severity::error, id, "this node's replica is damaged: " + why);
+      damaged.push_back(id);
+    }
+    node_.nodes.set_damaged(std::move(damaged));
+    for (const auto& check : node_.store.take_checks()) {
+      if (auto* one = find(check.group)) one->on_own_check(check);
+    }
+  }
+
   void on_tick() {
     node_.network.after(group_tick, [this] { on_tick(); });
+    follow_store_damage();
     start_defined();
     for (const auto other : node_.nodes.newly_silent()) lose(other);
     const auto now = node_.nodes.awake_time();

@@ -86,6 +86,22 @@ void group_replica::on_copy(store_id from, copy_frame what) {
   }
 }
 
+void group_replica::on_own_check(replica_check check) {
+  if (copy_) return;
+  // After a start or a copy, the tables may be ahead of their index as long as the group has later entries.
+  if (leader() == store_id{} || check.index != raft_.last_index() || check.index < claim_.commit)
+    check.index = 0;
+  repair_.on_own_check(check, claim_.replicas);
+}
+
+void group_replica::on_check(store_id from, const replica_check& check) {
+  if (copy_ || raft_.last_index() == 0) return;
+  const auto other_leader = raft_.leads() || leader_ ? store_id{} : leader();
+  if (repair_.on_check(from, check, claim_.replicas, other_leader))
+    give_up_store("the damaged replica is erased, and refilled from node '" + node_.nodes.name_of(from) +
+                  "'");
+}
+
 void group_replica::on_reached() {
   if (raft_.term() > 1 || group_.founders.front() == node_.nodes.self())
     raft_.on_reached(node_.nodes.awake_time());
@@ -105,6 +121,7 @@ void group_replica::on_tick(std::size_t trailing_max) {
   }
   raft_.beat(node_.nodes.awake_time());
   if (leader_) leader_->on_tick(trailing_max);
+  if (!copy_) repair_.on_tick(claim_.replicas, leading() != nullptr);
 }
 
 void group_replica::retire() {
@@ -194,6 +211,7 @@ void group_replica::work_on_copy() {
   raft_.gain_store(copy_->reached(), copy_->source(), node_.nodes.awake_time());
   copy_.reset();
   node_.say(severity::info, group_.id, "this node has its copy");
+  node_.store.check(group_.id, false);
 }
 
 // The store gets nothing that the own log lacks, so a start finds the term of the store's index there.
@@ -284,7 +302,7 @@ group_figures group_replica::figures() const {
         group_figures::replica_figures{*number, votes && votes_in(settled_, store)});
     if (leading() == nullptr) continue;
     one.answers = raft_.answers(store, node_.nodes.awake_time());
-    one.gets_copy = leader_->gets_copy(store);
+    one.gets_copy = leader_->gets_copy(store) || node_.nodes.is_damaged(store, group_.id);
     one.lag = raft_.commit_index() - std::min(raft_.commit_index(), raft_.match_of(store));
   }
   return made;

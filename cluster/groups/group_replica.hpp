@@ -8,6 +8,7 @@
 
 #include "cluster/groups/group_leader.hpp"
 #include "cluster/groups/incoming_copy.hpp"
+#include "cluster/groups/replica_repair.hpp"
 
 namespace posthorn::cluster {
 
@@ -24,6 +25,9 @@ public:
   void on_note(raft_note note);
   void on_claims(store_id from, const std::vector<leader_claim>& claims);
   void on_copy(store_id from, copy_frame what);
+  // This node or another has read its whole replica without damage.
+  void on_own_check(replica_check check);
+  void on_check(store_id from, const replica_check& check);
   void on_written() { raft_.on_written(node_.nodes.awake_time()); }
   void on_reached();
   void on_lost(store_id other);
@@ -78,6 +82,7 @@ private:
   consensus raft_;
   std::unique_ptr<group_leader> leader_;
   std::optional<incoming_copy> copy_;  // is there while the replica lacks its store
+  replica_repair repair_{node_, group_.id};
 
   // The joiner has the entries up to the first, and the store those up to the second.
   std::uint64_t joined_ = 0, carried_ = 0;

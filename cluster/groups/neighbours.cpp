@@ -68,6 +68,7 @@ bool neighbours::on_frame(node_number from, const groups_frame& what) {
   one.heard_at = awake_time();
   one.misses_us = what.misses_receiver;
   one.last_sent_at = what.sent_at;
+  one.damaged = what.damaged;
   const bool was_lost = std::exchange(one.is_lost, false);
   return std::exchange(one.condition, what.condition) != what.condition || was_lost;
 }
@@ -125,6 +126,17 @@ std::uint64_t neighbours::last_sent_at(store_id store) const {
   return one != nullptr ? one->last_sent_at : 0;
 }
 
+bool neighbours::is_damaged(store_id store, group_id group) const {
+  const auto* one = find(store);
+  if (one == nullptr && store != self_) return false;
+  const auto& all = store == self_ ? own_damaged_ : one->damaged;
+  return std::find(all.begin(), all.end(), group) != all.end();
+}
+
+void neighbours::tell_check(const replica_check& check) {
+  for (auto& [number, one] : up_) one.checks.push_back(check);
+}
+
 void neighbours::add(group_note sent) {
   const auto number = number_of(sent.note.peer);
   if (number && up_.contains(*number)) up_[*number].waiting.push_back(std::move(sent));
@@ -142,9 +154,10 @@ void neighbours::flush(const std::optional<std::vector<leader_claim>>& claims) {
   for (auto& [number, one] : up_) {
     if (one.waiting.empty() && !claims) continue;
     const auto now = static_cast<std::uint64_t>(network_.now().count());
-    network_.send(number, topic::groups,
-                  to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost,
-                                        std::exchange(one.orders, {})}));
+    network_.send(
+        number, topic::groups,
+        to_frame(groups_frame{now, own_, std::exchange(one.waiting, {}), claims, one.is_lost,
+                              std::exchange(one.orders, {}), own_damaged_, std::exchange(one.checks, {})}));
   }
 }
 

@@ -59,6 +59,12 @@ public:
   // Returns whether that is news.
   bool set_condition(node_condition own) { return std::exchange(own_, own) != own; }
 
+  // Every frame names the groups whose replicas are damaged on its sender.
+  void set_damaged(std::vector<group_id> own) { own_damaged_ = std::move(own); }
+  [[nodiscard]] bool is_damaged(store_id store, group_id group) const;
+  // All nodes get it with the next frame.
+  void tell_check(const replica_check& check);
+
   void add(group_note sent);
   // These two go with the next claims.
   void ask_all_to_spread();
@@ -75,6 +81,8 @@ private:
     node_condition condition{};
     std::vector<group_note> waiting{};
     spread_orders orders{};
+    std::vector<group_id> damaged{};
+    std::vector<replica_check> checks{};  // wait to be sent
   };
   [[nodiscard]] const neighbour* find(store_id store) const;
 
@@ -84,6 +92,7 @@ private:
   std::map<node_number, neighbour> up_;
   std::set<node_number> met_;  // these have come up since `back_at_`
   node_condition own_;
+  std::vector<group_id> own_damaged_;
   std::map<node_number, node_standing> standings_;
   time looked_at_{0}, awake_{0}, back_at_{0};
 };

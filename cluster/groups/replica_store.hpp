@@ -7,11 +7,21 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 namespace posthorn::cluster {
+
+// A node has read all of its replica of a group, and found no damage. Equal replicas have equal checks at the same index.
+struct replica_check {
+  group_id group{};
+  std::uint64_t index = 0;  // 0: the group changed meanwhile, so the following cannot be compared
+  std::uint64_t messages = 0, hash = 0;
+
+  friend bool operator==(const replica_check&, const replica_check&) = default;
+};
 
 class replica_store {
 public:
@@ -50,6 +60,14 @@ public:
   virtual void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::function<void()> done) = 0;
   // The node is no replica of the group any more.
   virtual void erase(group_id group, std::function<void()> done) = 0;
+
+  // Returns what is wrong with each damaged replica. A replica stays damaged until it is erased.
+  [[nodiscard]] virtual std::map<group_id, std::string> damaged_groups() const = 0;
+  virtual void mark_damaged(group_id group, std::string why) = 0;
+  // Reads the replica in the background, as the store also does by itself now and then. An urgent check makes no pauses.
+  virtual void check(group_id group, bool is_urgent) = 0;
+  // Returns the checks that have ended without damage since the last call.
+  [[nodiscard]] virtual std::vector<replica_check> take_checks() = 0;
 };
 
 }  // namespace posthorn::cluster

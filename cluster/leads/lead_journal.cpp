@@ -4,7 +4,7 @@
 #include "actors/journal/outgoing.hpp"
 #include "actors/runtime/run_here.hpp"
 #include "persist/group_change.hpp"
-#include "persist/replicas.hpp"
+#include "persist/replica_writer.hpp"
 
 #include <algorithm>
 #include <array>
@@ -87,9 +87,23 @@ void lead_journal::submit_soon(std::unique_lock<std::mutex> held) {
   with_.network.post([self = shared_from_this()] { self->submit_waiting(); });
 }
 
+// No mailbox works on after a read that has found damage, if another replica can lead. Otherwise the reader gets the error.
+void lead_journal::end_if_damaged() const {
+  if (is_over_ || !with_.node.store.replicas().writer().scrub().damaged_groups().contains(group_)) return;
+  const auto can_lead = [self = with_.node.number](const group_figures::replica_figures& one) {
+    return one.votes && !one.gets_copy && one.node != self;
+  };
+  for (const auto& group : with_.groups.figures()) {
+    if (group.id != group_ || std::none_of(group.replicas.begin(), group.replicas.end(), can_lead)) continue;
+    is_over_ = true;
+    with_.network.post([&groups = with_.groups, id = group_] { groups.lead_anew(id); });
+  }
+}
+
 result<std::vector<loaded_message>> lead_journal::load(mailbox_id mailbox,
                                                        const load_request& request) const {
   auto read = with_.node.store.load(mailbox, request);
+  if (!read) end_if_damaged();
   if (is_over_) throw lead_is_over{};
   return read;
 }
@@ -97,7 +111,10 @@ result<std::vector<loaded_message>> lead_journal::load(mailbox_id mailbox,
 result<recovered_mailbox> lead_journal::survey(mailbox_id mailbox, recovered_mailbox empty) const {
   if (is_over_) return empty;
   const auto up_to = empty.used;
-  return with_.node.store.replicas().survey(mailbox, up_to, std::move(empty));
+  auto read = with_.node.store.replicas().survey(mailbox, up_to, empty);
+  if (read) return read;
+  end_if_damaged();
+  return is_over_ ? std::move(empty) : std::move(read);
 }
 
 void lead_journal::submit_waiting() {
@@ -138,7 +155,8 @@ void lead_journal::submit(std::vector<waiting_batch> batches, std::vector<mailbo
     if (!held_back.empty() && what.with) what.with->writes.records.clear();
     writes.push_back(write_of(what));
   }
-  if (writes.empty() && dropped.empty()) return;
+  // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.
+  if (is_over_ || (writes.empty() && dropped.empty())) return;
   const bool is_encoded = !is_full && dropped.empty() && !batches.front().change.empty();
   auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));

@@ -57,6 +57,7 @@ private:
   [[nodiscard]] std::string change_of(std::span<const mailbox_write> writes,
                                       std::span<const mailbox_id> dropped) const;
   void answer(sent_batch& sent) const;
+  void end_if_damaged() const;
 
   const parts with_;
   const group_id group_;
@@ -67,8 +68,8 @@ private:
   std::mutex mutex_;  // guards changes of the following
   std::deque<waiting_batch> waiting_;
   std::vector<mailbox_id> dropped_;
-  bool is_due_ = false;  // `submit_waiting` is posted, or follows the next commit
-  std::atomic<bool> is_over_{false};
+  bool is_due_ = false;                       // `submit_waiting` is posted, or follows the next commit
+  mutable std::atomic<bool> is_over_{false};  // a read that finds damage sets it, too
 };
 
 }  // namespace posthorn::cluster

@@ -36,6 +36,11 @@ public:
     const auto planned = std::min<std::uint64_t>(limits.waiting_max, 2 * reserve);
     crowded_size_ = planned / 8 * 7;
     margin_ = node.simulated != nullptr ? 0 : 2 * planned;
+    if (const auto& why = writer_.scrub().rebuilt_because; !why.empty()) {
+      node.log(
+          node_context::severity::error,
+          "the store was rebuilt from its sound pages, and its damaged replicas are refilled next: " + why);
+    }
     network_.post([this] { on_tick(); });
   }
   ~stored_replicas() override { back_->close(); }
@@ -77,7 +82,11 @@ public:
                        size_max = limits_.slice_size](node_context& node) -> result<group_slice> {
       const auto stored = node.store.replicas().writer().snapshot();
       if (!stored) return stored.error();
-      return read_group_slice(*stored, group, name, size_max, node.clock.cluster_ahead());
+      auto made = read_group_slice(*stored, group, name, size_max, node.clock.cluster_ahead());
+      if (made) return made;
+      // The node goes on, and another leader serves the copy.
+      node.store.replicas().writer().scrub().note(group, made.error());
+      return refused(made.error().text);
     };
     // No store takes a slice without data, so a copy that names no place fails.
     ask(read, [done = std::move(done)](result<group_slice>& made) {
@@ -111,6 +120,27 @@ public:
   void erase(group_id group, std::function<void()> done) override {
     insist(
         group, [group](replica_writer& writer) { return writer.erase(group); }, std::move(done));
+  }
+
+  [[nodiscard]] std::map<group_id, std::string> damaged_groups() const override {
+    // The groups must not begin to erase and refill in a file whose pages are damaged.
+    if (const auto page = writer_.scrub().damaged_page())
+      node_.on_fatal("cannot read from the store: " + *page);
+    return writer_.scrub().damaged_groups();
+  }
+  void mark_damaged(group_id group, std::string why) override {
+    writer_.scrub().note(group, corrupted(std::move(why)));
+  }
+  void check(group_id group, bool is_urgent) override {
+    // A simulation has no other threads.
+    if (node_.simulated == nullptr) writer_.scrub().request(group, is_urgent);
+  }
+  [[nodiscard]] std::vector<replica_check> take_checks() override {
+    if (node_.simulated == nullptr && !std::exchange(is_scrubbing_, true)) writer_.scrub().start();
+    std::vector<replica_check> out;
+    for (const auto& [group, one] : writer_.scrub().take_digests())
+      out.push_back({group, one.index, one.messages, one.hash});
+    return out;
   }
 
 private:
@@ -246,6 +276,7 @@ private:
   change_serial at_tick_ = 0, at_size_ = 0, tried_ = 0;
   std::size_t passed_size_ = 0;  // counts the octets that are carried out
   unsigned ticks_ = 0;
+  bool is_scrubbing_ = false;
   bool is_serving_ = false;  // the committer was asked before, so it exists
   bool is_flushing_ = false, is_time_ = false, was_full_ = false;
   bool has_more_ = false;     // the next flush does not wait for its time

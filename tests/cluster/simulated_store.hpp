@@ -4,6 +4,8 @@
 #include "cluster/groups/replica_store.hpp"
 #include "tests/cluster/raft_invariants.hpp"
 
+#include <set>
+
 namespace posthorn::cluster::simulated {
 
 using key_values = std::map<std::string, std::string>;
@@ -25,6 +27,7 @@ struct store_disk {
     key_values values;
   };
   std::map<group_id, content> groups;
+  std::map<group_id, std::string> damaged;
   bool is_full = false;
   std::size_t copy_count = 0, erase_count = 0;
   std::chrono::milliseconds delay{5};
@@ -99,9 +102,25 @@ public:
     thread_.after(disk_.delay, [this, group, done] {
       waiting_.erase(group);
       disk_.groups.erase(group);
+      disk_.damaged.erase(group);
       ++disk_.erase_count;
       done();
     });
+  }
+
+  std::map<group_id, std::string> damaged_groups() const override { return disk_.damaged; }
+  void mark_damaged(group_id group, std::string why) override { disk_.damaged[group] = std::move(why); }
+  void check(group_id group, bool) override { checked_.insert(group); }
+  std::vector<replica_check> take_checks() override {
+    std::vector<replica_check> out;
+    for (const auto group : std::exchange(checked_, {})) {
+      const auto found = disk_.groups.find(group);
+      if (found == disk_.groups.end() || disk_.damaged.contains(group)) continue;
+      auto& its = out.emplace_back(replica_check{group, found->second.index, found->second.values.size()});
+      for (const auto& [key, value] : found->second.values)
+        its.hash = its.hash * 31 + std::hash<std::string>{}(key + value);
+    }
+    return out;
   }
 
 private:
@@ -124,6 +143,7 @@ private:
   links& thread_;
   store_disk& disk_;
   std::map<group_id, std::map<std::uint64_t, std::string>> waiting_;
+  std::set<group_id> checked_;
   work told_;
   bool is_flushing_ = false;
 };
