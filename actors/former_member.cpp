@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <utility>
 #include <vector>
 
 namespace posthorn {
@@ -30,6 +31,9 @@ result<void> forget_groups(store& in, recovered_store& recovered) {
       if (queue.group == group_id{}) continue;
       queue.group = {};
       its.emplace_back(queue_added{std::make_shared<const queue_definition>(queue)});
+    }
+    for (auto& exchange : vhost.exchanges) {
+      if (std::exchange(exchange.group, {}) != group_id{}) its.emplace_back(exchange_added{exchange});
     }
     if (!its.empty()) writes.push_back({name, its});
   }

@@ -18,6 +18,7 @@ namespace posthorn {
 
 class mailbox_logic;
 struct node_context;
+struct problem;
 struct recovered_store;
 
 // This file stands in the data directory of a node that belongs to a cluster.
@@ -52,6 +53,8 @@ public:
   virtual void answer(node_number at, std::string address, envelope_ptr message) = 0;
   [[nodiscard]] virtual std::unique_ptr<mailbox_logic> make_outbox(queue_port& port,
                                                                    const recovered_mailbox& recovered) = 0;
+  // Appends a problem for each outbox of this node whose receiver does not keep up.
+  virtual void find_stalled_outboxes(const node_context&, std::vector<problem>&) const {}
 };
 
 }  // namespace posthorn

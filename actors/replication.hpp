@@ -25,7 +25,7 @@ public:
   // Null: this node has no open lead of the group.
   [[nodiscard]] virtual std::shared_ptr<journal> journal_of(group_id group) const = 0;
 
-  // A replicated queue has got its proxy port, or a policy has changed its rules there.
+  // A replicated queue or exchange has got its proxy port, or a policy has changed its rules there.
   virtual void on_defined(const std::shared_ptr<queue_port>& proxy) = 0;
   // The schema has removed the queue.
   virtual void on_removed(const std::shared_ptr<queue_port>& proxy) = 0;
@@ -36,6 +36,11 @@ public:
   };
   // Says where a batch of `from` puts a message for `to`: into that mailbox, or into an outbox together with its address.
   [[nodiscard]] virtual way way_to(const journal& from, queue_port& to, const envelope_ptr& message) = 0;
+  // Like `way_to`, but always chooses the outbox, which waits while `to` is full and follows it to a new id.
+  [[nodiscard]] virtual way way_through_outbox(const journal& from, const queue_port& to,
+                                               const envelope_ptr& message) = 0;
+  // Returns the outbox that `way_through_outbox` would choose, or null if it does not exist yet.
+  [[nodiscard]] virtual std::shared_ptr<queue_port> outbox_for(const journal& from, const queue_port& to) = 0;
 };
 
 }  // namespace posthorn

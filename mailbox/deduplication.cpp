@@ -163,6 +163,13 @@ void seen_messages::restore(const change& remembered) {
   order_ = std::max(order_, remembered.order);
 }
 
+std::vector<seen_messages::change> seen_messages::all() const {
+  std::vector<change> out;
+  for (auto index = oldest_; index != none; index = entries_[index].newer)
+    out.push_back({entries_[index].key, entries_[index].expires_at, entries_[index].order, false});
+  return out;
+}
+
 std::uint32_t seen_messages::add(const deduplication_key& key, std::int64_t expires_at, std::uint64_t order) {
   if (free_.empty()) {
     free_.push_back(static_cast<std::uint32_t>(entries_.size()));

@@ -123,6 +123,8 @@ public:
   // The changes since the last call that have to be on disk; none if the exchange remembers in memory only.
   [[nodiscard]] std::vector<change> changes();
   void restore(const change& remembered);
+  // Returns every remembered key, the least recently seen first.
+  [[nodiscard]] std::vector<change> all() const;
 
   [[nodiscard]] std::size_t size() const noexcept { return indices_.size(); }
 

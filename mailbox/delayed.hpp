@@ -152,6 +152,7 @@ public:
   }
   void settle_all(effects& out) { feed_.settle_all(out); }
 
+  [[nodiscard]] std::vector<settlement> settled_by_batch() const { return feed_.settled_by_batch(); }
   [[nodiscard]] bool batch_under_way() const noexcept { return feed_.under_way(); }
   [[nodiscard]] bool has_unsent() const noexcept { return feed_.has_unsent(); }
   [[nodiscard]] bool has_unsent_erasures() const noexcept { return feed_.has_unsent_erasures(); }

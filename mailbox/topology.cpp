@@ -180,6 +180,7 @@ void topology::attach_exchange(std::string_view exchange, std::shared_ptr<mailbo
   auto own_mailbox = std::make_shared<queue_definition>();
   own_mailbox->id = found->definition.id;
   own_mailbox->durable = found->definition.durable;
+  own_mailbox->group = found->definition.group;
   own_mailbox->port = std::move(port);
   exchanges_.edit(exchange).own_mailbox = std::move(own_mailbox);
 }
@@ -387,8 +388,13 @@ void topology::follow(const topology_change& change, changes& out) {
     erase_queue(removed->queue->name);
     remove_bindings_to(destination_kind::queue, removed->queue->name, out);
   } else if (const auto* made = std::get_if<exchange_added>(&change)) {
-    if (find_exchange(made->exchange.name) != nullptr) return;
-    add_exchange(made->exchange);
+    const auto& exchange = made->exchange;
+    if (const auto* known = find_exchange(exchange.name)) {
+      if (known->definition.id != exchange.id || known->definition.group == exchange.group) return;
+      exchanges_.edit(exchange.name).definition.group = exchange.group;
+    } else {
+      add_exchange(exchange);
+    }
     out.push_back(change);
   } else if (const auto* gone = std::get_if<exchange_removed>(&change)) {
     remove_exchange(gone->exchange.name, out);

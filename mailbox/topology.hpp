@@ -46,6 +46,7 @@ struct exchange_definition {
   // The mailbox id under which the exchange keeps messages in the store, if it delays them or remembers them. 0: it keeps
   // none.
   mailbox_id id{};
+  group_id group{};  // The group that replicates that mailbox; 0 if none does.
 };
 
 struct queue_definition {
@@ -154,7 +155,7 @@ struct unbind {
 
 // --- changes: they become durable before the command is answered, and start or stop actors -----------------------
 
-// In a cluster, a queue is added once more, under the same id, when a group adopts it.
+// In a cluster, a queue or an exchange is added once more, under the same id, when a group adopts it.
 struct queue_added {
   queue_ptr queue;
 };

@@ -50,6 +50,9 @@ result<void> commit_writer::put_definition(table_id table, std::span<const std::
 result<void> commit_writer::write_change(const std::string& vhost, const exchange_added& change) {
   const auto& exchange = change.exchange;
   if (!exchange.durable) return {};
+  if (exchange.group != group_id{}) {
+    if (auto r = put_group_index(txn_, tables_, {}, 0); !r) return r;
+  }
   return put_definition(tables_.exchanges, as_key(name_key(vhost, exchange.name)), 0,
                         encode(vhost, exchange));
 }
@@ -62,6 +65,10 @@ result<void> commit_writer::write_change(const std::string& vhost, const exchang
   if (exchange.id.value == 0) return {};  // it keeps nothing in the store
   if (auto r = tables_.receipts.erase(txn_, exchange.id); !r) return r;
   erasures_.add_exchange(exchange.id);
+  const auto standing = replica_tables{txn_.handle(), tables_}.standing(exchange.id);
+  if (!standing) return standing.error();
+  // Only its group's log erases a replica.
+  if (standing->group != group_id{}) return {};
   return erase_removed(exchange.id);
 }
 

@@ -50,6 +50,7 @@ record_bytes encode(std::string_view vhost, const exchange_definition& exchange)
     fields.setInternal(exchange.internal);
     fields.setArguments(as_data(exchange.arguments));
     fields.setId(exchange.id.value);
+    fields.setGroup(exchange.group.value);
   });
 }
 
@@ -84,6 +85,7 @@ result<std::pair<std::string, exchange_definition>> decode_exchange(std::span<co
     value.name = as_string(fields.getName());
     value.type = type.value_or(exchange_type::direct);
     value.id = {fields.getId()};
+    value.group = {fields.getGroup()};
     value.durable = true;
     value.auto_delete = fields.getAutoDelete();
     value.internal = fields.getInternal();

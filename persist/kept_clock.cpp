@@ -34,12 +34,16 @@ result<kept_clock> decode_kept_clock(std::span<const std::byte> stored) {
 result<std::optional<kept_clock>> store::read_clock() const {
   const auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();
-  const auto stored = find(txn->handle(), tables_.meta, as_key(clock_key));
+  return read_kept_clock(txn->handle(), tables_.meta);
+}
+
+result<std::optional<kept_clock>> read_kept_clock(MDB_txn* txn, table_id meta) {
+  const auto stored = find(txn, meta, as_key(clock_key));
   if (!stored) return stored.error();
   if (!*stored) return std::optional<kept_clock>{};
   auto read = decode_kept_clock(**stored);
   if (!read) return read.error();
-  const auto of_cluster = find(txn->handle(), tables_.meta, as_key(cluster_clock_key));
+  const auto of_cluster = find(txn, meta, as_key(cluster_clock_key));
   if (!of_cluster) return of_cluster.error();
   if (!*of_cluster) return std::optional{*read};
   const auto bytes = read_plain_record(**of_cluster, seed_of_key(as_key(cluster_clock_key)));

@@ -48,7 +48,10 @@ result<void> add_definition(result<std::pair<std::string, Definition>> decoded,
 
 topology::changes as_changes(const recovered_vhost& vhost) {
   topology::changes out;
-  for (const auto& one : vhost.exchanges) out.emplace_back(exchange_added{one});
+  for (auto one : vhost.exchanges) {
+    one.group = {};
+    out.emplace_back(exchange_added{std::move(one)});
+  }
   for (auto one : vhost.queues) {
     one.group = {};
     out.emplace_back(queue_added{std::make_shared<const queue_definition>(std::move(one))});
@@ -159,6 +162,7 @@ result<void> merged_store::add_slice(std::optional<node_number> owner, std::stri
     batch.counts = std::move(one.counts);
     for (const auto& record : std::exchange(one.with.records, {})) {
       if (auto kept = receipt_in_record(record.key, record.value)) add_receipt(std::move(*kept));
+      if (const auto seen = seen_in_record(record, 0)) one.with.seen.push_back(*seen);
     }
     writes.push_back({is_renamed ? merged_outbox(*owner, one.mailbox) : one.mailbox, &batch, &one.with});
   }

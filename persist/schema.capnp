@@ -14,6 +14,7 @@ struct ExchangeRecord {
   internal @4 :Bool;
   arguments @5 :Data;  # AMQP field table as it came, without its length
   id @6 :UInt64;  # under which stands what it keeps: messages that wait, and what it has seen; 0: it keeps nothing
+  group @7 :UInt64;  # the journal group that replicates what it keeps; 0: none does
 }
 
 struct QueueRecord {  # stands under the id of its mailbox

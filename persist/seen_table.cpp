@@ -26,7 +26,41 @@ std::uint64_t number_at(std::span<const std::byte> bytes, std::size_t at) noexce
   return big_endian::load<std::uint64_t>(bytes.data() + at);
 }
 
+constexpr char seen_record_prefix = 's';
+
+// An expiry of 0 means "never", and no other expiry becomes 0.
+std::int64_t shifted_expiry(std::int64_t expiry, std::int64_t by) noexcept {
+  if (expiry == 0) return 0;
+  std::int64_t sum = 0;
+  if (__builtin_add_overflow(expiry, by, &sum)) return by > 0 ? INT64_MAX : 1;
+  return std::max<std::int64_t>(sum, 1);
+}
+
 }  // namespace
+
+mailbox_record seen_as_record(const seen_write& seen, std::int64_t clock_ahead) {
+  mailbox_record out{seen.exchange, std::string(1, seen_record_prefix), {}};
+  big_endian::append(out.key, seen.what.key.high);
+  big_endian::append(out.key, seen.what.key.low);
+  if (seen.what.forgotten) return out;
+  big_endian::append(out.value,
+                     static_cast<std::uint64_t>(shifted_expiry(seen.what.expires_at, clock_ahead)));
+  big_endian::append(out.value, seen.what.order);
+  return out;
+}
+
+std::optional<seen_write> seen_in_record(const mailbox_record& record, std::int64_t clock_ahead) {
+  if (record.key.size() != 1 + sizeof(deduplication_key) || record.key.front() != seen_record_prefix ||
+      record.value.size() != value_size)
+    return std::nullopt;
+  const auto key = as_key(record.key), value = as_key(record.value);
+  seen_write out;
+  out.exchange = record.of;
+  out.what.key = {number_at(key, 1), number_at(key, 9)};
+  out.what.expires_at = shifted_expiry(static_cast<std::int64_t>(number_at(value, 0)), -clock_ahead);
+  out.what.order = number_at(value, 8);
+  return out;
+}
 
 result<seen_write> read_seen_record(std::span<const std::byte> key, std::span<const std::byte> value) {
   if (key.size() != key_size) return corrupted("the key of a message that was seen has an odd size");
@@ -76,6 +110,21 @@ result<std::size_t> seen_table::erase(write_transaction& txn, mailbox_id exchang
   }
   if (!item) return item.error();
   return count;
+}
+
+result<std::vector<seen_messages::change>> seen_table::read(MDB_txn* txn, mailbox_id exchange) const {
+  std::vector<seen_messages::change> out;
+  auto c = cursor::open(txn, table_);
+  if (!c) return c.error();
+  auto item = c->seek(id_key{exchange.value});
+  for (; item && *item; item = c->next()) {
+    const auto one = read_seen_record((*item)->key, (*item)->value);
+    if (!one) return corrupted("in table seen: " + one.error().text);
+    if (one->exchange != exchange) break;
+    out.push_back(one->what);
+  }
+  if (!item) return item.error();
+  return out;
 }
 
 result<std::map<mailbox_id, std::vector<seen_messages::change>>> seen_table::read(MDB_txn* txn) const {

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -27,6 +28,8 @@ public:
   result<std::size_t> erase(write_transaction& txn, mailbox_id exchange, std::size_t count_max) const;
   // The messages of each exchange, the oldest first.
   [[nodiscard]] result<std::map<mailbox_id, std::vector<seen_messages::change>>> read(MDB_txn* txn) const;
+  // Returns the keys of one exchange, in no particular order.
+  [[nodiscard]] result<std::vector<seen_messages::change>> read(MDB_txn* txn, mailbox_id exchange) const;
 
 private:
   table_id table_ = 0;
@@ -35,5 +38,12 @@ private:
 // Reads one record, or says what is wrong with it.
 [[nodiscard]] result<seen_write> read_seen_record(std::span<const std::byte> key,
                                                   std::span<const std::byte> value);
+
+// A replicated exchange stores each key as a record of its mailbox instead. Each node has its own clock, so
+// the record contains a cluster time: `clock_ahead` is what the caller adds to its own times to get that.
+[[nodiscard]] mailbox_record seen_as_record(const seen_write& seen, std::int64_t clock_ahead);
+// Returns nullopt if the record is of another kind.
+[[nodiscard]] std::optional<seen_write> seen_in_record(const mailbox_record& record,
+                                                       std::int64_t clock_ahead);
 
 }  // namespace posthorn

@@ -7,6 +7,7 @@
 #include "persist/access_table.hpp"
 #include "persist/actor_tables.hpp"
 #include "persist/bin_table.hpp"
+#include "persist/kept_clock.hpp"
 #include "persist/past_deliveries_table.hpp"
 #include "persist/receipt_table.hpp"
 #include "persist/seen_table.hpp"
@@ -14,6 +15,7 @@
 #include "persist/tree_events.hpp"
 
 #include <cstdint>
+#include <optional>
 
 namespace posthorn {
 
@@ -39,6 +41,9 @@ struct store_tables {
 // These count the octets in the pages of one table and of all, as the transaction leaves them.
 [[nodiscard]] std::uint64_t size_of_table(MDB_txn* txn, table_id table) noexcept;
 [[nodiscard]] std::uint64_t size_of_tables(MDB_txn* txn) noexcept;
+
+// Returns nullopt if the store has no clock yet.
+[[nodiscard]] result<std::optional<kept_clock>> read_kept_clock(MDB_txn* txn, table_id meta);
 
 // Writes the version of a store into its table `meta`.
 result<void> put_store_version(write_transaction& txn, table_id meta);

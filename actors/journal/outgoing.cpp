@@ -11,6 +11,21 @@
 
 namespace posthorn {
 
+struct outgoing::capacity_claim {
+  explicit capacity_claim(std::weak_ptr<queue_port> of) : port{std::move(of)} {}
+  capacity_claim(const capacity_claim&) = delete;
+  capacity_claim& operator=(const capacity_claim&) = delete;
+  ~capacity_claim() {
+    const auto alive = port.lock();
+    if (!alive) return;
+    alive->coming -= count;
+    alive->coming_size -= size;
+  }
+
+  std::weak_ptr<queue_port> port;  // The claim may be in this port's inbox, so it must not keep it alive.
+  std::uint64_t count = 0, size = 0;
+};
+
 bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now) {
   if (!to.is_forwarding_port() && (from.group() != group_id{} || to.is_replicated())) [[unlikely]] {
     const auto way = to.origin->node.groups->way_to(from, to, message);
@@ -20,8 +35,40 @@ bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& mess
     return add_here(*to.shared_outbox, with_address(to.origin->name, *message), now);
   if (add_here(to, message, now)) [[likely]]
     return true;
+  if (to.is_replaced) return add_through_outbox(from, to, message, now);
   const auto successor = to.successor.load().lock();  // it has none in its turn
   return successor && add(from, *successor, message, now);
+}
+
+bool outgoing::add_through_outbox(const journal& from, const queue_port& to, const envelope_ptr& message,
+                                  std::int64_t now) {
+  const auto way = to.origin->node.groups->way_through_outbox(from, to, message);
+  return way.port && add_here(*way.port, way.message, now);
+}
+
+void outgoing::claim_capacity(const envelope& message) {
+  expects(!parcels.empty(), "a message was just added");
+  auto& last = parcels.back();
+  if (last.claimed == nullptr) {
+    auto made = std::make_shared<capacity_claim>(last.to);
+    last.claimed = made.get();
+    last.messages.claim = std::move(made);
+  }
+  const auto size = message.body().size();
+  ++last.claimed->count;
+  last.claimed->size += size;
+  ++last.to->coming;
+  last.to->coming_size += size;
+}
+
+void outgoing::offer(queue_port& to, const envelope_ptr& message) {
+  expects(!to.is_proxy(), "only the queue itself can decide on an offered message");
+  parcel_for(to).messages.unstored.push_back({message, {}, 0});
+}
+
+outgoing::parcel& outgoing::parcel_for(queue_port& to) {
+  if (!parcels.empty() && parcels.back().to.get() == &to) return parcels.back();
+  return parcels.emplace_back(parcel{to.shared_from_this(), {}});
 }
 
 bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_t now) {
@@ -34,9 +81,7 @@ bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_
     at = to.reserve();
     if (!at) return false;
   }
-  auto& last = !parcels.empty() && parcels.back().to.get() == &to
-                   ? parcels.back()
-                   : parcels.emplace_back(parcel{to.shared_from_this(), {}});
+  auto& last = parcel_for(to);
   if (!to_be_stored) {
     last.messages.unstored.push_back({message, {}, 0});
     return true;

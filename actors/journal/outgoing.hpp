@@ -32,9 +32,11 @@ public:
 };
 
 struct outgoing {
+  struct capacity_claim;
   struct parcel {
     std::shared_ptr<queue_port> to;
     arrived messages;
+    capacity_claim* claimed = nullptr;  // `messages.claim` owns it.
   };
 
   atomic_writes writes;
@@ -55,6 +57,14 @@ struct outgoing {
   // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
   // for a mailbox of another journal goes into an outbox.
   [[nodiscard]] bool add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now);
+  // Like `add`, but the message goes through an outbox even within one journal. Only for a node of a cluster.
+  [[nodiscard]] bool add_through_outbox(const journal& from, const queue_port& to,
+                                        const envelope_ptr& message, std::int64_t now);
+  // Counts the message that was just added as `coming` in the mailbox or outbox that gets it, until it arrives.
+  void claim_capacity(const envelope& message);
+  // The queue gets the message like a publish after the batch is durable, and may reject it. It is not
+  // stored with the batch. `to` must not be a proxy.
+  void offer(queue_port& to, const envelope_ptr& message);
   // The message passed these exchanges, which have a recent history: they hear of it when it is durable.
   void note_passage(const std::shared_ptr<vhost_port>& vhost, std::span<const std::string_view> exchanges,
                     const envelope_ptr& message);
@@ -64,6 +74,7 @@ struct outgoing {
   void hand_over();
 
 private:
+  parcel& parcel_for(queue_port& to);
   [[nodiscard]] bool add_here(queue_port& to, const envelope_ptr& message, std::int64_t now);
 };
 

@@ -1,6 +1,7 @@
 #include "actors/queues/dead_letter_sender.hpp"
 
 #include "actors/durable/actor_registry.hpp"
+#include "actors/queues/target_capacity.hpp"
 #include "actors/queues/vhost.hpp"
 #include "mailbox/dead_letter.hpp"
 
@@ -18,6 +19,25 @@ namespace {
 
 constexpr std::size_t texts_max = 1000;   // the others go without
 constexpr std::int64_t making_time = 50;  // milliseconds until a queue is there
+
+// A full queue of another journal does not count here: the letter waits for it in the outbox.
+bool takes_kept_letter(const journal& from, queue_port& to, std::int64_t now) {
+  if (const auto queue = port_within(from, to)) return !is_full_with_coming(*queue);
+  return !to.is_full() && capacity_of_outbox(from, to, now) == capacity::free;
+}
+
+// A queue that may be full decides by itself, since its consumers may take some letters at once.
+bool add_letter(outgoing& next, const journal& from, queue_port& to, const envelope_ptr& letter, bool is_kept,
+                std::int64_t now) {
+  const auto limited = rejects_overflow(to) ? port_within(from, to) : nullptr;
+  if (limited && !is_kept && is_full_with_coming(*limited)) {
+    next.offer(*limited, letter);
+    return true;
+  }
+  if (!next.add(from, to, letter, now)) return false;
+  if (limited || is_kept) next.claim_capacity(*letter);
+  return true;
+}
 
 }  // namespace
 
@@ -103,7 +123,8 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   std::vector<std::shared_ptr<queue_port>> targets;
   const auto add = [&](const std::shared_ptr<queue_port>& target) {
     // One that closes meanwhile goes with what it has.
-    all_take = all_take && target != nullptr && (!all_or_none || !target->is_full());
+    all_take = all_take && target != nullptr &&
+               (!all_or_none || takes_kept_letter(port_.origin->journal, *target, now));
     if (target != nullptr) targets.push_back(target);
   };
   for (const auto& to : queues) {
@@ -127,7 +148,7 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   next.note_passage(vhost, histories, *copy);
   bool all_added = true;
   for (const auto& target : targets)
-    all_added = next.add(port_.origin->journal, *target, *copy, now) && all_added;
+    all_added = add_letter(next, port_.origin->journal, *target, *copy, all_or_none, now) && all_added;
   return all_added || !all_or_none;
 }
 

@@ -17,7 +17,8 @@ std::vector<mailbox_id> read_while_removed(const topology::changes& changes, con
       if (port.is_wanted || port.content != queue_port::content_state::known) out.push_back(queue.id);
     } else if (const auto* gone = std::get_if<exchange_removed>(&change)) {
       const auto* known = before.find_exchange(gone->exchange.name);
-      if (known != nullptr && known->definition.id == gone->exchange.id && known->own_mailbox)
+      if (known != nullptr && known->definition.id == gone->exchange.id && known->own_mailbox &&
+          gone->exchange.group == group_id{})
         out.push_back(gone->exchange.id);
     }
   }

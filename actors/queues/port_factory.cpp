@@ -4,6 +4,7 @@
 #include "actors/durable/actor_mailbox.hpp"
 #include "actors/durable/message_handler.hpp"
 #include "actors/queues/queue.hpp"
+#include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/stream.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/queues/when_read.hpp"
@@ -33,6 +34,7 @@ const child_spec queue_supervision{.name = "",
 
 std::unique_ptr<mailbox_logic> make_logic(queue_port& port, const recovered_mailbox& recovered) {
   if (port.is_proxy()) return port.origin->node.others->make_outbox(port, recovered);
+  if (port.exchange) return make_led_exchange_logic(port, recovered);
   return port.stream ? make_stream_logic(port, recovered) : make_queue_logic(port, recovered);
 }
 
@@ -164,9 +166,14 @@ std::shared_ptr<queue_port> add_led_queue(const queue_port& proxy, std::shared_p
   port->set_rules(*proxy.rules());
   port->is_quorum = proxy.is_quorum;
   if (proxy.stream) port->stream = std::make_unique<stream_figures>();
+  port->exchange = proxy.exchange;
+  port->delays = proxy.delays;
   port->state = make_led_logic(*port);
-  if (const auto vhost = origin.vhost.lock())
-    vhost->queues->add(child_of(origin.node, port, queue_supervision, origin.name, "queue"));
+  if (const auto vhost = origin.vhost.lock()) {
+    const auto& under = port->exchange ? vhost->exchanges : vhost->queues;
+    under->add(
+        child_of(origin.node, port, queue_supervision, origin.name, port->exchange ? "exchange" : "queue"));
+  }
   return port;
 }
 

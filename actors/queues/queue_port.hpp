@@ -83,6 +83,14 @@ private:
   std::vector<reader> readers_;
 };
 
+// The state of an outbox, as it was a moment ago. Its actor writes it, and senders read it on any thread.
+struct outbox_figures {
+  std::atomic<std::uint64_t> count{0}, size{0};  // The size is in bytes of bodies, and is an estimate.
+  // The receiver has not kept up since this time, by the node's clock for durations; 0 while it does.
+  std::atomic<std::int64_t> stalled_since{0};
+  std::atomic<bool> is_receiver_full{false};  // The receiver rejected the last parcel because of its limit.
+};
+
 // How long messages take, on the average: from when one was handed to whoever handles it until it was done with.
 // Written by the mailbox's actor, read by anyone.
 class response_time {
@@ -148,13 +156,18 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   bool durable = false;
   bool is_quorum = false;  // its type, which no policy changes
   bool delays = false;     // it is an exchange's: messages wait here until their time has come
-  std::unique_ptr<stream_figures> stream;  // null: it is none
-  std::string described;                   // "queue 'q' in vhost '/'"
+  std::shared_ptr<const exchange_definition> exchange;  // null unless this is the mailbox of an exchange
+  std::unique_ptr<stream_figures> stream;               // null: it is none
+  std::string described;                                // "queue 'q' in vhost '/'"
 
   // The mailbox lives on this other node, and the actor behind the port is its outbox (actors/other_nodes.hpp).
   std::optional<node_number> remote_home;
   [[nodiscard]] bool is_proxy() const noexcept { return remote_home.has_value(); }
   std::shared_ptr<queue_port> shared_outbox;  // the proxy of a durable actor has no outbox of its own
+  outbox_figures outbox;
+  // The mailbox was lost with its node, and one with another id takes its place. The outbox behind this proxy
+  // moves its messages to an outbox that follows the address.
+  std::atomic<bool> is_replaced{false};
 
   // A replicated mailbox has a proxy port on every node, which stays, and whose `remote_home` is only where it began. Its
   // leader also has a *led port* with the actor behind it, which ends with the lead (actors/replication.hpp).
@@ -202,7 +215,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // `ready` counts them, or when they are dropped. Any thread.
   [[nodiscard]] std::shared_ptr<void> claim_room(std::uint64_t count, std::uint64_t size);
   // The same for messages in the store that its actor has yet to count.
-  [[nodiscard]] std::shared_ptr<void> claim_all_room() { return claim_room(1ULL << 48U, 1ULL << 60U); }
+  static constexpr std::uint64_t all_room_count = 1ULL << 48U, all_room_size = 1ULL << 60U;
+  [[nodiscard]] std::shared_ptr<void> claim_all_room() { return claim_room(all_room_count, all_room_size); }
 
   // The messages that went through it, counted. Made with the first one, for many queues never have any. By its actor.
   [[nodiscard]] queue_figures& figures() {

@@ -3,15 +3,23 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/queues/led_records.hpp"
+#include "actors/queues/port_factory.hpp"
 #include "actors/queues/queue_peers.hpp"
 #include "actors/queues/removed_queue.hpp"
+#include "actors/queues/succession.hpp"
+#include "actors/queues/target_capacity.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/replication.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "mailbox/deduplication.hpp"
 #include "mailbox/properties.hpp"
+#include "persist/replicas.hpp"
+#include "persist/seen_table.hpp"
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <limits>
 #include <unordered_map>
 #include <utility>
@@ -32,7 +40,9 @@ constexpr std::int64_t look_delay = 60'000;  // milliseconds
 // After a start, the program has so long to add the kinds of the actors that are bound.
 constexpr std::int64_t kinds_wait_max = 30'000, kinds_look_delay = 100;  // milliseconds
 // Beside batch_writer::retry_tick.
-constexpr std::uint64_t go_on_tick = 2, first_due_tick = 3;
+constexpr std::uint64_t go_on_tick = 2, poll_tick = 3, first_due_tick = 4;
+// The actor polls at this interval while it waits for something that sends it no message.
+constexpr std::chrono::milliseconds exchange_poll_interval{10};
 
 // The same as for a queue: see port_factory.cpp.
 const child_spec exchange_actor_rules{.name = "",
@@ -67,11 +77,14 @@ public:
     std::sort(sorted.begin(), sorted.end());
     for (const auto& id : sorted) waiting_.restore(id.at, id.due);
     waiting_.skip_to({std::max(recovered.last, recovered.used).value + 1});
-    if (const auto rules = rules_of(exchange)) {
+    if (port.is_replicated()) records_ = std::make_unique<led_records>(port, recovered);
+    if (auto rules = rules_of(exchange)) {
+      // A leader can change while no node restarts, so even a cache that is only in memory is replicated.
+      is_on_disk_ = rules->on_disk = records_ || (rules->on_disk && port.durable);
       seen_.emplace(*rules);
-      is_on_disk_ = rules->on_disk && port.durable;
-      for (const auto& s : kept.seen) seen_->restore(s);
-      if (!is_on_disk_) (void)seen_->changes();
+      if (is_on_disk_) {
+        for (const auto& s : kept.seen) seen_->restore(s);
+      }
     }
     publish_counts();
   }
@@ -84,7 +97,7 @@ public:
       node_.on_fatal("a bug ended the actor of " + port_.described);
     }
     writer_.begin(self_);
-    is_going_on_ = false;  // the predecessor's timers ended with it
+    is_going_on_ = is_polling_ = false;  // the predecessor's timers ended with it
     armed_for_ = 0;
     peers_.watch_all(self_);
     run();
@@ -94,18 +107,24 @@ public:
     std::visit([this](auto& m) { handle(m); }, message);
   }
   void discard(queue_message& message) override { std::visit(removed_queue{port_.described}, message); }
-  void on_idle() override {}
+  void on_idle() override {
+    if (is_retiring() && !is_removed_ && !is_gone_) [[unlikely]]
+      retire();
+  }
   void on_tick(const tick& t) override {
     if (t.number == batch_writer::retry_tick) {
       writer_.on_tick();
     } else if (t.number == go_on_tick) {
       is_going_on_ = false;
+    } else if (t.number == poll_tick) {
+      is_polling_ = false;
     } else if (t.number != first_due_tick + timer_) {
       return;  // it was set anew since
     } else {
       armed_for_ = 0;
     }
     run();
+    on_idle();
   }
   void on_down(const caf::down_msg& down) override { (void)peers_.remove(down); }
 
@@ -127,9 +146,10 @@ private:
 
   void handle(publish_batch& message) {
     if (is_removed_) return removed_queue{port_.described}(message);
-    peers_.at(self_, message.by, message.from);
+    if (!records_ || !records_->admit(message)) peers_.at(self_, message.by, message.from);
     node_.reached("publish.received");
-    take_in(message.messages);
+    std::move(message.messages.begin(), message.messages.end(), std::back_inserter(incoming_));
+    take_in();
     node_.reached("publish.accepted");
     run();
   }
@@ -143,16 +163,26 @@ private:
     run();
   }
 
-  void take_in(std::vector<arrival>& messages) {
+  // Stops at a message whose outbox is busy. The publish budget limits how many messages wait behind it.
+  void take_in() {
     const auto now = node_.now();
     std::vector<arrival> to_wait;
-    for (auto& m : messages) {
+    for (; !incoming_.empty(); incoming_.pop_front()) {
+      auto& m = incoming_.front();
       publish p{m.from, m.number, std::nullopt};
-      if (seen_ && !is_new(*m.message, p, now)) continue;
       if (!port_.delays || delay_of(m.message->properties()) == 0) {
-        pass(m.message, p, now);
+        const auto to = targets_of(m.message);
+        const auto least = least_capacity(to, now);
+        if (least == capacity::outbox_busy) break;
+        if (seen_ && !is_new(*m.message, p, now)) continue;
+        if (least == capacity::free) {
+          pass(m.message, to, p, now);
+        } else {
+          settle(p, true);
+        }
         continue;
       }
+      if (seen_ && !is_new(*m.message, p, now)) continue;
       if (p.key) {
         tickets_.emplace(++last_ticket_, p);
         m.from = own_tickets;
@@ -189,6 +219,8 @@ private:
   struct destinations {
     std::vector<std::shared_ptr<queue_port>> ports;
     std::string without_kind;  // an actor that is bound, and whose kind the program lacks
+    topology_ptr where;        // It keeps the names in `histories` alive.
+    std::vector<std::string_view> histories;
   };
 
   // The queues that it goes to from here; each of them with the port that takes it.
@@ -196,17 +228,15 @@ private:
     destinations out;
     const auto vhost = origin_.vhost.lock();
     if (!vhost) return out;
-    const auto where = vhost->snapshot();
+    const auto& where = out.where = vhost->snapshot();
     const auto* exchange = where->find_exchange(origin_.name);
     if (exchange == nullptr || exchange->definition.id != port_.id) return out;
     std::vector<queue_ptr> queues;
-    std::vector<std::string_view> histories;
     where->route(*exchange, message->routing_key(), message->properties(), queues,
                  {.chance = node_.next_chance(),
-                  .histories = &histories,
+                  .histories = &out.histories,
                   .by_key_alone = message->by_key_alone(),
                   .is_first = true});
-    outgoing_.note_passage(vhost, histories, message);
     for (const auto& queue : queues) {
       if (queue->port == nullptr) continue;
       if (auto port = node_.actors->port_for(*queue)) {
@@ -218,26 +248,43 @@ private:
     return out;
   }
 
-  void send_on(envelope_ptr message, const std::vector<std::shared_ptr<queue_port>>& targets,
-               std::int64_t now) {
-    node_.mark_fan_out(message, targets.size());
-    // One that closes meanwhile goes with what it has.
-    for (const auto& to : targets) (void)outgoing_.add(*node_.journal, *to, message, now);
-    if (targets.empty()) node_.counters.unroutable->inc();
+  capacity least_capacity(const destinations& to, std::int64_t now) {
+    auto least = to.without_kind.empty() ? capacity::free : capacity::full;
+    for (const auto& port : to.ports) least = std::max(least, capacity_of(origin_.journal, *port, now));
+    return least;
+  }
+
+  // A due message is confirmed already and cannot be rejected, so it waits in an outbox for a queue with a limit.
+  void send_on(envelope_ptr message, const destinations& to, bool is_due, std::int64_t now) {
+    if (!to.histories.empty()) outgoing_.note_passage(origin_.vhost.lock(), to.histories, message);
+    node_.mark_fan_out(message, to.ports.size());
+    const auto& from = origin_.journal;
+    for (const auto& port : to.ports) {
+      const bool is_limited = rejects_overflow(*port);
+      // One that closes meanwhile goes with what it has.
+      const bool is_added = is_due && is_limited && records_
+                                ? outgoing_.add_through_outbox(from, *port, message, now)
+                                : outgoing_.add(from, *port, message, now);
+      if (is_added && (is_limited || node_.others != nullptr)) outgoing_.claim_capacity(*message);
+    }
+    if (to.ports.empty()) node_.counters.unroutable->inc();
     waiting_.demand_batch();
   }
 
   // At once: with the next batch.
-  void pass(const envelope_ptr& message, const publish& p, std::int64_t now) {
-    const auto [targets, without_kind] = targets_of(message);
-    const bool is_refused =
-        !without_kind.empty() ||
-        std::any_of(targets.begin(), targets.end(), [](const auto& to) { return to->is_full(); });
-    if (is_refused) return settle(p, true);
+  void pass(const envelope_ptr& message, const destinations& to, const publish& p, std::int64_t now) {
     // A message that went nowhere is not remembered.
-    if (targets.empty() && p.key) seen_->on_refused(*p.key);
-    send_on(message, targets, now);
+    if (to.ports.empty() && p.key) seen_->on_refused(*p.key);
+    send_on(message, to, false, now);
     passing_.push_back(p);
+  }
+
+  // A led port may start before the snapshot that contains its exchange is published.
+  [[nodiscard]] bool is_in_snapshot() const {
+    const auto vhost = origin_.vhost.lock();
+    const auto where = vhost ? vhost->snapshot() : nullptr;
+    const auto* exchange = where ? where->find_exchange(origin_.name) : nullptr;
+    return exchange != nullptr && exchange->definition.id == port_.id;
   }
 
   [[nodiscard]] bool lacks_kinds() const {
@@ -264,7 +311,11 @@ private:
 
   // Sends on the messages that are due, as many as go into a batch.
   void take_due(std::int64_t now) {
-    if (waits_for_kinds(now)) return;
+    if (is_retiring() || waits_for_kinds(now) || waiting_.next_due().value_or(now + 1) > now) return;
+    if (records_ && !is_in_snapshot()) {
+      next_look_ = now + exchange_poll_interval.count();
+      return;
+    }
     std::size_t count = 0, size = 0;
     while (count < due_count_max && size < due_size_max) {
       auto taken = waiting_.take_due(now, 1, fx_);
@@ -280,14 +331,14 @@ private:
         continue;
       }
       (*next)->set_trace_mark(due.message->trace_mark());
-      const auto [targets, without_kind] = targets_of(*next);
-      if (!without_kind.empty() && !std::exchange(has_told_of_kind_, true)) {
+      const auto to = targets_of(*next);
+      if (!to.without_kind.empty() && !std::exchange(has_told_of_kind_, true)) {
         node_.log(
             node_context::severity::warning,
-            "messages of " + port_.described + " for actor '" + without_kind +
+            "messages of " + port_.described + " for actor '" + to.without_kind +
                 "' are dropped, because this program lacks its kind: add the kind, or unbind the actor");
       }
-      send_on(*next, targets, now);
+      send_on(*next, to, true, now);
     }
   }
 
@@ -331,6 +382,31 @@ private:
         settle(p);
       }
     }
+  }
+
+  // Returns the publishes that the batch which was just taken settles when it is committed.
+  [[nodiscard]] std::vector<settlement> settled_by_batch() const {
+    effects out;
+    for (const auto& s : waiting_.settled_by_batch()) {
+      if (s.by != own_tickets) {
+        out.settlements.push_back(s);
+        continue;
+      }
+      for (auto number = s.first; number <= s.last; ++number) {
+        if (const auto found = tickets_.find(number); found != tickets_.end())
+          out.settle(found->second.from, found->second.number);
+      }
+    }
+    for (const auto& p : passing_) out.settle(p.from, p.number);
+    return std::move(out.settlements);
+  }
+
+  void answer_publishers() {
+    settle_tickets();
+    publish_counts();  // A client that is answered may ask the management API next.
+    if (records_) records_->answer(self_, fx_.settlements, is_removed_);
+    peers_.send(self_, fx_);
+    fx_.clear();
   }
 
   // --- operators ---
@@ -394,12 +470,14 @@ private:
   void handle(queue_removed_now& message) {
     const auto until_done = std::move(message.self);
     is_removed_ = true;
+    for (const auto& m : std::exchange(incoming_, {})) fx_.settle(m.from, m.number);
     waiting_.settle_all(fx_);
     settle_tickets();
     waiting_ = delayed_messages{port_.durable};
     orders_.clear();
     clearing_.clear();
     outgoing_.writes.seen.clear();
+    outgoing_.writes.records.clear();
     port_.close_to_others();
     publish_counts();
     send_rest();
@@ -412,27 +490,81 @@ private:
       last.moves = true;
       send_batch(std::move(last));
     }
-    peers_.send(self_, fx_);
+    answer_publishers();
+    // Its lead no longer knows this port, so only a tick reveals that the lead has ended.
+    if (records_) poll_again();
   }
 
   void end() {
     is_gone_ = true;
     for (const auto& p : std::exchange(passing_, {})) settle(p);
     for (const auto& [key, p] : std::exchange(duplicates_, {})) fx_.settle(p.from, p.number);
-    peers_.send(self_, fx_);
+    answer_publishers();
     peers_.clear();
     port_.close();
     self_->quit();
   }
 
   void handle(finish_queue& message) {
-    if (writer_.finish(message)) run();
+    if (!writer_.finish(message)) return;
+    if (!is_open()) return self_->quit();
+    run();
+  }
+
+  // --- a group adopts the exchange: succession.hpp ---
+
+  [[nodiscard]] bool is_retiring() const noexcept { return port_.retires == queue_port::retirement::due; }
+
+  void retire() {
+    if (!writer_.is_free() || waiting_.has_unsent() || !incoming_.empty() || !clearing_.empty() ||
+        port_.in.depth() != 0)
+      return;
+    if (seen_ && !std::exchange(is_on_disk_, true)) {
+      // The group takes over the cache from the store.
+      for (const auto& one : seen_->all()) outgoing_.writes.seen.push_back({port_.id, one});
+      waiting_.demand_batch();
+      return run();
+    }
+    if (!end_retirement(port_)) return;
+    forget_everything();
+    self_->quit();
+  }
+
+  void forget_everything() {
+    is_gone_ = true;
+    waiting_ = delayed_messages{port_.durable};
+    seen_.reset();
+    incoming_.clear();
+    outgoing_ = {};
+    peers_.clear();
+    publish_counts();
+  }
+
+  // --- a replicated exchange gets its lead, and loses it ---
+
+  [[nodiscard]] bool is_open() const noexcept { return !records_ || has_taken_over_; }
+
+  void handle(take_over&) {
+    has_taken_over_ = true;
+    run();
+  }
+
+  // Publishers are told nothing: their nodes send the publishes to the next leader.
+  void handle(journal_lead_lost&) {
+    const result<std::uint64_t> retry = overloaded(port_.described + " gets another leader: try again");
+    for (auto& o : orders_) o.order->answer(retry);
+    for (auto& o : clearing_) o.order->answer(retry);
+    forget_everything();
+    records_.reset();
+    writer_.on_lead_lost();
   }
 
   // --- the journal ---
 
   void handle(journal_written&) {
     if (!writer_.on_written()) return;
+    if (records_) records_->on_written();
+    seen_under_way_.clear();
     if (!is_removed_) waiting_.on_committed(fx_);
     for (const auto& p : std::exchange(passing_under_way_, {})) settle(p);
     if (is_removed_) return send_rest();
@@ -444,7 +576,11 @@ private:
 
   void handle(journal_unwritten& message) {
     if (!writer_.on_unwritten(message, outgoing_)) return;
+    if (records_) records_->on_unwritten(outgoing_);
     if (message.with_written) {
+      // A lead writes no records with a batch whose messages it holds back.
+      auto& records = outgoing_.writes.records;
+      records.insert(records.begin(), seen_under_way_.begin(), seen_under_way_.end());
       for (const auto& p : std::exchange(passing_under_way_, {})) settle(p);
     }
     passing_.insert(passing_.begin(), passing_under_way_.begin(), passing_under_way_.end());
@@ -453,18 +589,22 @@ private:
     // When the node stops, there is no room for what is left, and nobody was told that it would survive.
     const bool gives_up = writer_.is_finishing() && message.batch.erasures.empty();
     writer_.try_later();
-    if (is_removed_) return outgoing_.writes.seen.clear();
+    seen_under_way_.clear();
+    if (is_removed_) {
+      outgoing_.writes.records.clear();
+      return outgoing_.writes.seen.clear();
+    }
     waiting_.on_not_committed(std::move(message.batch), fx_);
     settle_tickets();
     if (gives_up && !waiting_.has_unsent_erasures()) return self_->quit();
     run();
   }
 
-  // An exchange is replicated by no journal yet, and what it remembers cannot be read back while the node runs.
-  void handle(take_over&) {}
-  void handle(journal_lead_lost&) { node_.on_fatal("another node leads " + port_.described); }
-
   void send_batch(journal_batch batch) {
+    if (records_ && !is_removed_) {
+      if (!batch.appends.empty()) seen_under_way_ = outgoing_.writes.records;
+      records_->add_to(outgoing_, settled_by_batch());
+    }
     passing_under_way_ = std::exchange(passing_, {});
     writer_.write(std::move(batch), std::exchange(outgoing_, {}));
   }
@@ -473,16 +613,30 @@ private:
   void note_seen() {
     auto changes = seen_->changes();
     if (!is_on_disk_ || changes.empty()) return;
-    for (const auto& c : changes) outgoing_.writes.seen.push_back({port_.id, c});
+    const auto clock_ahead = node_.clock.cluster_ahead();
+    for (const auto& c : changes) {
+      if (records_) {
+        outgoing_.writes.records.push_back(seen_as_record({port_.id, c}, clock_ahead));
+      } else {
+        outgoing_.writes.seen.push_back({port_.id, c});
+      }
+    }
     waiting_.demand_batch();
   }
 
   // After every handler.
   void run() {
+    if (is_gone_ || !is_open()) return;
     if (is_removed_) return send_rest();
+    if (!incoming_.empty()) take_in();
     const auto now = node_.now();
     if (!clearing_.empty()) clear_some();
     if (writer_.is_free()) {
+      if (records_) {
+        // Duplicates and rejections are answered only after a batch has recorded them.
+        answer_publishers();
+        if (records_->wants_batch()) waiting_.demand_batch();
+      }
       take_due(now);
       if (seen_) note_seen();
       // A batch with remembered keys has all of their messages.
@@ -499,11 +653,14 @@ private:
         if (writer_.is_finishing() && clearing_.empty()) self_->quit();
       }
     }
-    settle_tickets();
-    publish_counts();  // A client that is answered may ask the management API next.
-    peers_.send(self_, fx_);
-    fx_.clear();
+    answer_publishers();
+    if (!incoming_.empty()) poll_again();
     arm(now);
+  }
+
+  void poll_again() {
+    if (!std::exchange(is_polling_, true))
+      self_->delayed_send(self_, exchange_poll_interval, tick{poll_tick});
   }
 
   // Messages that fall due while a batch is written go on when it is done.
@@ -538,7 +695,10 @@ private:
 
   delayed_messages waiting_;
   batch_writer writer_;
-  std::optional<seen_messages> seen_;  // none: it remembers nothing
+  std::optional<seen_messages> seen_;     // none: it remembers nothing
+  std::unique_ptr<led_records> records_;  // null unless the exchange is replicated
+  std::vector<mailbox_record> seen_under_way_;
+  std::deque<arrival> incoming_;  // Publishes wait here while an outbox is busy.
   queue_peers peers_;
   effects fx_;
   std::unordered_map<std::uint64_t, publish> tickets_;
@@ -552,14 +712,42 @@ private:
   std::uint64_t timer_ = 0;     // the last that was set
   std::int64_t armed_for_ = 0;  // milliseconds since 1970; 0: it is not
   bool is_going_on_ = false;    // a tick goes on with what an operator cancels
-  bool is_removed_ = false, is_gone_ = false;
+  bool is_polling_ = false;     // A `poll_tick` will come.
+  bool has_taken_over_ = false, is_removed_ = false, is_gone_ = false;
   std::int64_t waits_for_kinds_until_ = node_.now() + kinds_wait_max, next_look_ = 0;
   bool has_told_of_kind_ = false;
 };
 
 error not_there() { return {errc::unreachable, "there is no such exchange (any more)"}; }
 
+// Later messages come as `arrived`.
+std::vector<delayed_id> read_due_times(const queue_port& port, const recovered_mailbox& recovered) {
+  std::vector<delayed_id> out;
+  auto& node = port.origin->node;
+  for (auto next = recovered.first; recovered.count != 0 && next <= recovered.last;) {
+    const auto messages = node.store.replicas().load(
+        port.id, {{next, recovered.last}, load_request::count_most, load_request::size_most, true});
+    if (!messages)
+      node.on_fatal("cannot read from the store: " + port.described + ": " + messages.error().text);
+    if (!messages || messages->empty() || port.origin->journal.is_over()) break;
+    for (const auto& one : *messages) out.push_back({one.expires_at, one.at});
+    next = {messages->back().at.value + 1};
+  }
+  return out;
+}
+
 }  // namespace
+
+std::unique_ptr<mailbox_logic> make_led_exchange_logic(queue_port& port, const recovered_mailbox& recovered) {
+  recovered_exchange kept{read_due_times(port, recovered), {}};
+  const auto clock_ahead = port.origin->node.clock.cluster_ahead();
+  for (const auto& [key, value] : recovered.records) {
+    if (const auto seen = seen_in_record({port.id, key, value}, clock_ahead)) kept.seen.push_back(seen->what);
+  }
+  std::sort(kept.seen.begin(), kept.seen.end(),
+            [](const auto& a, const auto& b) { return a.order < b.order; });
+  return std::make_unique<exchange_logic>(port, *port.exchange, recovered, kept);
+}
 
 exchange_order::~exchange_order() {
   if (on_list) on_list(not_there());
@@ -586,6 +774,13 @@ std::shared_ptr<queue_port> add_exchange_actor(node_context& node, const std::sh
   port->durable = exchange.durable;
   port->delays = exchange.type == exchange_type::delayed;
   port->last_sequence = std::max(recovered.last, recovered.used).value;
+  port->exchange = std::make_shared<const exchange_definition>(exchange);
+  if (node.groups != nullptr && exchange.group != group_id{}) {
+    port->group = exchange.group;
+    make_proxy(*port);
+    node.groups->on_defined(port);
+    return port;
+  }
   if (node.is_home(exchange.id)) {
     port->state = std::make_unique<exchange_logic>(*port, exchange, recovered, kept);
   } else {

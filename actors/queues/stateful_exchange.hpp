@@ -21,6 +21,10 @@
 // A message that passes an exchange that remembers goes into every queue or nowhere: if one of them is full and refuses
 // messages, its publisher is told so, nobody has the message, and it may be sent again. Messages that the node itself sends on
 // (dead letters, and those of actors) pass without a look.
+//
+// In a cluster the exchange is replicated like a quorum queue: this actor runs behind a led port, and the
+// remembered keys are records of its mailbox. Messages for other groups go into outboxes. Publishes wait while
+// an outbox is at its limit, and are rejected if it has stalled (target_capacity.hpp).
 #pragma once
 
 #include "actors/queues/queue_port.hpp"
@@ -67,5 +71,9 @@ struct exchange_order {
                                                              const exchange_definition& exchange,
                                                              const recovered_mailbox& recovered,
                                                              const recovered_exchange& kept);
+
+// Makes the logic behind the led port of a replicated exchange, and reads from the store when its messages are due.
+[[nodiscard]] std::unique_ptr<mailbox_logic> make_led_exchange_logic(queue_port& port,
+                                                                     const recovered_mailbox& recovered);
 
 }  // namespace posthorn

@@ -505,15 +505,19 @@ private:
   void start_exchange_actor(const exchange_definition& exchange, topology& next) {
     if (exchange.id.value == 0) return;
     const auto* still = next.find_exchange(exchange.name);
-    if (still == nullptr || still->definition.id != exchange.id) return;  // removed again in the same step
-    next.attach_exchange(exchange.name,
-                         add_exchange_actor(node_, port_->shared_from_this(), exchange, {}, {}));
+    // The same step may have removed it again, or have had it adopted. An adopted one has a port already.
+    if (still == nullptr || still->definition.id != exchange.id || still->definition.group != exchange.group)
+      return;
+    const auto port = add_exchange_actor(node_, port_->shared_from_this(), exchange, {}, {});
+    if (still->own_mailbox) succeed(port_of(*still->own_mailbox), port);
+    next.attach_exchange(exchange.name, port);
   }
   void remove_exchange_actor(const exchange_definition& exchange, topology_step& s) {
     const auto before = port_->snapshot();
     const auto* known = exchange.id.value == 0 ? nullptr : before->find_exchange(exchange.name);
     if (known == nullptr || known->definition.id != exchange.id || !known->own_mailbox) return;
     s.removed.push_back(port_of(*known->own_mailbox).shared_from_this());
+    if (auto old = s.removed.back()->predecessor) s.removed.push_back(std::move(old));
   }
 
   void undo(topology_step& s, const error& why) override {

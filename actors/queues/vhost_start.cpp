@@ -41,6 +41,20 @@ std::shared_ptr<queue_port> add_recovered_queue(node_context& node, const std::s
   return port;
 }
 
+std::shared_ptr<queue_port> add_recovered_exchange(node_context& node,
+                                                   const std::shared_ptr<vhost_port>& vhost,
+                                                   const exchange_definition& exchange,
+                                                   const recovered_mailbox& recovered,
+                                                   const recovered_exchange& kept) {
+  auto port = add_exchange_actor(node, vhost, exchange, recovered, kept);
+  if (port->is_replicated() && !node.is_home(exchange.id) && recovered.count != 0) {
+    auto before = exchange;
+    before.group = {};
+    succeed(*add_exchange_actor(node, vhost, before, recovered, kept), port);
+  }
+  return port;
+}
+
 }  // namespace
 
 made_vhost make_vhost(node_context& node, const std::string& name, recovered_vhost recovered,
@@ -70,8 +84,8 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
     const auto kept = stateful_exchanges.find(e.id);
     first.attach_exchange(
         e.name,
-        add_exchange_actor(node, port, e, found == mailboxes.end() ? recovered_mailbox{} : found->second,
-                           kept == stateful_exchanges.end() ? recovered_exchange{} : kept->second));
+        add_recovered_exchange(node, port, e, found == mailboxes.end() ? recovered_mailbox{} : found->second,
+                               kept == stateful_exchanges.end() ? recovered_exchange{} : kept->second));
   }
   for (const auto& q : recovered.queues) {
     const auto found = mailboxes.find(q.id);

@@ -39,6 +39,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::nobody_takes: return "nobody_takes";
     case problem_kind::stuck: return "stuck";
     case problem_kind::filling: return "filling";
+    case problem_kind::outbox: return "outbox";
     case problem_kind::certificate: return "certificate";
   }
   return "unknown";
@@ -83,6 +84,8 @@ std::string remedy_of(const problem& which) {
     case problem_kind::nobody_takes: return "start a consumer of this queue";
     case problem_kind::stuck: return "posthorn list_consumers" + vhost;
     case problem_kind::filling: return "start more consumers, or raise the limit";
+    case problem_kind::outbox:
+      return "consume from a full queue, or start the nodes that `posthorn cluster status` shows as down";
     case problem_kind::certificate:
       return "replace the files of tls.certificate and tls.key, then send the node SIGHUP";
   }

@@ -37,12 +37,17 @@ void adoptions::on_groups(const std::vector<group_definition>& all) {
     with_.network.post([this, id = group.id] { go_on(id); });
   }
   if (begun.empty()) return;
+  const auto add = [&begun](const queue_ptr& mailbox) {
+    const auto found = begun.find(mailbox->group);
+    if (found == begun.end()) return;
+    found->second.mailboxes.push_back(mailbox->id);
+    if (const auto& old = port_of(*mailbox).predecessor) found->second.old_ports.push_back(old);
+  };
   for (const auto& vhost : broker_->vhosts()) {
-    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      const auto found = begun.find(queue->group);
-      if (found == begun.end()) return;
-      found->second.mailboxes.push_back(queue->id);
-      if (const auto& old = port_of(*queue).predecessor) found->second.old_ports.push_back(old);
+    const auto where = vhost->snapshot();
+    where->for_each_queue(add);
+    where->for_each_exchange([&](const exchange_state& exchange) {
+      if (exchange.own_mailbox) add(exchange.own_mailbox);
     });
   }
   open_.merge(begun);

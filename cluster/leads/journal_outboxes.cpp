@@ -55,6 +55,12 @@ replication::way journal_outboxes::way_to(const queue_port& to, const envelope& 
   return {one.port, with_address(as_label(*one.queue), message)};
 }
 
+std::shared_ptr<queue_port> journal_outboxes::find(const queue_port& to) const {
+  const auto found =
+      outboxes_.find(to.path.empty() ? outbox_for_queue(to.id) : outbox_for_actor(to.origin->name));
+  return found == outboxes_.end() ? nullptr : found->second.port;
+}
+
 std::vector<mailbox_id> journal_outboxes::missing_queues(const address_book& addresses) {
   std::vector<mailbox_id> out;
   for (auto& [id, one] : outboxes_) {

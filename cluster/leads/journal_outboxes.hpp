@@ -23,6 +23,8 @@ public:
   // The store has messages of this outbox. One of a lead counts them itself.
   void go_on_with(mailbox_id id, const recovered_mailbox& recovered);
   [[nodiscard]] replication::way way_to(const queue_port& to, const envelope& message);
+  // Returns null if there is no outbox for this mailbox yet.
+  [[nodiscard]] std::shared_ptr<queue_port> find(const queue_port& to) const;
 
   // The queues that have an outbox here, and that this node's snapshots do not show.
   [[nodiscard]] std::vector<mailbox_id> missing_queues(const address_book& addresses);

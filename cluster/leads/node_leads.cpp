@@ -41,8 +41,8 @@ void remove_then(const std::shared_ptr<queue_port>& port, Erase erase) {
 
 }  // namespace
 
-node_leads::node_leads(const lead_journal::parts& with, const shared_schema& schema,
-                       const address_book& addresses, const recovered_store& recovered)
+node_leads::node_leads(const lead_journal::parts& with, const shared_schema& schema, address_book& addresses,
+                       const recovered_store& recovered)
     : with_{with}, schema_{schema}, addresses_{addresses} {
   for (const auto& [id, content] : recovered.mailboxes) {
     if (is_between_journals(id)) recovered_outboxes_.emplace(id, content);
@@ -194,6 +194,8 @@ bool node_leads::has_port_for(group_id group, mailbox_id id) const {
 // A queue may be deleted while its group has no leader, and other journals may have outboxes for it.
 void node_leads::erase_orphans() {
   with_.network.after(orphan_interval, [this] { erase_orphans(); });
+  // An outbox whose receiver has a successor is not an orphan.
+  addresses_.set_successors(schema_.successors());
   const std::lock_guard guard{mutex_};
   auto suspects = own_outboxes().missing_queues(addresses_);
   for (auto& [group, one] : leads_) {
@@ -252,6 +254,17 @@ replication::way node_leads::way_to(const journal& from, queue_port& to, const e
     auto led = is_actor ? with_.node.actors->find_led(to.origin->name) : find(to.group, to.id, {});
     if (led && &led->origin->journal == &from) return {std::move(led), message};
   }
+  return way_through_outbox(from, to, message);
+}
+
+std::shared_ptr<queue_port> node_leads::outbox_for(const journal& from, const queue_port& to) {
+  const std::lock_guard guard{mutex_};
+  if (from.group() == group_id{}) return own_outboxes().find(to);
+  return from.is_over() ? nullptr : leads_.at(from.group()).outboxes.find(to);
+}
+
+replication::way node_leads::way_through_outbox(const journal& from, const queue_port& to,
+                                                const envelope_ptr& message) {
   const std::lock_guard guard{mutex_};
   if (from.group() == group_id{}) return own_outboxes().way_to(to, *message);
   return from.is_over() ? way{} : leads_.at(from.group()).outboxes.way_to(to, *message);

@@ -20,7 +20,7 @@ class shared_schema;
 class node_leads final : public group_leads, public replication {
 public:
   // It is made before the cluster's thread starts.
-  node_leads(const lead_journal::parts& with, const shared_schema& schema, const address_book& addresses,
+  node_leads(const lead_journal::parts& with, const shared_schema& schema, address_book& addresses,
              const recovered_store& recovered);
   // The broker runs.
   void serve();
@@ -44,6 +44,9 @@ public:
   void on_defined(const std::shared_ptr<queue_port>& proxy) override;
   void on_removed(const std::shared_ptr<queue_port>& proxy) override;
   [[nodiscard]] way way_to(const journal& from, queue_port& to, const envelope_ptr& message) override;
+  [[nodiscard]] way way_through_outbox(const journal& from, const queue_port& to,
+                                       const envelope_ptr& message) override;
+  [[nodiscard]] std::shared_ptr<queue_port> outbox_for(const journal& from, const queue_port& to) override;
 
 private:
   using port_ptr = std::shared_ptr<queue_port>;
@@ -71,7 +74,7 @@ private:
 
   const lead_journal::parts with_;
   const shared_schema& schema_;
-  const address_book& addresses_;
+  address_book& addresses_;
   std::vector<listener> listeners_;
 
   mutable std::mutex mutex_;  // guards the following. The registry of actors wakes nobody under it

@@ -26,8 +26,17 @@ std::shared_ptr<queue_port> address_book::port_at(const mailbox_address& address
 
 mailbox_address address_book::latest(mailbox_address address) const {
   const auto* running = broker_.load();
-  if (running != nullptr && !port_at(address)) address.id = latest_mailbox(*running->access(), address.id);
+  if (running == nullptr || port_at(address)) return address;
+  address.id = latest_mailbox(*running->access(), address.id);
+  if (const auto successors = successors_.load()) {
+    if (const auto found = successors->find(address.id); found != successors->end())
+      address.id = found->second;
+  }
   return address;
+}
+
+void address_book::set_successors(std::map<mailbox_id, mailbox_id> by_former_id) {
+  successors_ = std::make_shared<const std::map<mailbox_id, mailbox_id>>(std::move(by_former_id));
 }
 
 std::string as_label(const mailbox_address& address) {

@@ -7,6 +7,8 @@
 #include "cluster/queues/traffic.hpp"
 
 #include <atomic>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,8 +27,11 @@ public:
   [[nodiscard]] std::shared_ptr<queue_port> port_at(const mailbox_address& address) const;
   // Gives the address that the queue has by now, since a recovery gives it another mailbox.
   [[nodiscard]] mailbox_address latest(mailbox_address address) const;
+  // `latest` also follows these, by the ids that the mailboxes had before their nodes were replaced.
+  void set_successors(std::map<mailbox_id, mailbox_id> by_former_id);
 
 private:
+  std::atomic<std::shared_ptr<const std::map<mailbox_id, mailbox_id>>> successors_;
   std::atomic<const broker*> broker_{nullptr};
 };
 

@@ -32,11 +32,13 @@ void end_errand(courier::errand& one, std::optional<receipt> answer) {
 
 // How many of the letters fit into a queue that refuses what is too much. A receipt may be faster than the queue's actor, so
 // earlier parcels count that it has not seen yet.
-std::size_t room_in(queue_port& queue, const std::vector<parcel::letter>& letters) {
+// Returns nullopt while the queue has not counted its stored messages.
+std::optional<std::size_t> room_in(queue_port& queue, const std::vector<parcel::letter>& letters) {
   const auto rules = queue.rules();
   if (rules->on_overflow == mailbox_rules::overflow::drop_head) return letters.size();
-  if (queue.content != queue_port::content_state::known) return 0;
   std::uint64_t length = queue.coming, size = queue.coming_size;
+  if (queue.content != queue_port::content_state::known || length >= queue_port::all_room_count)
+    return std::nullopt;
   length += queue.ready;
   size += queue.ready_size;
   std::size_t count = 0;
@@ -120,11 +122,15 @@ void courier::on(node_number from, const parcel& come) {
   auto& in = lead ? *lead : *node.journal;
   const auto last = last_receipt(key, in);
   auto taken = std::make_shared<outgoing>();
-  std::size_t count = 0;
-  if (last.number == come.after && !node.disk_low && !is_held) {
-    count = is_outbox_for_actors(come.to.id) ? take_for_actors(come, in, *taken)
-                                             : take_for_queue(come, in, *taken);
+  if (last.number != come.after) return answer(last);
+  std::optional<std::size_t> accepted;
+  if (!node.disk_low && !is_held) {
+    accepted = is_outbox_for_actors(come.to.id) ? std::optional{take_for_actors(come, in, *taken)}
+                                                : take_for_queue(come, in, *taken);
   }
+  // The sender concludes from an unchanged receipt that the queue is full, so other obstacles get none.
+  if (!accepted) return answer({{}, {}, no_receipt, {}});
+  const auto count = *accepted;
   if (count == 0) return answer(last);
   sequence_set sequences;
   for (std::size_t i = 0; i < count; ++i) sequences.add({come.letters[i].at, come.letters[i].at});
@@ -160,14 +166,15 @@ receipt courier::last_receipt(const route& key, const journal& in) const {
 }
 
 // A queue that is not here is waited for: if it was deleted, the schema tells the outbox so.
-std::size_t courier::take_for_queue(const parcel& come, const journal& in, outgoing& into) const {
+std::optional<std::size_t> courier::take_for_queue(const parcel& come, const journal& in,
+                                                   outgoing& into) const {
   auto queue = addresses_.port_at(come.to);
   if (queue && queue->is_proxy()) queue = queue->led.load();
-  if (!queue) return 0;
-  const auto room = room_in(*queue, come.letters);
+  const auto room = queue ? room_in(*queue, come.letters) : std::nullopt;
+  if (!room) return std::nullopt;
   const auto now = way_.node.now();
   std::size_t count = 0, size = 0;
-  for (; count < room && into.add(in, *queue, come.letters[count].message, now); ++count)
+  for (; count < *room && into.add(in, *queue, come.letters[count].message, now); ++count)
     size += come.letters[count].message->body().size();
   if (count != 0) into.parcels.back().messages.claim = queue->claim_room(count, size);
   return count;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "cluster/queues/address_book.hpp"
+#include "cluster/queues/stalled_outboxes.hpp"
 #include "cluster/queues/traffic_way.hpp"
 
 #include <atomic>
@@ -47,6 +48,8 @@ public:
 
   // The outboxes count their messages here. Any thread.
   std::atomic<std::uint64_t> waiting{0};
+  // An outbox shares this, because its port may outlive the courier. Any thread.
+  const std::shared_ptr<stalled_outboxes> stalled = std::make_shared<stalled_outboxes>();
   // While a backup sets this, no parcel is sent or taken, and no receipt reaches its outbox. Any thread.
   std::atomic<bool> is_held{false};
 
@@ -55,7 +58,9 @@ private:
 
   void watch(const route& way, group_id group, const std::weak_ptr<errand>& sent, unsigned looks);
   [[nodiscard]] receipt last_receipt(const route& key, const journal& in) const;
-  [[nodiscard]] std::size_t take_for_queue(const parcel& come, const journal& in, outgoing& into) const;
+  // Returns nullopt if the queue is not ready, and 0 if it is full.
+  [[nodiscard]] std::optional<std::size_t> take_for_queue(const parcel& come, const journal& in,
+                                                          outgoing& into) const;
   [[nodiscard]] std::size_t take_for_actors(const parcel& come, const journal& in, outgoing& into) const;
 
   traffic_way& way_;

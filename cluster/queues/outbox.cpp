@@ -3,6 +3,7 @@
 #include "actors/durable/actor_homes.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
+#include "actors/journal/outgoing.hpp"
 #include "actors/queues/succession.hpp"
 #include "cluster/queues/courier.hpp"
 #include "mailbox/addressed_message.hpp"
@@ -19,9 +20,13 @@ namespace {
 class outbox_actor final : public mailbox_logic {
 public:
   outbox_actor(queue_port& port, const recovered_mailbox& recovered, courier& by)
-      : port_{port}, node_{port.origin->node}, courier_{by}, writer_{port} {
+      : port_{port}, node_{port.origin->node}, courier_{by}, stalled_{by.stalled}, writer_{port} {
     if (recovered.count != 0) waiting_.add({recovered.first, recovered.last});
     set_count(recovered.count);
+    port_.outbox.size = recovered.size;
+  }
+  ~outbox_actor() override {
+    if (is_stalled_) stalled_->remove(port_.outbox);
   }
 
   void begin(worker_actor::pointer self, bool after_failure) override {
@@ -46,6 +51,7 @@ public:
 
   void on_idle() override {
     if (is_removed_ || writer_.is_finishing()) return;
+    if (port_.is_replaced) return move_to_addressed_outbox();
     if (sent_ && sent_->is_answered) on_receipt(std::exchange(sent_, nullptr)->answer);
     if (sent_ || !writer_.is_free()) return;
     while (taken_.empty() && !sent_ && !is_resting_ && !waiting_.empty()) send_next();
@@ -68,12 +74,16 @@ private:
   void handle(Other&) {}
   void handle(arrived& message) {
     port_.take_reserved(message.stored);
-    for (const auto& one : message.stored) waiting_.add({one.at, one.at});
+    for (const auto& one : message.stored) {
+      waiting_.add({one.at, one.at});
+      port_.outbox.size += one.message->body().size();
+    }
     set_count(count_ + message.stored.size());
+    message.claim.reset();
   }
   void handle(journal_written&) { (void)writer_.on_written(); }
   void handle(journal_unwritten& message) {
-    if (!writer_.on_unwritten()) return;
+    if (!writer_.on_unwritten(message, moving_)) return;
     taken_ = std::move(message.batch.erasures);
     writer_.try_later();
   }
@@ -92,6 +102,29 @@ private:
     port_.close_to_others();
     port_.close();
     self_->quit();
+  }
+
+  // This outbox is stored under the id of its lost receiver, and is erased with it. Each batch erases the
+  // messages that it moves. A parcel that the receiver had taken was lost with it, so it is moved, too.
+  void move_to_addressed_outbox() {
+    sent_.reset();
+    if (!writer_.is_free()) return;
+    letters_max_ = load_request::count_most;
+    while (taken_.empty() && !waiting_.empty()) {
+      for (const auto& one : oldest()) {
+        if (!moving_.add_through_outbox(port_.origin->journal, port_, one.message, node_.now()))
+          node_.counters.unroutable->inc();
+        take_out({one.at, one.at});
+      }
+    }
+    if (taken_.empty()) {
+      if (end_retirement(port_)) end();
+      return;
+    }
+    journal_batch batch;
+    batch.erasures = std::exchange(taken_, {});
+    batch.moves = true;
+    writer_.write(std::move(batch), std::exchange(moving_, {}));
   }
 
   // The store may have messages that have not arrived here yet. They stay behind, for an earlier one of their sender may be
@@ -135,6 +168,7 @@ private:
     auto next = next_parcel();
     if (next.letters.empty()) return;
     const auto to = courier_.destination_of(next);
+    addressee_ = next.to;
     if (!to.node) {
       // A kind may get a new home, and a group a new leader. A client has gone with its node.
       if (!is_name_of_client(next.letters.front().actor)) return rest();
@@ -145,13 +179,21 @@ private:
     if (std::exchange(receiver_, next.to.id) != next.to.id) last_receipt_ = unknown;
     next.after = last_receipt_;
     if (last_receipt_ == unknown) next.letters.clear();
+    sent_count_ = next.letters.size();
     sent_ = courier_.carry(to, std::move(next), port_);
   }
 
   void on_receipt(const std::optional<receipt>& last) {
-    if (!last || last->number == unknown || last->number == last_receipt_) return rest();
+    if (!last || last->number == unknown) return rest();
+    if (last->number == last_receipt_) return rest(/*is_full=*/!is_outbox_for_actors(port_.id));
     last_receipt_ = last->number;
+    const auto count_before = count_;
     for (const auto& range : last->taken) take_out(range);
+    if (count_ < count_before) {
+      port_.outbox.is_receiver_full = false;
+      // A parcel of one message only probes. The receiver keeps up if it takes a larger one whole.
+      if (letters_max_ > 1 && count_before - count_ >= sent_count_) end_stall();
+    }
     rest_ = rest_min;
     letters_max_ = std::min(load_request::count_most, letters_max_ * 8);
   }
@@ -164,18 +206,37 @@ private:
   }
 
   // One message is enough to find out whether the receiver takes any.
-  void rest() {
+  void rest(bool is_full = false) {
+    port_.outbox.is_receiver_full = is_full;
+    if (!std::exchange(is_stalled_, true)) {
+      port_.outbox.stalled_since = node_.now();
+      stalled_->add(port_.outbox, addressee_, is_outbox_for_actors(port_.id));
+    }
     is_resting_ = true;
     letters_max_ = 1;
     self_->delayed_send(self_, rest_, tick{rest_tick});
     rest_ = std::min(rest_max, rest_ * 2);
   }
 
-  void set_count(std::uint64_t now) noexcept { courier_.waiting += now - std::exchange(count_, now); }
+  void end_stall() {
+    if (!std::exchange(is_stalled_, false)) return;
+    port_.outbox.stalled_since = 0;
+    port_.outbox.is_receiver_full = false;
+    stalled_->remove(port_.outbox);
+  }
+
+  // A receipt does not contain sizes, so each message that leaves counts with the average size.
+  void set_count(std::uint64_t now) {
+    if (now < count_) port_.outbox.size = port_.outbox.size / count_ * now;
+    courier_.waiting += now - std::exchange(count_, now);
+    port_.outbox.count = now;
+    if (now == 0) end_stall();
+  }
 
   queue_port& port_;
   node_context& node_;
   courier& courier_;
+  std::shared_ptr<stalled_outboxes> stalled_;
   worker_actor::pointer self_ = nullptr;
   batch_writer writer_;
 
@@ -186,9 +247,12 @@ private:
   mailbox_id receiver_{};              // a queue that is recovered has new receipts
   std::uint64_t last_receipt_ = unknown;
   std::shared_ptr<const courier::errand> sent_;
+  std::size_t sent_count_ = 0;  // The last parcel had this many messages.
+  mailbox_address addressee_;   // The last parcel was for this mailbox.
+  outgoing moving_;             // These messages go to the addressed outbox with the next batch.
   std::size_t letters_max_ = load_request::count_most;
   std::chrono::milliseconds rest_ = rest_min;
-  bool is_resting_ = false, is_removed_ = false;
+  bool is_resting_ = false, is_stalled_ = false, is_removed_ = false;
 };
 
 }  // namespace

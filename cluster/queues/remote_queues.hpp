@@ -41,7 +41,7 @@ public:
   void answer(node_number at, direct_reply what);
   [[nodiscard]] bool is_up(node_number other) const;
   [[nodiscard]] courier& outboxes() noexcept { return courier_; }
-  [[nodiscard]] const address_book& addresses() const noexcept { return addresses_; }
+  [[nodiscard]] address_book& addresses() noexcept { return addresses_; }
 
 private:
   struct peer {

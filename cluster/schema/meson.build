@@ -10,7 +10,7 @@ cluster_schema_value = static_library('cluster_schema_value',
 cluster_schema_value_dep = declare_dependency(link_with: [cluster_schema_value, cluster_schema_schema],
   dependencies: [access_dep, lmdb_dep])
 cluster_schema = static_library('cluster_schema',
-  'schema_follower.cpp', 'shared_histories.cpp', 'shared_schema.cpp', 'lease_keeper.cpp', shared_schema_capnp[1],
+  'schema_follower.cpp', 'shared_histories.cpp', 'shared_schema.cpp', 'replaced_outboxes.cpp', 'lease_keeper.cpp', shared_schema_capnp[1],
   include_directories: root_inc, dependencies: [cluster_schema_value_dep, actors_dep])
 cluster_schema_dep = declare_dependency(link_with: [cluster_schema, cluster_schema_value, cluster_schema_schema],
   dependencies: actors_dep)

@@ -35,6 +35,9 @@ result<schema> schema::of(schema_image image) {
     if (!made.access_.find_vhost(vhost.first))
       return corrupted("vhost " + quoted_name(vhost.first) + " has no record");
     vhost.second.where.for_each_queue([&](const queue_ptr& queue) { made.count_queue(vhost.first, *queue); });
+    vhost.second.where.for_each_exchange([&](const exchange_state& exchange) {
+      if (exchange.definition.group != group_id{}) ++made.group_loads_[exchange.definition.group];
+    });
   }
   return made;
 }
@@ -164,6 +167,7 @@ command_outcome schema::carry_out(shared_vhost& in, topology_command command, co
   auto refused = decide(in.where, rules.get(), command, made);
   if (made.empty()) return {std::move(refused)};
   if (declared != nullptr && !declared->stays_here) place(in, std::get<queue_added>(made.front()), by, out);
+  if (exchange != nullptr) place(in, std::get<exchange_added>(made.front()), by, out);
   if (exchange != nullptr && !exchange->durable && image_.protocol < leasing_protocol)
     in.transients[exchange->name] = {from};
   if (binding != nullptr && binding->kind == destination_kind::queue) {
@@ -204,6 +208,14 @@ std::vector<mailbox_id> schema::deleted_among(std::vector<mailbox_id> ids) const
   return {gone.begin(), gone.end()};
 }
 
+std::map<mailbox_id, mailbox_id> schema::successors() const {
+  std::map<mailbox_id, mailbox_id> out;
+  for (const auto& [present, former] : image_.former_ids) {
+    for (const auto id : former) out.emplace(id, present);
+  }
+  return out;
+}
+
 void schema::count_queue(const std::string& vhost, const queue_definition& queue) {
   if (queue.of_actor) return;
   ++group_loads_[queue.group];
@@ -217,10 +229,15 @@ void schema::note(shared_vhost& in, const topology::changes& made, schema_effect
     out.topologies[vhost].push_back(one);
     if (const auto* added = std::get_if<queue_added>(&one)) {
       count_queue(vhost, *added->queue);
+    } else if (const auto* declared = std::get_if<exchange_added>(&one)) {
+      if (declared->exchange.group != group_id{}) ++group_loads_[declared->exchange.group];
     } else if (const auto* gone = std::get_if<exchange_removed>(&one)) {
+      if (gone->exchange.group != group_id{}) --group_loads_[gone->exchange.group];
+      image_.former_ids.erase(gone->exchange.id);
       if (in.where.find_exchange(gone->exchange.name) == nullptr) in.transients.erase(gone->exchange.name);
     } else if (const auto* removed = std::get_if<queue_removed>(&one); removed && !removed->queue->of_actor) {
       const auto& queue = *removed->queue;
+      image_.former_ids.erase(queue.id);
       --group_loads_[queue.group];
       --queue_counts_[home_of(queue.id)];
       if (!queue.owner) continue;

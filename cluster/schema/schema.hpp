@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -26,6 +27,9 @@ namespace posthorn::cluster {
 inline constexpr std::uint16_t schema_protocol_max = 4;
 // From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
 inline constexpr std::uint16_t leasing_protocol = 4;
+
+// From this protocol on, groups replicate the exchanges that keep state.
+inline constexpr std::uint16_t exchange_replication_protocol = 4;
 
 // Before `leasing_protocol`, a transient exchange lives as long as the incarnation that declared it, or one
 // whose queues are bound to it.
@@ -60,6 +64,9 @@ struct schema_image {
   // All members know this protocol, and an older node cannot be one. 0 before the first `protocol_change`.
   // A rule that an older node would apply differently must depend on this value and on nothing else.
   std::uint16_t protocol = 0;
+  // Lists the ids that a queue or an exchange had before `renew`, by its present id, so that outboxes can
+  // follow it. No decision of the schema depends on this: the snapshot of an older node lacks it.
+  std::map<mailbox_id, std::vector<mailbox_id>> former_ids{};
 };
 
 struct access_change {
@@ -155,6 +162,8 @@ public:
       const std::map<group_id, std::vector<std::string>>& chosen) const;
   // Gives those ids of queues and exchanges that were given out, and are in no topology and in no open recovery.
   [[nodiscard]] std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const;
+  // Maps the former ids of queues and exchanges to their present ones.
+  [[nodiscard]] std::map<mailbox_id, mailbox_id> successors() const;
   // Says whether a `replication_change` of this node would change anything. It looks at every queue.
   [[nodiscard]] bool has_to_replicate(node_number home) const;
 
@@ -207,6 +216,7 @@ private:
   void change(const departure_change&, node_number from, schema_effects& out);
   // Gives a queue that was just added its group, if it is to have one.
   void place(shared_vhost& in, queue_added& declared, const placement& by, schema_effects& out);
+  void place(shared_vhost& in, exchange_added& declared, const placement& by, schema_effects& out);
   void place_kinds(node_number home, const std::vector<node_number>& up, schema_effects& out);
   group_id group_for(node_number home, unsigned size, const placement& by, schema_effects& out);
   [[nodiscard]] group_record plan_group(node_number home, unsigned size,
@@ -219,13 +229,16 @@ private:
   [[nodiscard]] bool can_grow(const group_record& group) const;
   [[nodiscard]] bool seems_to_work(const group_record& group, const std::vector<node_number>& up) const;
   [[nodiscard]] std::vector<adoptee> adoptees_of(node_number home) const;
+  // Returns the exchanges of this node that keep state and have no group, with their virtual hosts.
+  [[nodiscard]] std::vector<std::pair<std::string, exchange_definition>> unreplicated_exchanges(
+      node_number home) const;
 
   schema_image image_;
 
   // derived from the image
   access_registry access_;
   std::map<node_number, std::size_t> queue_counts_;
-  std::map<group_id, std::size_t> group_loads_;  // counts their queues
+  std::map<group_id, std::size_t> group_loads_;  // counts their queues and exchanges
   // The key is the virtual host and the owner.
   std::map<std::pair<std::string, connection_id>, std::map<mailbox_id, std::string>> owned_;
 };

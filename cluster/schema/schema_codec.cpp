@@ -87,8 +87,10 @@ void put_command(wire::SharedCommand::Builder to, const topology_command& comman
 void put_shared_vhost(wire::SharedImage::Vhost::Builder to, const shared_vhost& vhost) {
   to.setName(as_data(vhost.where.vhost()));
   const auto exchanges = declared_exchanges(vhost.where);
-  put_each(to.initExchanges(length_of(exchanges)), exchanges,
-           [](auto one, const auto& exchange) { put_exchange(one, exchange, to_string(exchange.type)); });
+  put_each(to.initExchanges(length_of(exchanges)), exchanges, [](auto one, const auto& exchange) {
+    put_exchange(one, exchange, to_string(exchange.type));
+    one.setGroup(exchange.group.value);
+  });
   const auto queues = declared_queues(vhost.where);
   put_each(to.initQueues(length_of(queues)), queues, [](auto one, const auto& queue) {
     put_queue(one, *queue, queue->owner.has_value(), queue->owner.value_or(connection_id{}));
@@ -116,6 +118,10 @@ void put_image(wire::SharedImage::Builder to, const schema_image& image) {
   to.setLastBinding(image.last_binding);
   to.setReplicates(image.replicates);
   to.setLastGroup(image.last_group);
+  put_each(to.initRenewed(length_of(image.former_ids)), image.former_ids, [](auto one, const auto& renewed) {
+    one.setId(renewed.first.value);
+    put_ids(one.initFormerIds(length_of(renewed.second)), renewed.second);
+  });
   to.setProtocol(image.protocol);
   put_each(to.initMembers(length_of(image.members)), image.members, [](auto one, const auto& node) {
     one.setNumber(node.first.value);
@@ -284,6 +290,7 @@ shared_vhost vhost_in(wire::SharedImage::Vhost::Reader from) {
     const auto type = exchange_type_of(text_of(one.getType()));
     KJ_REQUIRE(type.has_value(), "this version does not know the type of an exchange");
     exchange.type = *type;
+    exchange.group = {one.getGroup()};
     out.where.restore(std::move(exchange));
   }
   for (const auto one : from.getQueues()) {
@@ -320,6 +327,10 @@ schema_image image_in(wire::SharedImage::Reader from) {
                                       one.getServesSince()};
   out.replicates = from.getReplicates();
   out.last_group = from.getLastGroup();
+  for (const auto one : from.getRenewed()) {
+    auto& former = out.former_ids[{one.getId()}];
+    for (const auto id : one.getFormerIds()) former.push_back({id});
+  }
   for (const auto one : from.getRecords())
     out.records.emplace(text_of(one.getName()), text_of(one.getText()));
   out.protocol = known_protocol(from.getProtocol());

@@ -17,11 +17,14 @@ constexpr std::size_t changes_in_step_max = 256;
 constexpr std::size_t waiting_steps_max = 4096;
 constexpr std::chrono::seconds slow_step{5};
 
-// Between its removal and its last binding, messages for such a queue would be confirmed as unroutable.
+// Between its removal and its last binding, messages for such a queue would be confirmed as unroutable. A
+// replicated exchange needs its bindings at once, too: this node may lead it, and route messages that are due.
 bool replaces_a_queue(const topology::changes& changes) {
   std::set<std::string_view> removed;
   for (const auto& one : changes) {
     if (const auto* gone = std::get_if<queue_removed>(&one)) removed.insert(gone->queue->name);
+    if (const auto* made = std::get_if<exchange_added>(&one); made && made->exchange.group != group_id{})
+      return true;
     const auto* added = std::get_if<queue_added>(&one);
     if (added != nullptr && added->queue->group != group_id{} && removed.contains(added->queue->name))
       return true;
@@ -75,7 +78,8 @@ void schema_follower::add_changes(const std::string& vhost, topology::changes ch
   const bool goes_last = part == role::tells_last, is_deleted = !image.vhosts.contains(vhost);
   const bool stays_whole = replaces_a_queue(changes);
   const auto last_has_room = [&] {
-    if (steps_.size() <= (handed_at_ ? 1U : 0U) || (steps_.back().after_others != 0) != goes_last)
+    if (steps_.size() <= (handed_at_ || replaced_ ? 1U : 0U) ||
+        (steps_.back().after_others != 0) != goes_last)
       return false;
     const auto* last = std::get_if<vhost_step>(&steps_.back().what);
     return last != nullptr && last->vhost == vhost && last->is_deleted == is_deleted &&
@@ -110,6 +114,7 @@ bool schema_follower::concerns_closed_queue(const std::string& vhost, const topo
 
 void schema_follower::compare_anew() {
   has_to_compare_ = true;
+  replaced_.reset();
   steps_.erase(steps_.begin() + (handed_at_ ? 1 : 0), steps_.end());
 }
 
@@ -162,10 +167,25 @@ void schema_follower::go_on() {
   if (steps_.empty()) return;
   auto& next = steps_.front();
   if (!with_.others.end_wait(next.after_others, now - next.since)) return;
+  if (const auto* changes = std::get_if<vhost_step>(&next.what);
+      changes && !are_outboxes_saved(*changes, now))
+    return;
   handed_at_ = now;
   // Posted work is dropped once the thread has stopped, and the follower lives until then.
   const auto when_followed = [this, &network = with_.network] { network.post([this] { on_step_done(); }); };
   std::visit([&](auto& what) { hand_over(what, when_followed); }, next.what);
+}
+
+bool schema_follower::are_outboxes_saved(const vhost_step& next, std::chrono::milliseconds now) {
+  const auto port = with_.running.find_vhost(next.vhost);
+  if (!port) return true;
+  if (!replaced_) replaced_.emplace(with_.truth, *port->snapshot(), next.changes);
+  if (!replaced_->is_over(now)) return false;
+  for (const auto& failed : replaced_->left())
+    with_.log(severity::warning, "the outbox for " + failed->described +
+                                     " has failed, and its messages are lost with that node");
+  replaced_.reset();
+  return true;
 }
 
 void schema_follower::hand_over(vhost_step& next, std::function<void()> when_followed) {

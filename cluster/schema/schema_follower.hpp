@@ -9,6 +9,7 @@
 #include "actors/messages.hpp"
 #include "cluster/links/links.hpp"
 #include "cluster/schema/other_followers.hpp"
+#include "cluster/schema/replaced_outboxes.hpp"
 #include "cluster/schema/schema.hpp"
 #include "cluster/settings.hpp"
 
@@ -82,6 +83,7 @@ private:
   void add_changes(const std::string& vhost, topology::changes changes, role part);
   [[nodiscard]] bool concerns_closed_queue(const std::string& vhost, const topology_change& change);
   void compare();
+  [[nodiscard]] bool are_outboxes_saved(const vhost_step& next, std::chrono::milliseconds now);
   void hand_over(vhost_step& next, std::function<void()> when_followed);
   void hand_over(records_step& next, std::function<void()> when_followed);
   void on_step_done();
@@ -91,6 +93,7 @@ private:
   std::optional<std::chrono::milliseconds> handed_at_;  // an actor has the first step since then
   bool has_warned_ = false;                             // the log says that this step takes long
   bool has_to_compare_ = true;
+  std::optional<replaced_outboxes> replaced_;  // The first step waits for these.
   // The schema still contains these queues, and the broker does not. The key is the virtual host and the name.
   std::map<std::pair<std::string, std::string>, mailbox_id> closed_;
   std::uint64_t followed_ = 0;

@@ -12,6 +12,8 @@ namespace posthorn::cluster {
 
 namespace {
 
+constexpr unsigned exchange_replica_count = 3;
+
 bool is_among(const std::vector<node_number>& nodes, node_number one) {
   return std::find(nodes.begin(), nodes.end(), one) != nodes.end();
 }
@@ -107,6 +109,17 @@ void schema::place(shared_vhost& in, queue_added& declared, const placement& by,
   in.where.follow(declared, again);
 }
 
+void schema::place(shared_vhost& in, exchange_added& declared, const placement& by, schema_effects& out) {
+  auto& exchange = declared.exchange;
+  const auto home = home_of(exchange.id);
+  if (exchange.id == mailbox_id{} || image_.protocol < exchange_replication_protocol || !image_.replicates ||
+      !image_.members.contains(home))
+    return;
+  exchange.group = group_for(home, exchange_replica_count, by, out);
+  topology::changes again;
+  in.where.follow(declared, again);
+}
+
 // Any node that runs the program has to be able to lead, so all have a replica.
 void schema::place_kinds(node_number home, const std::vector<node_number>& up, schema_effects& out) {
   const auto kinds = access_.kinds_without_group(home);
@@ -133,8 +146,22 @@ std::vector<schema::adoptee> schema::adoptees_of(node_number home) const {
   return out;
 }
 
+std::vector<std::pair<std::string, exchange_definition>> schema::unreplicated_exchanges(
+    node_number home) const {
+  std::vector<std::pair<std::string, exchange_definition>> out;
+  if (image_.protocol < exchange_replication_protocol) return out;
+  for (const auto& [name, in] : image_.vhosts) {
+    for (auto& exchange : declared_exchanges(in.where)) {
+      if (exchange.id != mailbox_id{} && exchange.group == group_id{} && home_of(exchange.id) == home)
+        out.emplace_back(name, std::move(exchange));
+    }
+  }
+  return out;
+}
+
 bool schema::has_to_replicate(node_number home) const {
-  return !image_.replicates || !access_.kinds_without_group(home).empty() || !adoptees_of(home).empty();
+  return !image_.replicates || !access_.kinds_without_group(home).empty() || !adoptees_of(home).empty() ||
+         !unreplicated_exchanges(home).empty();
 }
 
 void schema::change(const replication_change& asked, node_number from, schema_effects& out) {
@@ -153,11 +180,17 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
   };
   std::map<unsigned, unsigned> counts;  // by size
   std::map<std::pair<unsigned, unsigned>, group_id> adopting;
-  for (const auto& [vhost, queue, size] : adoptees_of(from)) {
+  const auto next_group = [&](unsigned size) {
     auto& group = adopting[{size, counts[size]++ % asked.group_count}];
     if (group == group_id{}) group = adopting_group(size, {});
-    image_.vhosts.at(vhost).where.follow(in_group(*queue, group), out.topologies[vhost]);
     ++group_loads_[group];
+    return group;
+  };
+  for (const auto& [vhost, queue, size] : adoptees_of(from))
+    image_.vhosts.at(vhost).where.follow(in_group(*queue, next_group(size)), out.topologies[vhost]);
+  for (auto& [vhost, exchange] : unreplicated_exchanges(from)) {
+    exchange.group = next_group(exchange_replica_count);
+    image_.vhosts.at(vhost).where.follow(exchange_added{std::move(exchange)}, out.topologies[vhost]);
   }
   if (auto kinds = access_.kinds_without_group(from); !kinds.empty())
     adopting_group(on_all_nodes, std::move(kinds));

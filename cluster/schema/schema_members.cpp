@@ -11,8 +11,11 @@ namespace posthorn::cluster {
 
 namespace {
 
+// An outbox that has waited through more replacements of its receiver than this loses its messages.
+constexpr std::size_t former_ids_max = 16;
+
 bool keeps_messages_on(const exchange_definition& exchange, node_number node) {
-  return exchange.id.value != 0 && home_of(exchange.id) == node;
+  return exchange.id.value != 0 && exchange.group == group_id{} && home_of(exchange.id) == node;
 }
 
 bool leads_to_queues_of(const topology& where, const exchange_state& exchange,
@@ -102,7 +105,8 @@ schema_effects schema::on_removed(std::uint64_t index, node_number who,
     }
     note(in, made, out);
     for (const auto& exchange : declared_exchanges(in.where)) {
-      if (keeps_messages_on(exchange, who)) renew(in, exchange_removed{exchange}, heir, out);
+      if (keeps_messages_on(exchange, who) || lost_groups.contains(exchange.group))
+        renew(in, exchange_removed{exchange}, heir, out);
     }
   }
   administrate(forget_kinds{who}, out);
@@ -132,14 +136,21 @@ void schema::renew(shared_vhost& in, const topology_change& removal, node_number
   in.where.follow(removal, taken);
   auto made = taken;
   const auto id = mailbox_at(home, id_source::schema, ++image_.last_mailbox);
+  const auto keep_former = [this, id](mailbox_id old) {
+    auto& former = image_.former_ids[id] = std::move(image_.former_ids[old]);
+    if (former.size() == former_ids_max) former.erase(former.begin());
+    former.push_back(old);
+  };
   for (auto& one : taken) {
     if (const auto* removed = std::get_if<queue_removed>(&one)) {
+      keep_former(removed->queue->id);
       auto queue = std::make_shared<queue_definition>(*removed->queue);
       queue->id = id;
       queue->group = group;  // without one, its new home has it adopted
       in.where.follow(queue_added{std::move(queue)}, made);
     } else if (auto* gone = std::get_if<exchange_removed>(&one)) {
-      gone->exchange.id = id;
+      keep_former(std::exchange(gone->exchange.id, id));
+      gone->exchange.group = group;
       in.where.follow(exchange_added{gone->exchange}, made);
     } else {
       in.where.follow(binding_added{std::get<binding_removed>(one).binding}, made);

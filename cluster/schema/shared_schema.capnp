@@ -12,6 +12,7 @@ struct SharedExchange {
   internal @4 :Bool;
   arguments @5 :Data;
   id @6 :UInt64;  # 0 in a command
+  group @7 :UInt64;  # needs protocol 4
 }
 
 struct SharedQueue {
@@ -67,6 +68,7 @@ struct SharedImage {  # holds the whole schema, with every list in a fixed order
   replicates @7 :Bool;
   lastGroup @8 :UInt64;
   protocol @9 :UInt16;  # unless it is 0, `records` ends with one that versions before protocol 4 reject
+  renewed @10 :List(Renewed);
 
   struct Member {
     number @0 :UInt64;
@@ -81,6 +83,10 @@ struct SharedImage {  # holds the whole schema, with every list in a fixed order
     queues @2 :List(SharedQueue);
     bindings @3 :List(SharedBinding);
     transients @4 :List(Transient);
+  }
+  struct Renewed {
+    id @0 :UInt64;
+    formerIds @1 :List(UInt64);
   }
   struct Transient {
     exchange @0 :Data;

@@ -179,6 +179,7 @@ public:
   std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const override {
     return follower_ && !has_left_ ? truth_.deleted_among(std::move(ids)) : std::vector<mailbox_id>{};
   }
+  std::map<mailbox_id, mailbox_id> successors() const override { return truth_.successors(); }
   void let_groups_move(std::function<void(const result<void>&)> done) override {
     if (!told_groups_ || told_groups_->empty()) return done({});  // an older member could not read the entry
     enter({open_change::held{departure_change{}}, {}, [done = std::move(done)](const auto& outcomes) {
@@ -237,7 +238,8 @@ public:
       }
       return follow(std::move(effects), role::follows);
     }
-    may_replicate_more_ = may_replicate_more_ || may_change_policies(effects);
+    may_replicate_more_ = may_replicate_more_ || may_change_policies(effects) ||
+                          std::holds_alternative<protocol_change>(*change);
     const auto* asked = std::get_if<vhost_change>(&*change);
     const auto own = asked != nullptr && !asked->what.removals.empty() ? role::tells_last : role::tells;
     follow(std::move(effects), follower_ && from == group_->members()->self ? own : role::follows);

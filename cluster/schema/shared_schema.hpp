@@ -63,6 +63,8 @@ public:
   [[nodiscard]] virtual std::size_t queue_count(group_id group) const = 0;
   // The ids belong to queues or exchanges, never to actors. Gives those that are certainly deleted; it looks at every queue.
   [[nodiscard]] virtual std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const = 0;
+  // Maps the former ids of queues and exchanges to their present ones.
+  [[nodiscard]] virtual std::map<mailbox_id, mailbox_id> successors() const = 0;
   // Says whether the other running nodes have followed up to this index, or are not worth more than has been `waited`.
   [[nodiscard]] virtual bool have_others_followed(std::uint64_t index, std::chrono::milliseconds waited) = 0;
 };
