@@ -100,6 +100,17 @@ TEST_CASE("nodes join through any member, five vote, and a learner takes a free 
   CHECK(voter_count(all) == 5);
 }
 
+TEST_CASE("a node that is older than the schema's protocol is refused", "[membership]") {
+  world all{1, 4, 3};
+  start_first(all, 3);
+  all.record.protocol = member_protocol + 1;
+  REQUIRE(all.start(3));
+  CHECK(has_failed_with(membership_at(all, 3), "upgrade this node"));
+  all.crash(3);
+  all.record.protocol = member_protocol;
+  start_first(all, 4);
+}
+
 TEST_CASE("a name belongs to its store while that runs", "[membership]") {
   world all{1, 4, 3};
   start_first(all, 3);

@@ -2,7 +2,9 @@
 
 #include "access/json_text.hpp"
 #include "access/replica_count.hpp"
+#include "cluster/schema/absent_members.hpp"
 #include "cluster/schema/other_followers.hpp"
+#include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"
 #include "cluster/schema/topology_difference.hpp"
 
@@ -256,8 +258,10 @@ TEST_CASE("a virtual host is emptied when its record goes", "[schema]") {
   CHECK(nodes.ask(a_queue("q")).refused == being_deleted("/"));
 }
 
-TEST_CASE("a transient exchange outlives its node only while queues of nodes that still run are bound",
-          "[schema]") {
+TEST_CASE(
+    "before protocol 4, a transient exchange outlives its node only while queues of nodes that still run are "
+    "bound",
+    "[schema]") {
   three_nodes nodes;
   nodes.ask(a_queue("theirs"), second);
   nodes.propose(
@@ -271,6 +275,102 @@ TEST_CASE("a transient exchange outlives its node only while queues of nodes tha
   nodes.restart(second);
   CHECK(nodes.where().find_exchange("used") == nullptr);
   CHECK(nodes.where().queue_count() == 2);
+}
+
+TEST_CASE("the schema's protocol is raised only when all members know it", "[schema]") {
+  three_nodes nodes;
+  roster all;
+  all.members.resize(2);
+  all.members[0].protocol = all.members[1].protocol = schema_protocol_max;
+  const auto is_due = [&](std::size_t listed_count, std::chrono::milliseconds waited) {
+    return protocol_to_propose(nodes.value.image(), all, listed_count, waited).has_value();
+  };
+  CHECK(is_due(2, {}));
+  CHECK_FALSE(is_due(3, {}));
+  CHECK(is_due(3, listed_nodes_wait_max));
+  all.members.emplace_back().protocol = 3;
+  CHECK_FALSE(is_due(3, listed_nodes_wait_max));
+  all.members.back().protocol = schema_protocol_max;
+  nodes.apply(protocol_to_propose(nodes.value.image(), all, 3, {}).value());
+  CHECK_FALSE(is_due(3, {}));
+  nodes.apply(protocol_change{3});
+  CHECK(nodes.value.image().protocol == schema_protocol_max);
+}
+
+TEST_CASE("a snapshot keeps the protocol, and an older version cannot read it", "[schema]") {
+  three_nodes nodes;
+  const auto has_marker = [&] {
+    return encode_schema(nodes.value).find("upgrade this node") != std::string::npos;
+  };
+  CHECK_FALSE(has_marker());
+  nodes.apply(protocol_change{leasing_protocol});
+  CHECK(has_marker());
+  const auto restored = decode_schema(encode_schema(nodes.value)).value();
+  CHECK(restored.image().protocol == leasing_protocol);
+  CHECK(restored.image().records == nodes.value.image().records);
+  CHECK(restored.image().members.at(second).serves_since == nodes.index);
+  const protocol_change newer{schema_protocol_max + 1};
+  CHECK_FALSE(decode_change(encode_change(newer)).has_value());
+  nodes.value.apply(++nodes.index, newer, first);
+  CHECK_FALSE(decode_schema(encode_schema(nodes.value)).has_value());
+}
+
+TEST_CASE("a non-durable exchange lives until all nodes have stopped", "[schema]") {
+  three_nodes nodes;
+  nodes.propose({.commands = {a_queue("q"), an_exchange("early", false), a_binding("early", "q")}});
+  nodes.apply(protocol_change{leasing_protocol});
+  nodes.ask(an_exchange("late", false));
+  const auto serve = [&](node_number node, std::vector<node_number> stopped = {}) {
+    nodes.apply(serving_change{std::move(stopped), nodes.index}, node);
+  };
+  bool survives = true;
+  SECTION("the nodes restart in turn") {
+    for (const auto node : {first, second, third}) {
+      nodes.restart(node);
+      serve(node);
+    }
+  }
+  SECTION("its declarer is forgotten") { nodes.value.on_removed(++nodes.index, first, {}); }
+  SECTION("two nodes restart while the third is silent") {
+    for (const auto node : {first, second}) nodes.restart(node);
+    serve(first);
+    nodes.restart(third);
+    serve(third);
+  }
+  SECTION("a node that was seen stopped has begun to serve since") {
+    nodes.restart(first);
+    const serving_change outdated{{second, third}, nodes.index};
+    nodes.restart(second);
+    serve(second);
+    nodes.apply(outdated, first);
+  }
+  SECTION("all nodes restart") {
+    for (const auto node : {first, second, third}) nodes.restart(node);
+    serve(second);
+    survives = false;
+  }
+  SECTION("two nodes restart while the third stays stopped") {
+    for (const auto node : {first, second}) nodes.restart(node);
+    serve(first, {third});
+    survives = false;
+  }
+  CHECK(declared_exchanges(nodes.where()).size() == (survives ? 2U : 0U));
+  CHECK(nodes.where().binding_count() == (survives ? 1U : 0U));
+}
+
+TEST_CASE("the exclusive and the non-durable queues of an absent node end", "[schema]") {
+  three_nodes nodes;
+  auto durable_auto_delete = a_queue("stays");
+  durable_auto_delete.auto_delete = true;
+  nodes.propose(
+      {.commands = {durable_auto_delete, a_queue("brief", false), an_exclusive_queue("own", third)}}, third);
+  nodes.ask(a_queue("elsewhere", false));
+  nodes.homes = {first};
+  nodes.ask(an_exclusive_queue("far", third), third);
+  const auto ending = transient_queues_of(nodes.value.image(), {third});
+  std::set<std::string> names;
+  for (const auto& queue : ending.at("/")) names.insert(queue->name);
+  CHECK(names == std::set<std::string>{"brief", "far", "own"});
 }
 
 TEST_CASE("a removed node's queues go, or begin anew on its successor", "[schema]") {

@@ -237,7 +237,7 @@ def test_what_is_transient_goes_with_its_incarnation(t):
     mq2.restart()
     group.wait_formed()
     agree(group)
-    equal((names(mq1, "queues"), names(mq1, "exchanges")), (["durable", "transient-1"], ["used"]))
+    equal((names(mq1, "queues"), names(mq1, "exchanges")), (["durable", "transient-1"], ["lonely", "used"]))
     stays.queue("exclusive", exclusive=True)
     send(open_channel(t, mq2), "used", b"still bound")
     group.stop()

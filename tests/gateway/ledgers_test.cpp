@@ -26,6 +26,19 @@ std::string answered(delivery_ledger& l, std::uint64_t tag, bool multiple) {
 
 }  // namespace
 
+TEST_CASE("a publish without a queue is rejected in its turn", "[ledgers]") {
+  publish_ledger l;
+  CHECK(l.enter(0, 10) == 1);
+  l.reject_last();
+  CHECK(l.enter(1, 10) == 2);
+  CHECK(l.enter(0, 10) == 3);
+  l.reject_last();
+  CHECK(l.take_rejected() == std::vector<std::uint64_t>{1});
+  CHECK(l.settle(2, 2) == 10);
+  CHECK(l.answered() == 3);
+  CHECK(l.take_rejected() == std::vector<std::uint64_t>{3});
+}
+
 TEST_CASE("publishes are numbered from 1 and answered for in their order [25]", "[ledgers]") {
   publish_ledger l;
   CHECK(l.answered() == 0);
