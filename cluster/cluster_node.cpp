@@ -184,7 +184,8 @@ public:
 
 private:
   result<void> make_parts(node_context& node, const recovered_store& recovered) {
-    if (auto promoted = complete_promotion(directory_, name_, settings_, node.store.replicas().writer());
+    if (auto promoted = complete_promotion(directory_, name_, settings_, node.store.replicas().writer(),
+                                           node.clock.date());
         !promoted)
       return promoted;
     auto directory = around_->open_directory(directory_, name_);

@@ -29,5 +29,5 @@ mailbox_headers = files(
   'field_table.hpp', 'headers_index.hpp', 'ids.hpp', 'journal_feed.hpp', 'mailbox.hpp', 'mailbox_commands.hpp',
   'mailbox_effects.hpp', 'mailbox_rules.hpp', 'past_deliveries.hpp', 'persistent_map.hpp', 'properties.hpp',
   'queue_arguments.hpp', 'random.hpp', 'recent_change.hpp', 'recent_chunks.hpp', 'recent_history.hpp', 'recovered_mailbox.hpp', 'refusal.hpp', 'result.hpp', 'ring.hpp',
-  'seen_message.hpp', 'sequence_set.hpp', 'shared_value.hpp', 'stream_arguments.hpp', 'stream_log.hpp', 'stream_segments.hpp', 'topic_patterns.hpp',
+  'seen_message.hpp', 'sequence_set.hpp', 'shared_value.hpp', 'stream_arguments.hpp', 'stream_gap.hpp', 'stream_log.hpp', 'stream_segments.hpp', 'topic_patterns.hpp',
   'topology.hpp', 'trace_book.hpp', 'counted_publishes.hpp')

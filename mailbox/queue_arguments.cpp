@@ -535,4 +535,9 @@ std::optional<refusal> inequivalent_queue_arguments(const field_table& current, 
   return is_stream(current) ? first(compared_of_stream) : first(compared_of_classic);
 }
 
+bool declares_stream(std::string_view arguments) {
+  const auto table = decode_table(std::as_bytes(std::span{arguments}));
+  return table && rules_of(*table).stream.has_value();
+}
+
 }  // namespace posthorn

@@ -23,6 +23,8 @@ struct refusal;
 // The rules of a queue, from arguments that were checked. An argument that is not valid counts as not there. A quorum queue
 // has a delivery limit of 20, unless it says otherwise [amqp 49].
 [[nodiscard]] mailbox_rules rules_of(const field_table& arguments);
+// Takes the encoded arguments of a queue's definition.
+[[nodiscard]] bool declares_stream(std::string_view arguments);
 
 // The other way round: the arguments that declare a queue with these rules.
 [[nodiscard]] field_table arguments_of(const mailbox_rules& rules);

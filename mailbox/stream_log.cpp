@@ -327,11 +327,15 @@ void stream_log::let_go(reader& r, sequence_range which) {
   }
 }
 
-std::uint64_t stream_log::lag_of(consumer_id id) const {
+sequence stream_log::position_of(consumer_id id) const {
+  const auto end = behind(readable_last_);
   const auto* r = find(id);
-  if (r == nullptr) return 0;
-  const auto next = std::max(r->looking ? r->looking->low : r->next, first_);
-  return next <= readable_last_ ? readable_last_.value - next.value + 1 : 0;
+  return r == nullptr ? end : std::min(std::max(r->looking ? r->looking->low : r->next, first_), end);
+}
+
+std::uint64_t stream_log::lag_of(consumer_id id) const {
+  const auto next = position_of(id);
+  return behind(readable_last_).value - next.value - segments_.skipped_from(next);
 }
 
 // --- turns ---

@@ -122,6 +122,8 @@ public:
   [[nodiscard]] std::optional<sequence_range> readable() const noexcept;
   // Offsets that the reader has still to go, as far as sequences can tell: for the figures that operators look at.
   [[nodiscard]] std::uint64_t lag_of(consumer_id id) const;
+  // The reader continues at this sequence, or after the last readable message if it has them all.
+  [[nodiscard]] sequence position_of(consumer_id id) const;
 
 private:
   struct tail_entry {

@@ -1,5 +1,7 @@
 #include "mailbox/stream_segments.hpp"
 
+#include "mailbox/stream_gap.hpp"
+
 #include <algorithm>
 #include <limits>
 #include <utility>
@@ -30,6 +32,8 @@ void join(stream_segment& to, const stream_segment& later) noexcept {
 bool stream_segments::add(sequence at, std::uint64_t size, std::int64_t came_at) {
   const bool begins = segments_.empty() || segments_.back().size >= at_least_one(step_);
   last_time_ = std::max(last_time_, came_at);
+  const auto previous = segments_.empty() ? sequence{} : segments_.back().last;
+  if (at.value - previous.value > stream_gap_min) gaps_.push_back({{previous.value + 1}, {at.value - 1}});
   if (begins) {
     if (segments_.size() == count_max) merge_neighbours();
     segments_.push_back({at, at, 0, 0, last_time_, last_time_});
@@ -74,6 +78,7 @@ stream_segments stream_segments::joined(std::uint64_t segment_size_max) const {
       join(out.segments_.back(), next);
     }
   }
+  out.gaps_ = gaps_;
   out.count_ = count_;
   out.size_ = size_;
   out.last_time_ = last_time_;
@@ -99,6 +104,14 @@ std::optional<sequence> stream_segments::retain(const stream_rules& rules, std::
 std::optional<std::int64_t> stream_segments::next_retention(const stream_rules& rules) const noexcept {
   if (!rules.age_max || segments_.size() < 2) return std::nullopt;
   return end_of_life(segments_.front().last_time, *rules.age_max);
+}
+
+std::uint64_t stream_segments::skipped_from(sequence at) const noexcept {
+  std::uint64_t skipped = 0;
+  for (const auto& gap : gaps_) {
+    if (at <= gap.last) skipped += gap.last.value - std::max(at, gap.first).value + 1;
+  }
+  return skipped;
 }
 
 const stream_segment* stream_segments::find(std::int64_t came_at) const noexcept {

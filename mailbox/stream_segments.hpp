@@ -18,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 namespace posthorn {
 
@@ -63,6 +64,9 @@ public:
   // The first step with a message that came at this time or later. Null: there is none. Valid until the next change.
   [[nodiscard]] const stream_segment* find(std::int64_t came_at) const noexcept;
 
+  // Returns how many sequences from this one on lie in gaps (stream_gap.hpp) before the last message.
+  [[nodiscard]] std::uint64_t skipped_from(sequence at) const noexcept;
+
   [[nodiscard]] std::size_t segment_count() const noexcept { return segments_.size(); }
   [[nodiscard]] const stream_segment& operator[](std::size_t index) const noexcept {
     return segments_[index];
@@ -82,6 +86,7 @@ private:
 
   std::uint64_t asked_, step_;  // bytes; a step may be longer than asked for when there are many
   ring<stream_segment> segments_;
+  std::vector<sequence_range> gaps_;  // one for each recovery, promotion and restore
   std::uint64_t count_ = 0, size_ = 0;
   std::int64_t last_time_ = 0;
 };

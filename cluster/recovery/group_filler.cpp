@@ -1,6 +1,7 @@
 #include "cluster/recovery/group_filler.hpp"
 
 #include "mailbox/field_table.hpp"
+#include "mailbox/stream_gap.hpp"
 #include "persist/group_change.hpp"
 
 #include <array>
@@ -112,7 +113,9 @@ std::string group_filler::change_of(std::vector<loaded_message> messages) const 
     batch.appends.push_back({one.at, std::move(one.message), false, from.keeps_times ? one.expires_at : 0});
   atomic_writes with;
   if (reading_->is_done()) {
-    with.uses.push_back({{}, from.into, reading_->used()});
+    const auto used = reading_->used();
+    with.uses.push_back(
+        {{}, from.into, from.leaves_gap ? end_of_stream_gap(used, with_->node.clock.date()) : used});
     with.records.push_back(
         {from.into, fill_note_key, text_of_note({count_, what_.end.carried, reading_->committed()})});
   }

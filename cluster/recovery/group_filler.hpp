@@ -1,5 +1,5 @@
 // Gives a new group the messages that this node has of mailboxes of an old one, as its content at index 1. The sequences stay, and
-// so do the order and the offsets of a stream. The old mailboxes are only read, and the new group has no index before the end, so
+// so do the order and the offsets of a stream, whose next message follows a gap. The old mailboxes are only read, and the new group has no index before the end, so
 // after a crash the work is done again.
 //
 // Ownership   shared by the work that is under way.
@@ -37,6 +37,7 @@ public:
     sequence_set taken{};  // these are left out
     mailbox_id into{};
     bool keeps_times = false;  // otherwise no message expires
+    bool leaves_gap = false;   // the sequences continue after a gap: mailbox/stream_gap.hpp
   };
   // It gets those of the sources that have messages.
   using outcome = std::function<void(const std::set<mailbox_id>&)>;

@@ -7,6 +7,7 @@
 #include "actors/queues/vhost.hpp"
 #include "mailbox/addressed_message.hpp"
 #include "mailbox/outbox_ids.hpp"
+#include "mailbox/queue_arguments.hpp"
 #include "mailbox/readable_text.hpp"
 
 #include <algorithm>
@@ -236,7 +237,9 @@ void recoveries::fill(const group_record& old, const group_record& made) {
   std::vector<std::pair<mailbox_id, std::string>> news;
   for (const auto& [id, into] : made.fills) {
     const auto& open = old.recoveries.at(id);
-    sources.push_back({id, open.taken, into.id, into.is_successor});
+    const auto queue = into.is_successor ? replicated_queue(open.vhost, open.name) : nullptr;
+    sources.push_back(
+        {id, open.taken, into.id, into.is_successor, queue && declares_stream(queue->arguments)});
     news.emplace_back(
         into.id, described(open.vhost, open.name) +
                      (into.is_successor ? " is recovered from this node's replica, with "

@@ -5,10 +5,16 @@
 #include "cluster/consensus/member_table.hpp"
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/schema/schema_codec.hpp"
+#include "mailbox/queue_arguments.hpp"
+#include "mailbox/stream_gap.hpp"
 #include "persist/file_system.hpp"
+#include "persist/group_change.hpp"
 #include "persist/replica_writer.hpp"
 
 #include <algorithm>
+#include <array>
+#include <map>
+#include <vector>
 
 namespace posthorn::cluster {
 namespace {
@@ -81,8 +87,43 @@ result<group_write> take_group_over(group_id group, const group_state& log, cons
   return write;
 }
 
+std::map<group_id, std::vector<mailbox_id>> streams_by_group(const schema_image& image) {
+  std::map<group_id, std::vector<mailbox_id>> out;
+  for (const auto& [name, vhost] : image.vhosts) {
+    vhost.where.for_each_queue([&out](const queue_ptr& queue) {
+      if (declares_stream(queue->arguments)) out[queue->group].push_back(queue->id);
+    });
+  }
+  return out;
+}
+
+// These entries follow the release in `taken_over`, which drops a change that the old leader left unfinished.
+// They end with another release, so that the new leader waits for no lease.
+result<group_write> gaps_after(const group_write& taken_over, const std::vector<mailbox_id>& streams,
+                               const replica_writer& replicas, std::int64_t date) {
+  const auto stored = replicas.snapshot();
+  if (!stored) return stored.error();
+  group_write write{
+      .group = taken_over.group, .marks = taken_over.marks, .first = taken_over.marks.commit + 1};
+  const auto add = [&write](group_entry entry) {
+    entry.term = write.marks.term;
+    write.entries.push_back(std::make_shared<const group_entry>(std::move(entry)));
+    ++write.marks.commit;
+  };
+  for (const auto id : streams) {
+    const auto standing = stored->read().standing(id);
+    if (!standing) return standing.error();
+    atomic_writes with;
+    with.uses.push_back({{}, id, end_of_stream_gap(standing->used, date)});
+    const std::array writes{mailbox_write{id, nullptr, &with}};
+    add({.data = encoded({.mailboxes = writes}), .kind = entry_kind::change});
+  }
+  add({.kind = entry_kind::release});
+  return write;
+}
+
 result<void> take_over(cluster_directory& directory, const cluster_settings& settings,
-                       replica_writer& replicas) {
+                       replica_writer& replicas, std::int64_t date) {
   auto standing = directory.as_opened();
   const replica_set alone{{standing.store, true}};
   const auto log = directory.take(schema_group_id);
@@ -95,6 +136,7 @@ result<void> take_over(cluster_directory& directory, const cluster_settings& set
                            standing.incarnation, draw_id(),     settings.keeps_queues};
   std::vector<group_write> writes{
       with_last_entry(schema_group_id, log, {.data = member_table::promotion(start), .replicas = alone})};
+  const auto streams = streams_by_group(replayed->value.image());
   for (const auto& [name, text] : replayed->value.image().records) {
     if (!name.starts_with(record_kind::group)) continue;
     const auto group = group_record::of_text(text);
@@ -105,6 +147,11 @@ result<void> take_over(cluster_directory& directory, const cluster_settings& set
     auto write = take_group_over(group->id, directory.take(group->id), alone, replicas);
     if (!write) return write.error();
     writes.push_back(std::move(*write));
+    const auto its_streams = streams.find(group->id);
+    if (its_streams == streams.end()) continue;
+    auto gaps = gaps_after(writes.back(), its_streams->second, replicas, date);
+    if (!gaps) return gaps.error();
+    writes.push_back(std::move(*gaps));
   }
   standing.cluster = {draw_id()};
   return directory.write({standing, std::move(writes)});
@@ -113,7 +160,8 @@ result<void> take_over(cluster_directory& directory, const cluster_settings& set
 }  // namespace
 
 result<void> complete_promotion(const std::filesystem::path& data_directory, const std::string& node_name,
-                                const cluster_settings& settings, replica_writer& replicas) {
+                                const cluster_settings& settings, replica_writer& replicas,
+                                std::int64_t date) {
   const auto file = data_directory / promotion_file;
   const auto failed = [](errc code, const std::string& why) {
     return error{code, "the node cannot complete its promotion, and tries again at its next start: " + why};
@@ -123,7 +171,7 @@ result<void> complete_promotion(const std::filesystem::path& data_directory, con
     return failure ? refused(file.string() + ": " + failure.message()) : result<void>{};
   const auto directory = open_cluster_directory(data_directory, node_name);
   if (!directory) return directory.error();
-  if (const auto taken = take_over(**directory, settings, replicas); !taken)
+  if (const auto taken = take_over(**directory, settings, replicas, date); !taken)
     return failed(taken.error().code, taken.error().text);
   if (std::filesystem::remove(file, failure); failure)
     return failed(errc::refused, file.string() + ": " + failure.message());

@@ -2,6 +2,7 @@
 //
 // The cluster gets a new id, so no node of the old one is let in. Each log gets an entry of a new term that names this store as
 // its only replica, and all before that entry counts as committed. Nodes, groups and mailboxes keep their numbers.
+// The offsets of streams continue after a gap (mailbox/stream_gap.hpp).
 //
 // Threads   the one that starts the broker, before the cluster's runs; it waits for the disk.
 #pragma once
@@ -9,6 +10,7 @@
 #include "cluster/settings.hpp"
 #include "mailbox/result.hpp"
 
+#include <cstdint>
 #include <filesystem>
 #include <string>
 #include <string_view>
@@ -22,9 +24,9 @@ namespace posthorn::cluster {
 // A promotion is decided when the data directory has this file. Each start does all of it anew until the file is removed.
 inline constexpr std::string_view promotion_file = "cluster/promotion";
 
-// Does nothing unless a promotion is decided.
+// Does nothing unless a promotion is decided. `date` is now, in milliseconds since 1970.
 [[nodiscard]] result<void> complete_promotion(const std::filesystem::path& data_directory,
                                               const std::string& node_name, const cluster_settings& settings,
-                                              replica_writer& replicas);
+                                              replica_writer& replicas, std::int64_t date);
 
 }  // namespace posthorn::cluster
