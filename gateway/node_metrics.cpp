@@ -265,6 +265,12 @@ void add_types_and_ages(metrics_text& out, const std::string& prefix,
     }
   }
   if (wants_family(chosen, "queue_metrics")) {
+    // A queue without a timestamp has no series: with 0, an alert on its age would fire.
+    out.begin(prefix + "queue_head_message_timestamp", "gauge",
+              "The timestamp property of the next message, in seconds since 1970.");
+    for (const auto& q : queues) {
+      if (q.head_timestamp != 0) out.add(value_of(q.head_timestamp), {{"vhost", q.vhost}, {"queue", q.name}});
+    }
     out.begin("posthorn_queue_oldest_message_seconds", "gauge",
               "How long the message has waited whose turn is next.");
     for (const auto& q : queues)

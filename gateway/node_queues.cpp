@@ -1,5 +1,6 @@
 #include "gateway/node_queues.hpp"
 
+#include "access/topology_definitions.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/working_port.hpp"
@@ -65,6 +66,7 @@ void add_counts(http::queue_summary& out, const queue_port& port) {
   out.memory = value_of(port.resident);
   const auto* figures = port.known_figures();
   if (figures == nullptr) return;
+  out.head_timestamp = figures->head_timestamp.load(std::memory_order_relaxed);
   const auto numbers = figures->numbers();
   const auto rates = figures->rates(port.origin->node.now());
   for (std::size_t i = 0; i < out.passed.size(); ++i) out.passed[i] = {numbers[i], rates[i]};
@@ -186,6 +188,7 @@ void add_counts(http::queue_summary& out, const http::queue_summary& awake) {
   out.messages_dead_waiting = awake.messages_dead_waiting;
   out.message_bytes = awake.message_bytes;
   out.head_since = awake.head_since;
+  out.head_timestamp = awake.head_timestamp;
   out.consumers = awake.consumers;
   out.memory = awake.memory;
   out.passed = awake.passed;

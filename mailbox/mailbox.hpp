@@ -267,6 +267,8 @@ public:
   [[nodiscard]] std::uint64_t ready_size() const noexcept { return ready_size_; }  // bytes of bodies
   // The ready message whose turn is next; none: there is none.
   [[nodiscard]] std::optional<sequence> next_in_turn() const noexcept;
+  // Returns that message, or null if there is none or it is only in the store.
+  [[nodiscard]] const envelope* next_in_memory() const noexcept;
   [[nodiscard]] std::uint64_t held_count() const noexcept { return held_count_; }
   // The number of non-persistent messages that exist only in memory. It visits every entry.
   [[nodiscard]] std::uint64_t memory_only_count() const noexcept;

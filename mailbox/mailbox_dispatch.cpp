@@ -293,6 +293,14 @@ std::optional<sequence> mailbox::next_in_turn() const noexcept {
   return its->hole.count != 0 ? its->hole.first : its->tail.front().at;
 }
 
+const envelope* mailbox::next_in_memory() const noexcept {
+  if (returned_first()) return returned_.begin()->second.message.get();
+  const lane* const its = first_lane();
+  if (its == nullptr || its->empty()) return nullptr;
+  if (!its->head.empty()) return its->head.front().message.get();
+  return its->hole.count != 0 ? nullptr : its->tail.front().message.get();
+}
+
 std::optional<std::int64_t> mailbox::head_expiry() const {
   if (!may_expire_) return std::nullopt;
   const entry* e = nullptr;

@@ -70,6 +70,9 @@ public:
   // Says when a message was last taken or acknowledged, or the last consumer left; 0: never.
   [[nodiscard]] std::int64_t taken_at() const noexcept { return taken_at_.load(std::memory_order_relaxed); }
 
+  // The `timestamp` property of the next ready message, in seconds since 1970; 0 if there is none.
+  std::atomic<std::int64_t> head_timestamp{0};
+
 private:
   // Gives by how much it has changed.
   std::int64_t set(std::size_t index, std::int64_t value) noexcept {

@@ -54,6 +54,7 @@ struct queue_summary {
   std::uint64_t message_bytes = 0;
   // The message whose turn is next came then, in milliseconds since 1970; 0: there is none.
   std::int64_t head_since = 0;
+  std::int64_t head_timestamp = 0;  // that message's property, in seconds; 0 if it has none
   std::uint64_t consumers = 0;
   std::uint64_t memory = 0;  // bytes that the queue holds in memory
   std::optional<stream_summary> stream;

@@ -87,6 +87,8 @@ json::object to_json(const queue_summary& queue, const json::storage_ptr& memory
   out["consumer_capacity"] = capacity;
   out["consumer_utilisation"] = capacity;
   out["oldest_message_since"] = queue.head_since == 0 ? json::value(nullptr) : json::value(queue.head_since);
+  out["head_message_timestamp"] =
+      queue.head_timestamp == 0 ? json::value(nullptr) : json::value(queue.head_timestamp);
   out["memory"] = queue.memory;
   if (queue.stream) {
     json::object stream{memory};

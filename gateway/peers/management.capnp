@@ -157,6 +157,7 @@ struct Management {  # topic management: a question, or the answer with its id
     passed @4 :List(Figure);
     headSince @5 :Int64;  # milliseconds since 1970
     lags @6 :List(UInt64);
+    headTimestamp @7 :Int64;  # the property of the next message, in seconds since 1970
   }
 
   struct Client {  # The fields are those of gateway/client_report.hpp.

@@ -28,6 +28,7 @@ queue_reading reading_of(const queue_port& port, const node_context& node, std::
   }
   if (const std::int64_t since = port.head_since; since != 0) out.head_since = node.clock.date_of(since);
   if (const auto* const figures = port.known_figures()) {
+    out.head_timestamp = figures->head_timestamp;
     const auto numbers = figures->numbers();
     const auto rates = figures->rates(now);
     for (std::size_t i = 0; i < out.passed.size(); ++i) out.passed[i] = {numbers[i], rates[i]};
@@ -53,6 +54,7 @@ void show_in(queue_port& proxy, const queue_reading& told, const node_context& n
     rates[i] = told.passed[i].rate;
   }
   proxy.figures().mirror(numbers, rates);
+  proxy.figures().head_timestamp = told.head_timestamp;
 }
 
 template <class Visit>

@@ -28,6 +28,7 @@ struct queue_reading {
   std::array<http::figure, queue_event_count + 2> passed{};
   std::int64_t head_since = 0;  // milliseconds since 1970
   std::vector<std::uint64_t> lags{};
+  std::int64_t head_timestamp = 0;  // seconds since 1970
 
   friend bool operator==(const queue_reading&, const queue_reading&) = default;
 };

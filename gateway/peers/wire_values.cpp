@@ -233,6 +233,7 @@ void put(Management::Queue::Builder to, const queue_news& from) {
   put_all(to.initGauges(length_of(from.now.gauges)), from.now.gauges);
   put_all(to.initPassed(length_of(from.now.passed)), from.now.passed);
   to.setHeadSince(from.now.head_since);
+  to.setHeadTimestamp(from.now.head_timestamp);
   put_all(to.initLags(length_of(from.now.lags)), from.now.lags);
 }
 void get(Management::Queue::Reader from, queue_news& to) {
@@ -242,6 +243,7 @@ void get(Management::Queue::Reader from, queue_news& to) {
   get_all(from.getGauges(), to.now.gauges);
   get_all(from.getPassed(), to.now.passed);
   to.now.head_since = from.getHeadSince();
+  to.now.head_timestamp = from.getHeadTimestamp();
   get_all(from.getLags(), to.now.lags);
 }
 

@@ -132,12 +132,25 @@ void add_status(CLI::App& app, command_context& context) {
   const auto is_of_cluster = std::make_shared<bool>(false);
   command->add_option("--formatter", *formatter, "json: as rabbitmqctl has it")
       ->option_text("FORMAT")
+      ->check(CLI::IsMember({"json", "table", "pretty_table"}))
       ->group("");
-  command->add_option("--unit")->group("");  // rabbitmqctl takes it; here each size says its own unit
+  const auto unit = std::make_shared<std::string>("gb");
+  command->add_option("--unit", *unit)
+      ->transform(
+          CLI::IsMember({"bytes", "kb", "kilobytes", "mb", "megabytes", "gb", "gigabytes", "tb", "terabytes"},
+                        CLI::ignore_case))
+      ->group("");
+  command->add_flag("--as-rabbitmqctl")->group("");
   command->add_flag("--of-cluster", *is_of_cluster)->group("");
-  command->callback([&context, formatter, is_of_cluster] {
-    context.action = [&context, formatter, is_of_cluster] {
+  command->callback([&context, command, formatter, unit, is_of_cluster] {
+    const bool is_familiar = command->count("--as-rabbitmqctl") + command->count("--unit") != 0;
+    context.action = [&context, formatter, unit, is_of_cluster, is_familiar] {
       if (*formatter == "json") return print_familiar_status(context, *is_of_cluster);
+      if (is_familiar && !context.is_json) {
+        const auto code = print_familiar_status(context, *is_of_cluster, *unit);
+        if (code != exit_code::ok) return code;
+        context.out << "Posthorn\n\n";
+      }
       return *is_of_cluster && is_in_a_cluster(context) ? print_cluster_status(context) : status(context);
     };
   });

@@ -64,7 +64,7 @@ def test_every_node_tells_the_same_of_the_members(t):
     equal(mq1.api("GET", "nodes?sort=name&sort_reverse=true&columns=name&page=2&page_size=2")["items"], [{"name": "mq1"}])
     equal(sorted((each["name"], each["peer_port"]) for each in mq1.api("GET", "nodes/mq2")["cluster_links"]),
           [("mq1", mq1.cluster_port), ("mq3", mq3.cluster_port)])
-    require("'mq3'" in mq1.api("GET", "nodes/mq9", status=404)["reason"], "a wrong name gets the right ones")
+    require("'mq3'" in mq1.api("GET", "nodes/mq9", status=404)["detail"], "a wrong name gets the right ones")
     equal(len({node.api("GET", "cluster-name")["name"] for node in group} |
               {node.connect().start.server_properties["cluster_name"] for node in group}), 1)
     mq2.api("PUT", "cluster-name", {"name": "shop"}, 204)

@@ -183,7 +183,7 @@ def test_octets_that_are_no_utf8_break_nothing_and_come_back(t):
     equal([(each["name"], each["arguments"]["note"]) for each in listed], [(ODD_NAME, '\\xFF"\x00')])
     equal(ask.queue(urllib.parse.quote(ODD_NAME))["name"], ODD_NAME)
     status, answer, _ = ask.ask("GET", "/api/queues/%2F/%FF")
-    equal((status, "\\xFF" in answer["reason"]), (404, True))
+    equal((status, "\\xFF" in answer["detail"]), (404, True))
     read_metrics(node.http_get("/metrics")[1])
     require("\x1b" not in order(t, node, "list", "queues"), "the table does nothing to a terminal")
     json.loads(order(t, node, "--json", "list", "queues"))

@@ -377,7 +377,7 @@ def test_it_answers_by_the_names_of_the_tools_that_it_knows(t):
         return done.stdout
 
     run("rabbitmqadmin", "-H", "127.0.0.1", "-P", str(node.http_port), "-u", "guest", "-p", "guest", "declare", "queue", "name=orders")
-    equal(run("rabbitmqctl", "-q", "-n", "rabbit@here", "list_queues", "name", "messages"), "name\tmessages\norders\t0\n")
+    equal(run("rabbitmqctl", "-q", "-n", "rabbit@localhost", "list_queues", "name", "messages"), "name\tmessages\norders\t0\n")
     run("rabbitmqctl", "status", "-q")
     run("rabbitmqctl", "nonsense", code=64)
     run("rabbitmqctl", "add_user", "guest", "x", code=70)

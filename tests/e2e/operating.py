@@ -159,7 +159,8 @@ rabbitmqadmin -u anna -p secret queues list | 0 | test
 rabbitmqadmin export all.json | 0 | wrote all.json
 rabbitmqadmin definitions import --file all.json | 0 | imported
 rabbitmqadmin rebalance queues | 0 | nothing to spread
-rabbitmqadmin show memory_breakdown_in_bytes --node x | 0 | bytes (
+rabbitmqadmin show memory_breakdown_in_bytes --node rabbit@localhost | 0 | bytes (
+rabbitmqadmin show memory_breakdown_in_bytes --node x | 1 | and not 'x'
 rabbitmqctl import_definitions all.json --skip-if-unchanged | 0 | imported
 rabbitmqctl add_user ben HASH --pre-hashed-password | 0 | ben
 rabbitmqctl authenticate_user ben hashed | 0 | right

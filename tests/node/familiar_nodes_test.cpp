@@ -37,4 +37,13 @@ TEST_CASE("no member is guessed", "[command_line]") {
   }
 }
 
+TEST_CASE("-n means a node by its name, its prefix or its host", "[command_line]") {
+  for (const char* given : {"rabbit@mq1", "rabbit@mq1.example.org", "posthorn", "posthorn@localhost"})
+    CHECK(posthorn::means_node("posthorn@mq1", given));
+  for (const char* given : {"rabbit@mq10", "hare@mq1", "hare", "mq"})
+    CHECK_FALSE(posthorn::means_node("posthorn@mq1", given));
+  CHECK_FALSE(posthorn::means_node("hare@mq1", "rabbit@mq1"));
+  CHECK_FALSE(posthorn::means_node("rabbit@10.0.0.1", "rabbit@10.0.0.12"));
+}
+
 }  // namespace familiar_nodes_test

@@ -97,6 +97,30 @@ management.ssl.port = 15671
   CHECK(imported.rest[0].line == 9);
 }
 
+TEST_CASE("keys of metrics, web sites and password hashes become settings", "[rabbitmq_config]") {
+  const auto imported = import_rabbitmq_config(R"(prometheus.tcp.port = 9419
+management.cors.allow_origins.1 = https://a.example.org
+management.cors.allow_origins.2 = https://b.example.org
+password_hashing_module = rabbit_password_hashing_sha256
+proxy_protocol = false
+)")
+                            .value();
+  CHECK(imported.rest.empty());
+  const auto s = settings_of(imported.toml);
+  CHECK(s.http_metrics_listen.at == listen_address{"*", 9419});
+  CHECK(s.http_allow_origins.sites.size() == 2);
+  CHECK(s.access_password_hash == password_hashing::sha256);
+  CHECK(why_not("queue_leader_locator = balanced", "queue_leader_locator").find("queue-leader-locator") !=
+        std::string::npos);
+}
+
+TEST_CASE("True is true, and a word that is neither true nor false is named", "[rabbitmq_config]") {
+  const std::string key = "ssl_options.fail_if_no_peer_cert";
+  const auto text = "ssl_options.verify = verify_peer\n" + key;
+  CHECK(import_rabbitmq_config(text + " = True").value().toml.find("required") != std::string::npos);
+  CHECK(why_not(text + " = yes", key) == "the value yes is not understood");
+}
+
 TEST_CASE("units are RabbitMQ's", "[rabbitmq_config]") {
   const auto free_of = [](const std::string& value) {
     return settings_of(import_rabbitmq_config("disk_free_limit.absolute = " + value).value().toml)
