@@ -28,6 +28,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::disk: return "disk";
     case problem_kind::quota: return "quota";
     case problem_kind::damaged: return "damaged";
+    case problem_kind::replica_damaged: return "replica_damaged";
     case problem_kind::given_up: return "given_up";
     case problem_kind::unable: return "unable";
     case problem_kind::handler_stuck: return "handler_stuck";
@@ -70,6 +71,10 @@ std::string remedy_of(const problem& which) {
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::damaged:
       return "restore a backup, or give up its messages: posthorn delete_queue " + path + vhost;
+    case problem_kind::replica_damaged:
+      return "start the other nodes of its group, which refill it. If none has a sound replica, restore a "
+             "backup of "
+             "the cluster, or delete the damaged queue and restart this node";
     case problem_kind::given_up:
       return is_end_of_group(which.reason) ? "its program has to start this group again"
                                            : "posthorn actors restart " + path;

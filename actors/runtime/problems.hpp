@@ -23,31 +23,32 @@ namespace posthorn {
 
 // The worst first.
 enum class problem_kind : std::uint8_t {
-  journal,        // the store cannot even keep acknowledgements
-  memory,         // publishers have to wait for it
-  disk,           // the same
-  quota,          // publishers of some virtual hosts have to wait
-  damaged,        // a queue has stopped, because the store has lost one of its messages
-  given_up,       // an actor is not started again
-  unable,         // a durable actor cannot read its state, and its messages wait
-  restarts_low,   // a supervisor has less than half of its restarts left
-  handler_stuck,  // a handler runs longer than it may
-  failing,        // turns of a durable actor fail, and are tried again
-  unknown_type,   // messages wait for a program that knows their type
-  nobody_takes,   // messages wait for a minute without a consumer
-  stuck,          // consumers hold all they may, and none has answered for a minute
-  filling,        // a queue is full within an hour at its present rate
-  outbox,         // messages wait in an outbox, because their receiver is full or unreachable
-  dead_letters,   // messages that queues or durable actors gave up wait to be looked at
-  certificate,    // the node's certificate ends within 14 days
+  journal,          // the store cannot even keep acknowledgements
+  memory,           // publishers have to wait for it
+  disk,             // the same
+  quota,            // publishers of some virtual hosts have to wait
+  damaged,          // a queue has stopped, because the store has lost one of its messages
+  replica_damaged,  // this node's replica of a group is damaged, and not refilled yet
+  given_up,         // an actor is not started again
+  unable,           // a durable actor cannot read its state, and its messages wait
+  restarts_low,     // a supervisor has less than half of its restarts left
+  handler_stuck,    // a handler runs longer than it may
+  failing,          // turns of a durable actor fail, and are tried again
+  unknown_type,     // messages wait for a program that knows their type
+  nobody_takes,     // messages wait for a minute without a consumer
+  stuck,            // consumers hold all they may, and none has answered for a minute
+  filling,          // a queue is full within an hour at its present rate
+  outbox,           // messages wait in an outbox, because their receiver is full or unreachable
+  dead_letters,     // messages that queues or durable actors gave up wait to be looked at
+  certificate,      // the node's certificate ends within 14 days
 };
 inline constexpr std::array all_problem_kinds{
-    problem_kind::journal,      problem_kind::memory,       problem_kind::disk,
-    problem_kind::quota,        problem_kind::damaged,      problem_kind::given_up,
-    problem_kind::unable,       problem_kind::restarts_low, problem_kind::handler_stuck,
-    problem_kind::failing,      problem_kind::unknown_type, problem_kind::nobody_takes,
-    problem_kind::stuck,        problem_kind::filling,      problem_kind::outbox,
-    problem_kind::dead_letters, problem_kind::certificate};
+    problem_kind::journal,       problem_kind::memory,       problem_kind::disk,
+    problem_kind::quota,         problem_kind::damaged,      problem_kind::replica_damaged,
+    problem_kind::given_up,      problem_kind::unable,       problem_kind::restarts_low,
+    problem_kind::handler_stuck, problem_kind::failing,      problem_kind::unknown_type,
+    problem_kind::nobody_takes,  problem_kind::stuck,        problem_kind::filling,
+    problem_kind::outbox,        problem_kind::dead_letters, problem_kind::certificate};
 // As it is written here: "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

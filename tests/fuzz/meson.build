@@ -7,7 +7,7 @@ foreach name : ['mailbox_dep', 'amqp091_codec_dep']
 endforeach
 
 # Parts of libraries that stand on Asio, and so are not built here as a whole.
-fuzz_parts = {'form_fuzz': files('../../gateway/http/form.cpp')}
+fuzz_parts = {'form_fuzz': files('../../gateway/http/form.cpp'), 'page_fuzz': files('../../persist/page_layout.cpp')}
 
 fuzz_sources = run_command('sh', '-c', 'cd "$1" && ls | grep "_fuzz\\.cpp$" || true', 'sh',
   meson.current_source_dir(), check: true).stdout().strip()

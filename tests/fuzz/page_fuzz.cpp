@@ -23,7 +23,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (std::size_t i = 0; i < page.size(); ++i) {
     const auto one = page.at(i);
     if (!is_inside(one.key) || !is_inside(one.value)) std::abort();
-    if (i > 0 && page.kind() == page_layout::leaf && !is_key_before(page.at(i - 1).key, one.key)) std::abort();
+    if (i > 0 && page.kind() == page_layout::leaf && !is_key_before(page.at(i - 1).key, one.key))
+      std::abort();
   }
   return 0;
 }

@@ -57,7 +57,9 @@ result<std::vector<loaded_message>> load_from(const store& from, std::uint64_t f
   return from.load({1}, {{{first}, sequence_end}, 5000, std::size_t{1} << 30, true});
 }
 
-bool has_words(const std::string& text, std::string_view words) { return text.find(words) != std::string::npos; }
+bool has_words(const std::string& text, std::string_view words) {
+  return text.find(words) != std::string::npos;
+}
 
 error refusal_of(const scratch_directory& directory) {
   const auto before = directory.content();
@@ -82,7 +84,8 @@ TEST_CASE("no read passes a record that a damaged page hides", "[persist]") {
   CHECK(has_words(load_from(*s, 1).error().text, page_damage_words));
 }
 
-TEST_CASE("a damaged page with data that no other node has stops the start, and nothing is changed", "[persist]") {
+TEST_CASE("a damaged page with data that no other node has stops the start, and nothing is changed",
+          "[persist]") {
   const scratch_directory directory;
   store_with_messages(directory, 2000).reset();
   hide_record_near(directory, "body 1000");
@@ -140,7 +143,8 @@ TEST_CASE("a replicated message that is missing fails reads, copies and verify",
   CHECK_FALSE(read_group_slice(b.writer().snapshot().value(), group, {}, SIZE_MAX, 0));
 }
 
-TEST_CASE("a replica with damaged outlines and a damaged state takes changes, and can be erased", "[persist]") {
+TEST_CASE("a replica with damaged outlines and a damaged state takes changes, and can be erased",
+          "[persist]") {
   replica_bench b;
   atomic_writes turn;
   turn.states.emplace_back().now.path = "/kind/one";
