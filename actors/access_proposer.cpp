@@ -1,8 +1,10 @@
 #include "actors/access_proposer.hpp"
 
 #include "actors/broker_events.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "actors/schema_log.hpp"
 
+#include <utility>
 #include <variant>
 
 namespace posthorn {
@@ -34,7 +36,9 @@ void access_proposer::on(access_request request) {
 
 void access_proposer::propose_waiting() {
   while (proposed_.empty() && !waiting_.empty()) {
+    phase_ = phase::trying;
     auto records = try_waiting();
+    fault_site("directory.proposing", "the directory");
     if (records.empty()) {
       answer_all();
       continue;
@@ -44,6 +48,25 @@ void access_proposer::propose_waiting() {
                             if (const auto port = weak.lock())
                               port->post(proposal_answered{std::move(decided)});
                           });
+    phase_ = phase::proposed;
+  }
+}
+
+void access_proposer::resume(bool may_retry) {
+  if (phase_ == phase::trying && may_retry) take_back();
+  if (phase_ == phase::trying) {
+    for (auto& one : proposed_)
+      one.outcome = refused("the directory has failed at this request, and was restarted");
+  }
+  if (phase_ != phase::proposed) answer_all();
+  propose_waiting();
+}
+
+void access_proposer::take_back() {
+  for (; !proposed_.empty(); proposed_.pop_back()) {
+    auto& last = proposed_.back();
+    if (last.report_before) *report_in(last.request.command) = std::move(*last.report_before);
+    waiting_.push_front(std::move(last.request));
   }
 }
 
@@ -70,13 +93,8 @@ std::vector<access_record> access_proposer::try_waiting() {
 
 void access_proposer::on(const proposal_answered& answered) {
   const auto& decided = answered.outcomes;
-  if (decided && !decided->at(0).has_changed) {
-    for (; !proposed_.empty(); proposed_.pop_back()) {
-      auto& last = proposed_.back();
-      if (last.report_before) *report_in(last.request.command) = std::move(*last.report_before);
-      waiting_.push_front(std::move(last.request));
-    }
-  }
+  phase_ = phase::trying;
+  if (decided && !decided->at(0).has_changed) take_back();
   for (auto& one : proposed_) {
     if (!decided && one.outcome) one.outcome = decided.error();
   }
@@ -85,7 +103,11 @@ void access_proposer::on(const proposal_answered& answered) {
 }
 
 void access_proposer::answer_all() {
-  for (auto& one : std::exchange(proposed_, {})) {
+  phase_ = phase::answering;
+  while (!proposed_.empty()) {
+    fault_site("directory.answering", "the directory");
+    auto one = std::move(proposed_.front());
+    proposed_.pop_front();
     auto& command = one.request.command;
     if (const auto* closed = std::get_if<close_vhost>(&command)) command = forget_vhost{closed->name};
     if (one.outcome) announce(node_, command, *one.outcome);

@@ -20,6 +20,8 @@ public:
 
   void on(access_request request);
   void on(const proposal_answered& answered);
+  // A handler has thrown. Requests that were not proposed are tried again, or rejected.
+  void resume(bool may_retry);
   // The snapshot shows this version of the schema's records.
   void on_followed(std::uint64_t version) noexcept { version_ = version; }
 
@@ -33,13 +35,16 @@ private:
   void propose_waiting();
   [[nodiscard]] std::vector<access_record> try_waiting();
   void answer_all();
+  void take_back();
 
   node_context& node_;
   access_port& port_;
 
   std::uint64_t version_ = 0;  // 0: the snapshot is the store's
   std::deque<access_request> waiting_;
-  std::vector<attempt> proposed_;  // empty: no proposal is open
+  std::deque<attempt> proposed_;
+  enum class phase : std::uint8_t { trying, proposed, answering };
+  phase phase_ = phase::trying;  // of `proposed_`
 };
 
 }  // namespace posthorn

@@ -4,11 +4,16 @@
 #include "actors/broker_events.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/quota_book.hpp"
+#include "actors/runtime/failure_streak.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "actors/runtime/snapshot_owner.hpp"
 #include "actors/runtime/supervisor.hpp"
 
+#include <chrono>
 #include <map>
 #include <set>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -29,6 +34,11 @@ struct access_step {
   access_registry next;
   access_registry::touched touched;
   std::optional<follow_access> followed{};  // in a cluster, a step holds this and no requests
+  // These say how far publishing and answering have come, in case a handler throws in the middle.
+  access_registry_ptr before{}, after{};
+  std::shared_ptr<void> until_applied{};
+  bool is_published = false;
+  std::size_t answered_count = 0;
 };
 using access_input = std::variant<access_request, follow_access>;
 
@@ -40,16 +50,24 @@ public:
 
   void begin(worker_actor::pointer self, bool after_failure) {
     take_over(self);
-    if (after_failure) {
-      node_.on_fatal("a bug ended the actor of the access registry");
-      return;
-    }
-    if (!std::exchange(begun_, true) && node_.schema == nullptr) resume_deletions();
-    on_idle();
+    is_resume_due_ = false;
+    if (!after_failure) failures_.reset();
+    guarded([this] {
+      if (!std::exchange(begun_, true) && node_.schema == nullptr) resume_deletions();
+      resume();
+    });
   }
 
   void on(access_message& message) {
-    std::visit([this](auto& m) { handle(m); }, message);
+    guarded([&] { std::visit([this](auto& m) { handle(m); }, message); });
+  }
+  void on_idle() {
+    guarded([this] { snapshot_owner::on_idle(); });
+  }
+  void on_tick(const tick& t) {
+    if (t.number != resume_tick) return guarded([&] { snapshot_owner::on_tick(t); });
+    is_resume_due_ = false;
+    guarded([this] { resume(); });
   }
   void discard(access_message&) {}
   void on_down(const caf::down_msg&) {}
@@ -57,7 +75,43 @@ public:
 private:
   using answer_function = std::function<void(const result<access_answer>&)>;
 
+  static constexpr std::uint64_t resume_tick = 2;
+  static constexpr std::string_view described = "the directory";
+
+  // A stopped directory rejects requests. It still has to follow what the cluster decides, and tries that once a second.
+  template <class Work>
+  void guarded(const Work& work) {
+    try {
+      work();
+    } catch (...) {
+      failures_.rethrow_or_stop(node_, "/directory", std::string{described});
+      if (!std::exchange(is_resume_due_, true))
+        self_->delayed_send(self_, std::chrono::seconds{1}, tick{resume_tick});
+    }
+  }
+
+  void resume() {
+    resume_step(failures_.allows_retry());
+    if (node_.schema != nullptr) proposer_.resume(failures_.allows_retry());
+    failures_.on_recovered(node_.now());
+    snapshot_owner::on_idle();
+  }
+
+  // An import is not tried again, since it has begun to fill in its report.
+  void put_back(access_step& step, bool rejects) override {
+    if (step.followed) add_first(std::move(*step.followed));
+    for (; !step.requests.empty(); step.requests.pop_back()) {
+      auto& request = step.requests.back().request;
+      if (!request.answer || (!rejects && !std::holds_alternative<import_definitions>(request.command))) {
+        add_first(std::move(request));
+      } else {
+        request.answer(refused("the directory has failed at this request, and was restarted"));
+      }
+    }
+  }
+
   void handle(access_request& message) {
+    if (failures_.is_stopped() && message.answer) return message.answer(refused(failures_.why_stopped()));
     if (node_.schema != nullptr) return proposer_.on(std::move(message));
     add(std::move(message));
   }
@@ -75,11 +129,11 @@ private:
   }
 
   void change(follow_access decided) {
-    for (const auto& [name, text] : decided.records) {
+    step_->followed = std::move(decided);
+    for (const auto& [name, text] : step_->followed->records) {
       expects(step_->next.replace(name, text).has_value(), "the schema takes only records that can be read");
       step_->touched.insert(name);
     }
-    step_->followed = std::move(decided);
   }
 
   void change(access_request request) {
@@ -89,6 +143,7 @@ private:
   }
 
   bool write(const access_step& step) override {
+    fault_site("directory.applied", described);
     if (step.touched.empty()) return false;
     std::vector<access_record> records;
     for (const auto& name : step.touched) records.push_back({name, step.next.record(name)});
@@ -97,29 +152,38 @@ private:
   }
 
   void publish(access_step& step) override {
-    if (step.touched.empty()) return;
-    const auto until_applied = applying();
-    const auto before = port_->snapshot();
-    step.next.count_version();
-    const auto after = std::make_shared<const access_registry>(std::move(step.next));
+    if (step.touched.empty() || step.is_published) return;
+    if (!step.after) {
+      step.until_applied = applying();
+      step.before = port_->snapshot();
+      step.next.count_version();
+      step.after = std::make_shared<const access_registry>(std::move(step.next));
+    }
+    const auto& before = step.before;
+    const auto& after = step.after;
     // A virtual host works before anyone can find it, and nobody finds one that is being deleted.
     each_vhost(step.touched, [&](const std::string& name) {
       const auto had = before->find_vhost(name), has = after->find_vhost(name);
-      if (!had && has && port_->follow.start_vhost) port_->follow.start_vhost(name);
+      const bool runs = port_->follow.find_vhost && port_->follow.find_vhost(name);
+      if (!had && has && !runs && port_->follow.start_vhost) port_->follow.start_vhost(name);
       if (had && !has && port_->follow.stop_vhost) port_->follow.stop_vhost(name);
     });
     node_.quotas->follow(*after);
+    fault_site("directory.publishing", described);
     port_->publish(after);
-    follow(step.touched, *before, *after, until_applied);
+    follow(step.touched, *before, *after, step.until_applied);
+    step.is_published = true;
   }
 
   void answer(access_step& step) override {
-    if (step.followed) {
-      proposer_.on_followed(step.followed->version);
-      if (step.touched.empty()) return step.followed->when_followed();
-      following_[last_step_] = std::move(step.followed->when_followed);
+    if (auto followed = std::exchange(step.followed, std::nullopt)) {
+      proposer_.on_followed(followed->version);
+      if (step.touched.empty()) return followed->when_followed();
+      following_[last_step_] = std::move(followed->when_followed);
     }
-    for (auto& a : step.requests) {
+    while (step.answered_count < step.requests.size()) {
+      fault_site("directory.answering", described);
+      auto& a = step.requests[step.answered_count++];
       if (a.outcome) announce(node_, a.request.command, *a.outcome);
       if (a.is_deletion) {
         const auto& name = std::get<close_vhost>(a.request.command).name;
@@ -143,7 +207,7 @@ private:
 
   void undo(access_step& step, const error& why) override {
     if (step.followed) {  // it is decided, and has to be written some time
-      add_first(std::move(*step.followed));
+      add_first(*std::exchange(step.followed, std::nullopt));
       return go_on(retry_delay);
     }
     const auto text =
@@ -234,7 +298,8 @@ private:
   std::map<std::uint64_t, std::vector<asked>> answers_;       // by their step: they wait until it is applied
   std::map<std::uint64_t, std::function<void()>> following_;  // the cluster waits in the same way
   std::uint64_t last_step_ = 0;
-  bool begun_ = false;
+  failure_streak failures_;
+  bool begun_ = false, is_resume_due_ = false;
 };
 
 access_port::access_port(node_context& node, access_registry first)

@@ -6,6 +6,7 @@
 #include "actors/queues/unread_queues.hpp"
 #include "actors/queues/working_port.hpp"
 #include "actors/quota_book.hpp"
+#include "actors/runtime/failure_streak.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "persist/lock_file.hpp"
 
@@ -19,7 +20,14 @@ namespace posthorn {
 
 namespace {
 
+// An actor that has stopped after failures still runs, and ends its problem itself.
+bool is_stopped_by_itself(const problem_list& problems, const std::string& path) {
+  const auto known = problems.find(std::array{problem_kind::given_up}, path);
+  return known && known->reason.starts_with(stopped_after_failures);
+}
+
 bool goes_on(const problem& which, const supervisor& tree) {
+  if (which.reason.starts_with(stopped_after_failures)) return true;
   const auto now = tree.show(which.path);
   if (which.what == problem_kind::given_up && is_end_of_group(which.reason)) return true;
   if (!now) return false;
@@ -68,7 +76,9 @@ void broker::note_problem(const supervision_event& event) {
         return;
       [[fallthrough]];
     case kind::started:
-    case kind::restarted: return problems.end(problem_kind::given_up, event.path);
+    case kind::restarted:
+      if (!is_stopped_by_itself(problems, event.path)) problems.end(problem_kind::given_up, event.path);
+      return;
     case kind::escalated:
       if (!context().stopping && event.path.starts_with("/user/")) note_end_of_group(event, tree(), problems);
       return;

@@ -308,7 +308,7 @@ void raw_test_node::open_probe(const std::shared_ptr<probe_state>& probe) {
   spec.path = actor_registry::path_of(probe->name);
   spec.supervision.restart = restart_kind::transient;
   spec.durable = false;
-  auto port = add_actor(context, *context.actors->clients(), spec, {}, [&](queue_port&) {
+  auto port = add_actor(context, *context.actors->clients(), spec, {}, [probe](queue_port&) {
     return std::make_unique<message_forwarder>(
         [probe](const envelope_ptr& m) { probe->messages.push_back(m); });
   });

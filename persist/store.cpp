@@ -187,4 +187,10 @@ store_space store::space(bool with_reusable) const {
   return out;
 }
 
+result<std::vector<seen_messages::change>> store::read_seen(mailbox_id exchange) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.seen.read(txn->handle(), exchange);
+}
+
 }  // namespace posthorn

@@ -170,6 +170,8 @@ public:
   // Up to `count_max` events of the tree of actors, the newest first, from the number `from` downwards.
   [[nodiscard]] result<std::vector<tree_event>> read_events(std::uint64_t from, std::size_t count_max) const;
 
+  // The keys that an exchange without replicas has stored, in no particular order.
+  [[nodiscard]] result<std::vector<seen_messages::change>> read_seen(mailbox_id exchange) const;
   // Its number is 0 if nothing was taken from that outbox yet.
   [[nodiscard]] result<receipt> read_receipt(mailbox_id outbox, node_number from) const;
 

@@ -28,8 +28,8 @@ public:
     watches_peers_ = false;
   }
 
-  void begin(worker_actor::pointer self, bool after_failure) override {
-    if (!begin_work(self, after_failure)) return;
+  void begin(worker_actor::pointer self, bool) override {
+    if (!begin_work(self)) return;
     noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
     turns_.begin(self_, fx());
     arm_idle();
@@ -50,6 +50,12 @@ public:
     run();
   }
   void on_down(const caf::down_msg&) override {}
+
+  void salvage(failure_remains& into) override {
+    mailbox_actor::salvage(into);
+    port_.in_turn = nullptr;
+    end_problems();
+  }
 
 private:
   using mailbox_actor::handle;
@@ -181,9 +187,12 @@ private:
   // The next leader tells of the actor's problems, if it has them, too.
   void handle(journal_lead_lost& message) {
     timers_under_way_.reset();
+    end_problems();
+    mailbox_actor::handle(message);
+  }
+  void end_problems() {
     for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type})
       node_.problems.end(what, port_.path);
-    mailbox_actor::handle(message);
   }
 
   turn_runner turns_;

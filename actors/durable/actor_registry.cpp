@@ -5,6 +5,7 @@
 #include "actors/durable/durable_actor.hpp"
 #include "actors/durable/history.hpp"
 #include "actors/durable/reminders.hpp"
+#include "actors/queues/port_factory.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/replication.hpp"
 #include "actors/runtime/supervisor.hpp"
@@ -21,6 +22,26 @@ std::function<bool(queue_message&)> way_to(node_context& node, const std::string
     const auto awake = node.actors ? node.actors->find(name) : nullptr;
     if (awake) awake->post(std::move(message));
     return awake != nullptr;
+  };
+}
+
+// The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
+handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_figures& figures,
+                                actor_state first) {
+  return [kind = std::move(kind), figures,
+          unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
+    auto& node = port.origin->node;
+    actor_state state;
+    state.path = port.path;
+    state.mailbox = port.id;
+    if (unused) {
+      state = std::move(*std::exchange(unused, nullptr));
+    } else if (auto stored = node.store.read_state(port.path); !stored) {
+      node.on_fatal("cannot read from the store: the state of " + port.path + ": " + stored.error().text);
+    } else if (*stored) {
+      state = std::move(**stored);
+    }
+    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state));
   };
 }
 
@@ -161,9 +182,7 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   auto port = add_actor(node_, *of.members,
                         {state.mailbox, name, path, of.rules, of.kind->supervision, true,
                          of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead},
-                        recovered, [&](queue_port& itself) {
-                          return make_durable_actor(node_, itself, of.kind, of.figures, name, state);
-                        });
+                        recovered, handler_maker_for(of.kind, of.figures, state));
   port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
   if (is_new) {
     // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,

@@ -3,6 +3,8 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/durable/turn.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/runtime/failure_streak.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "mailbox/cron_schedule.hpp"
 #include "mailbox/field_table.hpp"
 #include "mailbox/properties.hpp"
@@ -42,22 +44,28 @@ class reminder_logic {
 public:
   reminder_logic(node_context& node, reminder_port& port) : node_{node}, port_{port} {}
 
-  void begin(worker_actor::pointer self, bool) {
+  void begin(worker_actor::pointer self, bool after_failure) {
     self_ = self;
     armed_ = 0;
-    look();
+    if (after_failure) {
+      from_ = {0, by_date};
+    } else {
+      failures_.reset();
+    }
+    failures_.on_recovered(node_.now());
+    guarded_look();
   }
   void on(reminder_message& message) {
     if (const auto* moved = std::get_if<reminders_moved>(&message)) moving_.erase(moved->batch);
-    if (std::holds_alternative<leads_changed>(message) && node_.others != nullptr) follow_leads();
-    look();
+    if (std::holds_alternative<leads_changed>(message) && node_.others != nullptr) have_leads_changed_ = true;
+    guarded_look();
   }
   void discard(reminder_message&) {}
   void on_idle() {}
   void on_tick(const tick& t) {
     if (t.number != armed_) return;
     armed_ = 0;
-    look();
+    guarded_look();
   }
   void on_down(const caf::down_msg&) {}
 
@@ -77,6 +85,18 @@ private:
     std::size_t count = 0;
     bool comes_again_soon = false;
   };
+
+  // The reminders are in the store, so a failure loses none. While this actor has stopped, they wait there.
+  void guarded_look() {
+    if (failures_.is_stopped()) return;
+    try {
+      if (have_leads_changed_) follow_leads();
+      have_leads_changed_ = false;
+      look();
+    } catch (...) {
+      failures_.rethrow_or_stop(node_, "/actors/reminders", "the actor that sends reminders");
+    }
+  }
 
   // A lead that is over answers no batch.
   void follow_leads() {
@@ -104,13 +124,14 @@ private:
   }
 
   void write(const std::shared_ptr<journal>& lead, outgoing moves) {
-    moving_.emplace(++last_batch_, lead);
     write_batch batch;
     batch.with = std::make_shared<outgoing>(std::move(moves));
-    batch.when_written = [weak = port_.weak_from_this(), number = last_batch_] {
+    batch.when_written = [weak = port_.weak_from_this(), number = ++last_batch_] {
       if (const auto port = weak.lock()) port->post(reminders_moved{number});
     };
     (lead ? *lead : *node_.journal).write(std::move(batch));
+    moving_.emplace(last_batch_, lead);
+    fault_site("reminders.batch_sent", "the reminders");
   }
 
   void look() {
@@ -203,6 +224,8 @@ private:
   std::int64_t reads_all_at_ = 0;                 // and from its beginning again at this time
   std::uint64_t armed_ = 0, last_tick_ = 0;       // 0: none is
   std::int64_t armed_for_ = 0;                    // `node_.now` by then
+  failure_streak failures_;
+  bool have_leads_changed_ = false;
 };
 
 reminder_port::reminder_port(node_context& node) : state{std::make_unique<reminder_logic>(node, *this)} {}

@@ -1,5 +1,6 @@
 #include "actors/journal/batch_writer.hpp"
 
+#include "actors/runtime/fault_injection.hpp"
 #include "mailbox/result.hpp"
 
 #include <chrono>
@@ -20,10 +21,11 @@ void batch_writer::begin(worker_actor::pointer self) noexcept {
 
 void batch_writer::write(journal_batch batch, outgoing with) {
   expects(!is_writing_, "one batch is under way at a time");
-  is_writing_ = true;
   if (!with.empty()) under_way_ = std::make_shared<outgoing>(std::move(with));
   journal().write({port_.shared_from_this(), port_.id, std::move(batch), under_way_});
+  is_writing_ = true;
   port_.origin->node.reached("batch.sent");
+  fault_site("mailbox.batch_sent", port_.described);
 }
 
 void batch_writer::write_unawaited(journal_batch batch) {
@@ -81,6 +83,7 @@ std::vector<loaded_message> batch_writer::load(const load_request& request) cons
     port_.origin->node.on_fatal("cannot read from the store: " + port_.described + ": " +
                                 messages.error().text);
   }
+  fault_site("mailbox.loaded", port_.described);
   port_.origin->node.tracer.on_loaded(port_.id, *messages);
   return std::move(*messages);
 }

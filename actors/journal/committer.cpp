@@ -8,6 +8,8 @@
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/runtime/failure_streak.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "actors/runtime/run_here.hpp"
 #include "actors/runtime/woken_together.hpp"
 #include "persist/replica_writer.hpp"
@@ -523,7 +525,21 @@ private:
       commit(true);
     }
     disk_.look_at_log();
-    if (node_.on_watch) node_.on_watch();
+    watch_node();
+  }
+
+  // The node's periodic checks run here but write nothing, so a failure among them says nothing about the store.
+  void watch_node() {
+    try {
+      fault_site("journal.watching", "the journal");
+      if (node_.on_watch) node_.on_watch();
+      has_watch_failed_ = false;
+    } catch (...) {
+      const auto cause = cause_of_failure();
+      if (!std::exchange(has_watch_failed_, true))
+        node_.log(node_context::severity::error,
+                  "the node's periodic checks have failed, and go on: " + cause);
+    }
   }
 
   worker_actor::pointer self_ = nullptr;  // the actor of now
@@ -552,6 +568,7 @@ private:
   bool large_waited_ = false;  // the last commit was without large batches, though there were some
   bool no_room_ = false;       // the last commit found none for what is left
   bool reminded_ = false;      // the commit of now had timers
+  bool has_watch_failed_ = false;
   std::size_t erased_at_once_ = erasure_slice;
 };
 

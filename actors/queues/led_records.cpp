@@ -1,5 +1,7 @@
 #include "actors/queues/led_records.hpp"
 
+#include "actors/queues/failure_remains.hpp"
+
 #include <utility>
 
 namespace posthorn {
@@ -26,17 +28,25 @@ led_records::led_records(const queue_port& port, const recovered_mailbox& recove
 bool led_records::admit(publish_batch& publishes) {
   const auto& count = publishes.count;
   if (count.incarnation == 0) return false;
+  copies_.add(publishes);
+  auto from = std::exchange(publishes.from, {});
   const bool has_messages = !publishes.messages.empty();
   if (publishes_.admit(count.node, count.incarnation, count.heard, publishes.messages) && has_messages)
-    handles_[count.node] = publishes.from;
+    handles_[count.node] = std::move(from);
   return true;
 }
 
 void led_records::answer(worker_actor::pointer self, std::vector<settlement>& settlements, bool is_deleted) {
   publishes_.collect(settlements);
   if (is_deleted) publishes_.answer_decided();
-  for (auto& [node, answers] : publishes_.take_answers())
+  for (auto& [node, answers] : publishes_.take_answers()) {
+    copies_.settle(node, answers);
     self->send(handles_.at(node), settled{std::move(answers)});
+  }
+}
+
+void led_records::salvage(failure_remains& into) const {
+  for (auto& batch : copies_.batches()) into.accepted.emplace_back(std::move(batch));
 }
 
 void led_records::add_to(outgoing& with, std::span<const settlement> in_batch) {

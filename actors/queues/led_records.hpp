@@ -6,6 +6,7 @@
 #pragma once
 
 #include "actors/journal/outgoing.hpp"
+#include "actors/queues/counted_copies.hpp"
 #include "mailbox/counted_publishes.hpp"
 
 #include <map>
@@ -14,11 +15,14 @@
 
 namespace posthorn {
 
+struct failure_remains;
+
 class led_records {
 public:
   led_records(const queue_port& port, const recovered_mailbox& recovered);
 
   // Leaves the messages that are new. False: they are not counted, and their connection is answered as on a node alone.
+  // It clears `from` in a batch that is counted: see failure_remains.hpp.
   [[nodiscard]] bool admit(publish_batch& publishes);
   // Takes the settlements of counted publishes out of `settlements`, and sends all that are recorded.
   void answer(worker_actor::pointer self, std::vector<settlement>& settlements, bool is_deleted);
@@ -35,10 +39,13 @@ public:
   void on_written() { publishes_.on_written(); }
   // The records of the batch do not hold, and are taken out of what is written next.
   void on_unwritten(outgoing& next);
+  // A handler has failed: the rebuilt mailbox gets the counted publishes again that have no answer yet.
+  void salvage(failure_remains& into) const;
 
 private:
   mailbox_id mailbox_;
   counted_publishes publishes_;
+  counted_copies copies_;
   std::map<node_number, connection_actor> handles_;
   bool had_consumer_ = false, is_consumer_recorded_ = false;
 };

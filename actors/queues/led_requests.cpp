@@ -1,5 +1,6 @@
 #include "actors/queues/led_requests.hpp"
 
+#include "actors/queues/failure_remains.hpp"
 #include "actors/queues/removed_queue.hpp"
 
 #include <utility>
@@ -45,15 +46,22 @@ bool led_requests::holds_back(queue_message& message, sequence unwritten) {
   return true;
 }
 
-std::optional<queue_message> led_requests::take_next(sequence unwritten) {
-  if (!is_open_ || waiting_.empty()) return std::nullopt;
+queue_message* led_requests::take_next(sequence unwritten) {
+  taken_.reset();
+  if (!is_open_ || waiting_.empty()) return nullptr;
   auto& first = waiting_.front();
   if (!first.behind) first.behind = last();
-  if (looks(first.message) && unwritten <= *first.behind) return std::nullopt;
+  if (looks(first.message) && unwritten <= *first.behind) return nullptr;
   if (stops_publishes(first.message)) --stopper_count_;
-  std::optional out{std::move(first.message)};
+  taken_ = std::move(first.message);
   waiting_.pop_front();
-  return out;
+  return &*taken_;
+}
+
+void led_requests::salvage(failure_remains& into) {
+  into.is_open = is_open_;
+  into.failed = std::exchange(taken_, std::nullopt);
+  for (; !waiting_.empty(); waiting_.pop_front()) into.waiting.push_back(std::move(waiting_.front().message));
 }
 
 void led_requests::answer_as_removed() {

@@ -16,6 +16,8 @@
 
 namespace posthorn {
 
+struct failure_remains;
+
 class led_requests {
 public:
   explicit led_requests(const queue_port& port) noexcept : port_{port} {}
@@ -25,13 +27,15 @@ public:
 
   // True: the message has been moved in here. Every message before `unwritten` is committed.
   [[nodiscard]] bool holds_back(queue_message& message, sequence unwritten);
-  // Gives the oldest message if it need not wait any more.
-  [[nodiscard]] std::optional<queue_message> take_next(sequence unwritten);
+  // Returns the oldest message if it need not wait any more, or null. The message stays valid until the next call.
+  [[nodiscard]] queue_message* take_next(sequence unwritten);
 
   // The queue is deleted, and the messages are answered as its port will answer others.
   void answer_as_removed();
   // The lead is over. Only operators are told.
   void drop();
+  // A handler has failed: the messages wait for the rebuilt mailbox.
+  void salvage(failure_remains& into);
 
 private:
   struct waiting {
@@ -47,7 +51,8 @@ private:
 
   const queue_port& port_;
   ring<waiting> waiting_;
-  std::size_t stopper_count_ = 0;  // so many of them let no publish pass
+  std::optional<queue_message> taken_;  // it is being handled
+  std::size_t stopper_count_ = 0;       // so many of them let no publish pass
   bool is_open_ = false;
 };
 

@@ -1,6 +1,8 @@
 #include "actors/queues/mailbox_actor.hpp"
 
+#include "actors/queues/channel_limit.hpp"
 #include "actors/queues/removed_queue.hpp"
+#include "actors/runtime/fault_injection.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -42,15 +44,11 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
 
 mailbox_actor::~mailbox_actor() { node_.forget_share(counted_); }
 
-bool mailbox_actor::begin_work(worker_actor::pointer self, bool after_failure) {
+bool mailbox_actor::begin_work(worker_actor::pointer self) {
   self_ = self;
   if (removed_) {
     self_->quit();
     return false;
-  }
-  if (after_failure) {
-    // The actor's memory may be half changed, and the store is whole: the process starts again from there.
-    node_.on_fatal("a bug ended the actor of " + port_.described);
   }
   writer_.begin(self_);
   expiries_armed_.clear();
@@ -60,20 +58,50 @@ bool mailbox_actor::begin_work(worker_actor::pointer self, bool after_failure) {
 
 void mailbox_actor::discard(queue_message& message) { std::visit(removed_queue{port_.described}, message); }
 
+void mailbox_actor::salvage(failure_remains& into) {
+  into.is_removed = removed_;
+  into.take_over_from(writer_);
+  peers_.salvage(into);
+  if (records_) records_->salvage(into);
+  const refusal interrupted{
+      refusal::kind::resource_error,
+      port_.described + " has failed and was restarted: its messages may still be there"};
+  for (const auto& p : std::exchange(purges_, {}))
+    caf::anon_send(p.who.from, reply{p.who.token, interrupted});
+  if (repairs_) repairs_->on_failure();
+  cancel_reservations(next_);
+  if (box_.held_count() != 0 || box_.has_unsent_erasures() || into.is_writing) {
+    for (const auto& [id, one] : peers_.consumers()) {
+      if (one.acknowledges) into.in_doubt.push_back(one.of->handle.id());
+    }
+  }
+  // Deliveries that were never sent must not use up the limit of their channel.
+  (void)noted_.release(fx(), UINT64_MAX);
+  for (const auto& unsent : fx().deliveries) {
+    const auto* to = unsent.message ? peers_.find(unsent.to) : nullptr;
+    if (to != nullptr && to->acknowledges && to->request && to->request->limit)
+      to->request->limit->on_answered(1);
+  }
+  limits_.give_room_back();
+  into.lost_count = box_.memory_only_count();
+}
+
 // --- messages come ----------------------------------------------------------------------------------------------
 
 void mailbox_actor::handle(publish_batch& message) {
   if (!records_ || !records_->admit(message)) {
-    auto& publisher = peer_of(message.by, message.from);
+    auto& publisher = peers_.take_publishes(self_, message, watches_peers_);
     if (!watches_peers_) publisher.unsettled += message.messages.size();
   }
   node_.counters.published->inc(static_cast<std::int64_t>(message.messages.size()));
   port_.figures().add(queue_event::published, message.messages.size());
   node_.reached("publish.received");
+  fault_site("mailbox.received", port_.described);
   // A message that expires at once goes to whoever waits for it: both are at one moment.
   const auto now = node_.now();
   publish(message.messages, now);
   node_.reached("publish.accepted");
+  fault_site("mailbox.accepted", port_.described);
   run(now);
 }
 
@@ -83,6 +111,7 @@ void mailbox_actor::handle(arrived& message) {
   port_.take_reserved(message.stored);
   box_.arrive(message.stored);
   node_.reached("arrived");
+  fault_site("mailbox.arrived", port_.described);
   node_.faults.delay_count();
   const auto now = node_.now();
   if (!message.unstored.empty()) publish(message.unstored, now);
@@ -126,14 +155,15 @@ void mailbox_actor::handle(repair& message) {
   run();
 }
 
-void mailbox_actor::purge(const purge_queue& request) {
+void mailbox_actor::purge(purge_queue& request) {
   const auto count = box_.purge(fx());
-  purges_.push_back({{request.from, request.token}, count});
+  fault_site("mailbox.purged", port_.described);
+  purges_.push_back({{std::exchange(request.from, {}), request.token}, count});
   run();
 }
 
 void mailbox_actor::handle(await_erased& request) {
-  purges_.push_back({{request.from, request.token}, 0, false, request.is_patient});
+  purges_.push_back({{std::exchange(request.from, {}), request.token}, 0, false, request.is_patient});
   run();
 }
 
@@ -150,12 +180,14 @@ void mailbox_actor::answer_purges() {
 
 void mailbox_actor::handle(inspect_queue& request) {
   last_used_ = node_.now();
-  self_->send(request.from,
+  self_->send(std::exchange(request.from, {}),
               reply{request.token, queue_counts{box_.ready_count(), box_.told_consumer_count()}});
 }
 
 void mailbox_actor::remove() {
-  for (const auto& p : purges_) self_->send(p.who.from, reply{p.who.token, messages_removed{p.count}});
+  for (const auto& p : std::exchange(purges_, {}))
+    self_->send(p.who.from, reply{p.who.token, messages_removed{p.count}});
+  fault_site("mailbox.removing", port_.described);
   repairs_.reset();
   peers_.tell_cancelled(self_);
   // A queue that goes while a publish is pending counts as one that has it [amqp 26].
@@ -220,6 +252,7 @@ void mailbox_actor::write() {
     return;
   }
   ++batch_count_;
+  fault_site("mailbox.batch_taken", port_.described);
   auto with = take_outgoing(batch);
   if (records_) [[unlikely]]
     records_->add_to(with, box_.settled_by_batch());
@@ -240,6 +273,7 @@ bool mailbox_actor::needs_no_answer(const journal_batch& batch) const noexcept {
 void mailbox_actor::handle(journal_written&) {
   if (!writer_.on_written()) return;
   node_.reached("commit.answered");
+  fault_site("mailbox.written", port_.described);
   if (records_) [[unlikely]]
     records_->on_written();
   letters_.on_written();
@@ -303,6 +337,7 @@ void mailbox_actor::run(std::int64_t now) {
   dispatch(now);
   hold_back_noted();
   take_effects(now);
+  fault_site("mailbox.dispatched", port_.described);
   publish_lengths();
   send_out();
   arm_expiry(now, unused_at());

@@ -10,6 +10,7 @@
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/dead_letter_sender.hpp"
+#include "actors/queues/failure_remains.hpp"
 #include "actors/queues/led_records.hpp"
 #include "actors/queues/mailbox_repairs.hpp"
 #include "actors/queues/noted_deliveries.hpp"
@@ -33,13 +34,14 @@ namespace posthorn {
 // After a handler was left in the middle, on its thread: the next one starts with nothing left over.
 void drop_unfinished_effects();
 
-class mailbox_actor : public mailbox_logic {
+class mailbox_actor : public salvageable_logic {
 public:
   mailbox_actor(queue_port& port, const recovered_mailbox& recovered);
   ~mailbox_actor() override;
 
   void discard(queue_message& message) override;
   void on_idle() override {}
+  void salvage(failure_remains& into) override;
 
 protected:
   // Beside batch_writer::retry_tick.
@@ -51,7 +53,7 @@ protected:
   };
 
   // A new actor works for the mailbox. False: the mailbox is removed, and the actor ends.
-  [[nodiscard]] bool begin_work(worker_actor::pointer self, bool after_failure);
+  [[nodiscard]] bool begin_work(worker_actor::pointer self);
 
   // Whatever happened: hands out, settles and writes what can be by now.
   void run(std::int64_t now);
@@ -93,7 +95,7 @@ protected:
     self_->send(request.from, reply{request.token, refusal{why, std::move(text)}});
   }
   // Answered when the journal has it, so that nothing purged comes back.
-  void purge(const purge_queue& request);
+  void purge(purge_queue& request);
   // The mailbox is removed: settles and answers everybody, and ends the actor.
   void remove();
 

@@ -52,6 +52,14 @@ void mailbox_repairs::on_lead_lost() {
   }
 }
 
+void mailbox_repairs::on_failure() {
+  for (const auto& open : std::exchange(open_, {})) {
+    open.order->answer(error{
+        errc::overloaded,
+        of_.port.described + " has failed and was restarted: look at what is left in it, and try again"});
+  }
+}
+
 void mailbox_repairs::on_batch_taken() {
   letters_lag_ = of_.letters.some_wait();
   for (auto& open : open_) open.is_under_way = open.outcome && !letters_lag_;

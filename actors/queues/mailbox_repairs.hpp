@@ -42,6 +42,8 @@ public:
 
   // The next leader may have what the open orders did, or not.
   void on_lead_lost();
+  // The mailbox is rebuilt after a failure, and the open orders end with an error.
+  void on_failure();
   void on_batch_taken();
   // The journal has answered. `is_whole`: it wrote the batch's erasures, and what went with them.
   void on_batch_answered(bool is_whole);

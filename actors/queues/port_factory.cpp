@@ -4,6 +4,7 @@
 #include "actors/durable/actor_mailbox.hpp"
 #include "actors/durable/message_handler.hpp"
 #include "actors/queues/queue.hpp"
+#include "actors/queues/rebuild.hpp"
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/stream.hpp"
 #include "actors/queues/vhost.hpp"
@@ -32,10 +33,24 @@ const child_spec queue_supervision{.name = "",
                                    .handler_limit = std::chrono::seconds{1},
                                    .budget = restart_intensity{1000, std::chrono::seconds{10}}};
 
-std::unique_ptr<mailbox_logic> make_logic(queue_port& port, const recovered_mailbox& recovered) {
+std::unique_ptr<mailbox_logic> make_bare_logic(queue_port& port, const recovered_mailbox& recovered) {
   if (port.is_proxy()) return port.origin->node.others->make_outbox(port, recovered);
   if (port.exchange) return make_led_exchange_logic(port, recovered);
   return port.stream ? make_stream_logic(port, recovered) : make_queue_logic(port, recovered);
+}
+
+std::unique_ptr<mailbox_logic> make_logic(queue_port& port, const recovered_mailbox& recovered) {
+  return rebuildable(port, make_bare_logic(port, recovered));
+}
+
+std::unique_ptr<mailbox_logic> make_actor_logic(queue_port& port, const recovered_mailbox& recovered,
+                                                const backoff& pause, std::unique_ptr<message_handler> first,
+                                                handler_maker make_handler) {
+  return rebuilt_after_failure(
+      port, make_actor_mailbox(port, recovered, pause, std::move(first)),
+      [pause, make = std::move(make_handler)](queue_port& same, const stored_content& found) {
+        return make_actor_mailbox(same, found.mailbox, pause, make(same));
+      });
 }
 
 template <class T>
@@ -58,14 +73,15 @@ std::unique_ptr<mailbox_logic> make_led_logic(queue_port& port) {
 }
 
 std::unique_ptr<mailbox_logic> make_led_actor(queue_port& port, const backoff& pause,
-                                              std::unique_ptr<message_handler> handler) {
+                                              std::unique_ptr<message_handler> handler,
+                                              handler_maker make_handler) {
   const auto used = std::max(sequence{port.last_sequence},
                              read_or_stop(port, port.origin->node.store.replicas().used(port.id)));
   port.last_sequence = used.value;
   const auto kept = std::make_shared<std::unique_ptr<message_handler>>(std::move(handler));
-  return within_lead(port, [&port, pause, used, kept] {
-    return make_actor_mailbox(port, read_or_stop(port, port.lead->survey(port.id, {.used = used})), pause,
-                              std::move(*kept));
+  return within_lead(port, [&port, pause, used, kept, make = std::move(make_handler)] {
+    const auto found = read_or_stop(port, port.lead->survey(port.id, {.used = used}));
+    return make_actor_logic(port, found, pause, *kept ? std::move(*kept) : make(port), make);
   });
 }
 
@@ -128,6 +144,13 @@ mailbox_rules rules_now(const queue_definition& queue, const std::string& vhost,
 }
 
 }  // namespace
+
+std::unique_ptr<mailbox_logic> rebuildable(queue_port& port, std::unique_ptr<mailbox_logic> first) {
+  return rebuilt_after_failure(port, std::move(first), [](queue_port& same, const stored_content& found) {
+    return same.exchange && !same.is_proxy() ? rebuild_exchange_logic(same, found)
+                                             : make_bare_logic(same, found.mailbox);
+  });
+}
 
 // An outbox that was empty at the start does not know its last sequence, and a receipt may still name that.
 void make_proxy(queue_port& port) {
@@ -223,9 +246,8 @@ void apply_policies_to(const queue_definition& queue, const std::string& vhost, 
   if (may_end || port.is_wanted) port.post(change_rules{});
 }
 
-std::shared_ptr<queue_port> add_actor(
-    node_context& node, supervisor& under, const actor_mailbox_spec& spec, const recovered_mailbox& recovered,
-    const std::function<std::unique_ptr<message_handler>(queue_port&)>& make_handler) {
+std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, const actor_mailbox_spec& spec,
+                                      const recovered_mailbox& recovered, handler_maker make_handler) {
   auto port = std::make_shared<queue_port>();
   port->id = spec.id;
   port->durable = spec.durable;
@@ -237,9 +259,11 @@ std::shared_ptr<queue_port> add_actor(
       queue_origin{node, spec.lead ? *spec.lead : *node.journal, node.actors_vhost, spec.name});
   port->lead = spec.lead;
   port->group = port->origin->journal.group();
+  auto handler = make_handler(*port);
+  const auto& pause = spec.supervision.back_off;
   port->state = spec.lead
-                    ? make_led_actor(*port, spec.supervision.back_off, make_handler(*port))
-                    : make_actor_mailbox(*port, recovered, spec.supervision.back_off, make_handler(*port));
+                    ? make_led_actor(*port, pause, std::move(handler), std::move(make_handler))
+                    : make_actor_logic(*port, recovered, pause, std::move(handler), std::move(make_handler));
   auto supervision = spec.supervision;
   supervision.back_off = {};
   const auto id_in_kind = spec.path.substr(spec.path.rfind('/') + 1);

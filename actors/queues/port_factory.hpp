@@ -19,6 +19,10 @@ class supervisor;
                                                     const queue_definition& queue,
                                                     const recovered_mailbox& recovered);
 
+// Wraps the first logic of a queue, stream, exchange or outbox, so that it is rebuilt after a failure: see rebuild.hpp.
+[[nodiscard]] std::unique_ptr<mailbox_logic> rebuildable(queue_port& port,
+                                                         std::unique_ptr<mailbox_logic> first);
+
 // Turns a new port into the proxy of a mailbox that lives on the node that its id names.
 void make_proxy(queue_port& port);
 // The led port of a replicated queue. Its actor reads the store, and waits for its first `take_over`.
@@ -49,10 +53,13 @@ struct actor_mailbox_spec {
   // With a lead, the actor reads its messages itself, and only `recovered.used` counts.
   std::shared_ptr<journal> lead{};
 };
-// The mailbox of a durable actor. `under` is the supervisor of its kind; `make_handler` is called once.
-[[nodiscard]] std::shared_ptr<queue_port> add_actor(
-    node_context& node, supervisor& under, const actor_mailbox_spec& spec, const recovered_mailbox& recovered,
-    const std::function<std::unique_ptr<message_handler>(queue_port&)>& make_handler);
+using handler_maker = std::function<std::unique_ptr<message_handler>(queue_port&)>;
+// The mailbox of a durable actor. `under` is the supervisor of its kind. `make_handler` is called at once, and is kept: the
+// actor calls it again whenever its mailbox is rebuilt after a failure.
+[[nodiscard]] std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under,
+                                                    const actor_mailbox_spec& spec,
+                                                    const recovered_mailbox& recovered,
+                                                    handler_maker make_handler);
 
 // A way to a durable actor that stays when the actor falls asleep: what is posted here goes to whoever has its name. No
 // sequence can be reserved in it.

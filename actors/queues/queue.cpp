@@ -7,6 +7,7 @@
 #include "actors/queues/mailbox_actor.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "actors/runtime/simulation.hpp"
 #include "persist/replicas.hpp"
 
@@ -33,8 +34,8 @@ public:
       recovered_ = std::make_unique<recovered_mailbox>(recovered);
   }
 
-  void begin(worker_actor::pointer self, bool after_failure) override {
-    if (!begin_work(self, after_failure)) return;
+  void begin(worker_actor::pointer self, bool) override {
+    if (!begin_work(self)) return;
     peers_.watch_all(self_);
     if (is_open()) run();
   }
@@ -43,7 +44,7 @@ public:
     if (!requests_) [[likely]]
       return handle_any(message);
     if (!requests_->holds_back(message, first_awaited())) handle_any(message);
-    while (auto next = requests_->take_next(first_awaited())) handle_any(*next);
+    while (auto* next = requests_->take_next(first_awaited())) handle_any(*next);
   }
   void on_idle() override {
     if (!ended_.empty()) [[unlikely]]
@@ -67,6 +68,20 @@ public:
   void on_down(const caf::down_msg& down) override {
     ended_.push_back({down, port_.status.handled + port_.in.depth()});
     on_idle();
+  }
+
+  void salvage(failure_remains& into) override {
+    mailbox_actor::salvage(into);
+    if (requests_) requests_->salvage(into);
+    answer_cancellations();
+    for (const auto id : late_) tell_timeout(id);
+    std::erase_if(into.consumers, [this](const claims::holder& one) {
+      return std::find(late_.begin(), late_.end(), one.as.consumer.id) != late_.end();
+    });
+    for (const auto& w : deletions_) into.accepted.emplace_back(delete_queue{w.from, w.token});
+    // The rebuilt queue would not know that it has had a consumer.
+    if (origin_.auto_delete && had_consumer_ && into.is_open && !is_retiring())
+      into.waiting.emplace_back(delete_queue{.from = {}, .if_unused = true});
   }
 
 private:
@@ -135,6 +150,7 @@ private:
       // As in RabbitMQ, what one consumer gave back goes out again before another one's comes back.
       if (comes_back(a.how) && &a != &message.answers.back()) dispatch(node_.now());
     }
+    fault_site("mailbox.answered", port_.described);
     for (const auto& g : message.grants) box_.grant(g.to, g.bytes);
     run();
   }
@@ -185,7 +201,8 @@ private:
     answer.remaining = box_.ready_count();
     if (!box_.known(request.holder)) peers_.forget(request.holder);
     publish_lengths();
-    self_->send(request.from, reply{request.token, std::move(answer)});
+    fault_site("mailbox.fetched", port_.described);
+    self_->send(std::exchange(request.from, {}), reply{request.token, std::move(answer)});
     run();
   }
 
@@ -208,7 +225,8 @@ private:
   void handle(consume& request) {
     if (!enter(request))
       return refuse(request, refusal::kind::access_refused, port_.described + " in exclusive use");
-    self_->send(request.from, reply{request.token, done{}});
+    fault_site("mailbox.consumer_added", port_.described);
+    self_->send(std::exchange(request.from, {}), reply{request.token, done{}});
     run();
   }
 
@@ -218,10 +236,8 @@ private:
     const bool taken =
         exclusive_consumer_ || (exclusive && (box_.consumer_count() > 0 || rules_->single_active));
     if (taken) return false;
-    auto& p = peer_of(request.by, request.from);
     if (exclusive) exclusive_consumer_ = request.consumer.id;
-    auto& consumer = peers_.consumer_of(p, request.consumer.id);
-    consumer.consuming = true;
+    auto& consumer = peers_.enter(self_, request);
     consumer.acknowledges = request.consumer.acknowledges && !request.consumer.is_answered_by_proxy;
     had_consumer_ = true;
     if (records_ && origin_.auto_delete) records_->note_consumer();
@@ -232,8 +248,12 @@ private:
 
   void handle(share_limit& request) {
     const auto group = limits_.group_of(request.limit);
-    for (const auto id : request.consumers) request.limit->enter(box_.join_group(id, group));
-    self_->send(request.from, reply{request.token, done{}});
+    for (const auto id : request.consumers) {
+      request.limit->enter(box_.join_group(id, group));
+      if (auto* found = peers_.find(id); found != nullptr && found->request)
+        found->request->limit = request.limit;
+    }
+    self_->send(std::exchange(request.from, {}), reply{request.token, done{}});
     run();
   }
 
@@ -241,11 +261,13 @@ private:
     noted_.give_back(request.consumer, box_);
     box_.cancel_consumer(request.consumer);
     forget_consumer(request.consumer);
+    fault_site("mailbox.consumer_cancelled", port_.described);
+    const auto from = std::exchange(request.from, {});
     // Who hears that the last consumer is gone finds no auto-delete queue any more [amqp 16].
     if (is_unused()) {
-      cancellations_.push_back({request.from, request.token});
+      cancellations_.push_back({from, request.token});
     } else {
-      self_->send(request.from, reply{request.token, done{}});
+      self_->send(from, reply{request.token, done{}});
     }
     run();
     remove_if_unused();
@@ -270,7 +292,7 @@ private:
   void release_connection(const caf::down_msg& down) {
     // A replicated queue may have held its last answers back.
     if (requests_) {
-      while (auto next = requests_->take_next(sequence_end)) handle_any(*next);
+      while (auto* next = requests_->take_next(sequence_end)) handle_any(*next);
     }
     const auto consumers = peers_.remove(down);
     if (!consumers) return;
@@ -317,7 +339,7 @@ private:
       return refuse(request, failed, port_.described + " in use");
     if (request.if_empty && box_.ready_count() > 0)
       return refuse(request, failed, port_.described + " not empty");
-    deletions_.push_back({request.from, request.token});
+    deletions_.push_back({std::exchange(request.from, {}), request.token});
     ask_for_removal();
   }
 
@@ -404,6 +426,7 @@ private:
         std::stable_partition(holders.begin(), holders.end(), [](const auto& h) { return !h.held.empty(); });
       for (auto& holder : holders) take_on(holder);
       for (const auto& answer : message.of->answers) take_on(answer);
+      message.of.reset();
     }
     run();
     remove_if_unused();

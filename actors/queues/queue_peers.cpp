@@ -1,8 +1,12 @@
 #include "actors/queues/queue_peers.hpp"
 
+#include "actors/queues/failure_remains.hpp"
+#include "actors/runtime/fault_injection.hpp"
+
 #include <boost/container/small_vector.hpp>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace posthorn {
@@ -45,6 +49,45 @@ queue_peers::consumer& queue_peers::consumer_of(peer& p, consumer_id id) {
   const auto [found, added] = consumers_.try_emplace(id, consumer{&p, false});
   if (added) p.consumers.push_back(id);
   return found->second;
+}
+
+queue_peers::peer& queue_peers::take_publishes(worker_actor::pointer self, publish_batch& batch,
+                                               bool watched) {
+  auto& publisher = at(self, batch.by, batch.from, watched);
+  publisher.open.add(batch.messages);
+  batch.from = nullptr;
+  return publisher;
+}
+
+queue_peers::consumer& queue_peers::enter(worker_actor::pointer self, const consume& request) {
+  auto& entered = consumer_of(at(self, request.by, request.from), request.consumer.id);
+  entered.request = std::make_unique<consume>(request);
+  entered.request->consumer.group = 0;
+  entered.rank = ++last_rank_;
+  entered.consuming = true;
+  return entered;
+}
+
+void queue_peers::salvage(failure_remains& into) {
+  for (auto& [id, p] : peers_) {
+    if (!p.deliveries.empty()) caf::anon_send(p.handle, deliver{std::exchange(p.deliveries, {})});
+    p.open.settle(p.settlements);
+    into.rejected_count += p.open.count();
+    auto answers = std::exchange(p.settlements, {});
+    for (const auto& run : p.open.reject_all()) answers.push_back(run);
+    if (!answers.empty()) caf::anon_send(p.handle, settled{std::move(answers)});
+  }
+  std::map<std::uint64_t, const consumer*> in_order;
+  for (const auto& [id, c] : consumers_) {
+    if (c.consuming && c.request) in_order.emplace(c.rank, &c);
+  }
+  for (const auto& [rank, c] : in_order) {
+    auto& as = into.consumers.emplace_back(claims::holder{*c->request}).as;
+    if (!as.reading || c->last_sent == sequence{}) continue;
+    const stream_start next{stream_start::from::offset,
+                            c->last_sent.value};  // an offset is a sequence less one
+    as.reading = std::make_shared<const stream_reading>(stream_reading{next, as.reading->filter});
+  }
 }
 
 queue_peers::consumer* queue_peers::find(consumer_id id) {
@@ -106,6 +149,7 @@ void queue_peers::send(worker_actor::pointer self, effects& out, queue_figures* 
     if (p.deliveries.empty() && p.settlements.empty()) touched.push_back(&p);
   };
   consumer_id last_consumer{};
+  consumer* receiver = nullptr;
   peer* to = nullptr;
   std::uint64_t counts[2]{}, redelivered = 0;  // by whether the consumer acknowledges
   std::uint64_t* count = counts;
@@ -116,12 +160,13 @@ void queue_peers::send(worker_actor::pointer self, effects& out, queue_figures* 
       to = found == consumers_.end() ? nullptr : found->second.of;
       if (to == nullptr)
         continue;  // its connection went in this very step; `release` has put the message back
+      receiver = &found->second;
       count = &counts[found->second.acknowledges ? 1 : 0];
     }
     ++*count;
     redelivered += d.redelivered ? 1 : 0;
     touch(*to);
-    to->deliveries.push_back(std::move(d));
+    receiver->last_sent = to->deliveries.emplace_back(std::move(d)).at;
   }
   for (const auto& s : out.settlements) {
     const auto found = peers_.find(connection_of(s.by));
@@ -131,6 +176,8 @@ void queue_peers::send(worker_actor::pointer self, effects& out, queue_figures* 
   }
   for (auto* p : touched) {
     if (!p->deliveries.empty()) self->send(p->handle, deliver{std::exchange(p->deliveries, {})});
+    fault_site("mailbox.sending");
+    p->open.settle(p->settlements);
     const bool is_done = p->unsettled != 0 && (p->unsettled -= count_of_settled(p->settlements)) == 0;
     if (!p->settlements.empty()) self->send(p->handle, settled{std::exchange(p->settlements, {})});
     if (is_done && peers_.size() > unwatched_kept_max) peers_.erase(connection_id{p->id});

@@ -3,7 +3,9 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/queues/failure_remains.hpp"
 #include "actors/queues/led_records.hpp"
+#include "actors/queues/mailbox_scan.hpp"
 #include "actors/queues/port_factory.hpp"
 #include "actors/queues/queue_peers.hpp"
 #include "actors/queues/removed_queue.hpp"
@@ -11,6 +13,7 @@
 #include "actors/queues/target_capacity.hpp"
 #include "actors/queues/vhost.hpp"
 #include "actors/replication.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "actors/runtime/supervisor.hpp"
 #include "mailbox/deduplication.hpp"
 #include "mailbox/properties.hpp"
@@ -67,7 +70,7 @@ std::optional<deduplication_rules> rules_of(const exchange_definition& exchange)
   return valid != nullptr ? *valid : std::nullopt;
 }
 
-class exchange_logic final : public mailbox_logic {
+class exchange_logic final : public salvageable_logic {
 public:
   exchange_logic(queue_port& port, const exchange_definition& exchange, const recovered_mailbox& recovered,
                  const recovered_exchange& kept)
@@ -89,13 +92,9 @@ public:
     publish_counts();
   }
 
-  void begin(worker_actor::pointer self, bool after_failure) override {
+  void begin(worker_actor::pointer self, bool) override {
     self_ = self;
     if (is_gone_) return self_->quit();
-    if (after_failure) {
-      // The actor's memory may be half changed, and the store is whole: the process starts again from there.
-      node_.on_fatal("a bug ended the actor of " + port_.described);
-    }
     writer_.begin(self_);
     is_going_on_ = is_polling_ = false;  // the predecessor's timers ended with it
     armed_for_ = 0;
@@ -128,6 +127,19 @@ public:
   }
   void on_down(const caf::down_msg& down) override { (void)peers_.remove(down); }
 
+  void salvage(failure_remains& into) override {
+    into.is_removed = is_removed_ || is_gone_;
+    into.is_open = is_open();
+    into.take_over_from(writer_);
+    peers_.salvage(into);
+    if (records_) records_->salvage(into);
+    cancel_reservations(outgoing_);
+    const result<std::uint64_t> retry =
+        overloaded(port_.described + " has failed and was restarted: try again");
+    for (auto& o : orders_) o.order->answer(retry);
+    for (auto& o : clearing_) o.order->answer(retry);
+  }
+
 private:
   // A publish that goes on, or waits under a ticket.
   struct publish {
@@ -146,11 +158,13 @@ private:
 
   void handle(publish_batch& message) {
     if (is_removed_) return removed_queue{port_.described}(message);
-    if (!records_ || !records_->admit(message)) peers_.at(self_, message.by, message.from);
+    if (!records_ || !records_->admit(message)) peers_.take_publishes(self_, message);
     node_.reached("publish.received");
+    fault_site("mailbox.received", port_.described);
     std::move(message.messages.begin(), message.messages.end(), std::back_inserter(incoming_));
     take_in();
     node_.reached("publish.accepted");
+    fault_site("mailbox.accepted", port_.described);
     run();
   }
 
@@ -159,6 +173,7 @@ private:
     if (is_removed_) return;
     waiting_.arrive(message.stored);
     node_.reached("arrived");
+    fault_site("mailbox.arrived", port_.described);
     let_wait(message.unstored);
     run();
   }
@@ -564,6 +579,7 @@ private:
   void handle(journal_written&) {
     if (!writer_.on_written()) return;
     if (records_) records_->on_written();
+    fault_site("mailbox.written", port_.described);
     seen_under_way_.clear();
     if (!is_removed_) waiting_.on_committed(fx_);
     for (const auto& p : std::exchange(passing_under_way_, {})) settle(p);
@@ -601,6 +617,7 @@ private:
   }
 
   void send_batch(journal_batch batch) {
+    fault_site("mailbox.batch_taken", port_.described);
     if (records_ && !is_removed_) {
       if (!batch.appends.empty()) seen_under_way_ = outgoing_.writes.records;
       records_->add_to(outgoing_, settled_by_batch());
@@ -639,6 +656,7 @@ private:
       }
       take_due(now);
       if (seen_) note_seen();
+      fault_site("mailbox.dispatched", port_.described);
       // A batch with remembered keys has all of their messages.
       constexpr batch_limits all{std::numeric_limits<std::size_t>::max(),
                                  std::numeric_limits<std::size_t>::max()};
@@ -736,10 +754,8 @@ std::vector<delayed_id> read_due_times(const queue_port& port, const recovered_m
   return out;
 }
 
-}  // namespace
-
-std::unique_ptr<mailbox_logic> make_led_exchange_logic(queue_port& port, const recovered_mailbox& recovered) {
-  recovered_exchange kept{read_due_times(port, recovered), {}};
+std::unique_ptr<mailbox_logic> make_exchange_logic(queue_port& port, const recovered_mailbox& recovered,
+                                                   recovered_exchange kept) {
   const auto clock_ahead = port.origin->node.clock.cluster_ahead();
   for (const auto& [key, value] : recovered.records) {
     if (const auto seen = seen_in_record({port.id, key, value}, clock_ahead)) kept.seen.push_back(seen->what);
@@ -747,6 +763,20 @@ std::unique_ptr<mailbox_logic> make_led_exchange_logic(queue_port& port, const r
   std::sort(kept.seen.begin(), kept.seen.end(),
             [](const auto& a, const auto& b) { return a.order < b.order; });
   return std::make_unique<exchange_logic>(port, *port.exchange, recovered, kept);
+}
+
+}  // namespace
+
+std::unique_ptr<mailbox_logic> make_led_exchange_logic(queue_port& port, const recovered_mailbox& recovered) {
+  return make_exchange_logic(port, recovered, {read_due_times(port, recovered), {}});
+}
+
+std::unique_ptr<mailbox_logic> rebuild_exchange_logic(queue_port& port, const stored_content& found) {
+  if (port.is_replicated()) return make_exchange_logic(port, found.mailbox, {found.delayed, {}});
+  auto& node = port.origin->node;
+  auto seen = node.store.read_seen(port.id);
+  if (!seen) node.on_fatal("cannot read from the store: " + port.described + ": " + seen.error().text);
+  return make_exchange_logic(port, found.mailbox, {found.delayed, std::move(*seen)});
 }
 
 exchange_order::~exchange_order() {
@@ -782,10 +812,10 @@ std::shared_ptr<queue_port> add_exchange_actor(node_context& node, const std::sh
     return port;
   }
   if (node.is_home(exchange.id)) {
-    port->state = std::make_unique<exchange_logic>(*port, exchange, recovered, kept);
+    port->state = rebuildable(*port, std::make_unique<exchange_logic>(*port, exchange, recovered, kept));
   } else {
     make_proxy(*port);
-    port->state = node.others->make_outbox(*port, recovered);
+    port->state = rebuildable(*port, node.others->make_outbox(*port, recovered));
   }
   child_definition child;
   child.spec = exchange_actor_rules;

@@ -38,6 +38,8 @@
 
 namespace posthorn {
 
+struct stored_content;
+
 // A message that waits, as operators see it.
 struct waiting_message {
   delayed_id id;
@@ -75,5 +77,8 @@ struct exchange_order {
 // Makes the logic behind the led port of a replicated exchange, and reads from the store when its messages are due.
 [[nodiscard]] std::unique_ptr<mailbox_logic> make_led_exchange_logic(queue_port& port,
                                                                      const recovered_mailbox& recovered);
+// The logic that replaces one that has failed (rebuild.hpp). Keys that were remembered only in memory are forgotten.
+[[nodiscard]] std::unique_ptr<mailbox_logic> rebuild_exchange_logic(queue_port& port,
+                                                                    const stored_content& found);
 
 }  // namespace posthorn

@@ -2,6 +2,7 @@
 
 #include "actors/journal/batch_writer.hpp"
 #include "actors/queues/claims.hpp"
+#include "actors/queues/failure_remains.hpp"
 #include "actors/queues/led_records.hpp"
 #include "actors/queues/led_requests.hpp"
 #include "actors/queues/queue_peers.hpp"
@@ -9,6 +10,7 @@
 #include "actors/queues/removed_queue.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "mailbox/recent_chunks.hpp"
 #include "mailbox/stream_log.hpp"
 
@@ -39,7 +41,7 @@ stream_log recovered_log(const stream_rules& rules, const mailbox_limits& limits
   return stream_log{rules, limits, recovered.segments->joined(rules.segment_size_max), used};
 }
 
-class stream_logic final : public mailbox_logic {
+class stream_logic final : public salvageable_logic {
 public:
   stream_logic(queue_port& port, const recovered_mailbox& recovered)
       : port_{port},
@@ -55,13 +57,9 @@ public:
   }
   ~stream_logic() override { node_.forget_share(counted_); }
 
-  void begin(worker_actor::pointer self, bool after_failure) override {
+  void begin(worker_actor::pointer self, bool) override {
     self_ = self;
     if (removed_) return self_->quit();
-    if (after_failure) {
-      // The actor's memory may be half changed, and the store is whole: the process starts again from there.
-      node_.on_fatal("a bug ended the actor of " + port_.described);
-    }
     writer_.begin(self_);
     going_on_ = figures_due_ = false;  // the predecessor's timers ended with it
     retention_armed_ = 0;
@@ -75,7 +73,7 @@ public:
     const auto handle_any = [this](auto& m) { handle(m); };
     if (!requests_ || !requests_->holds_back(message, first_awaited())) std::visit(handle_any, message);
     if (!requests_) return;
-    while (auto next = requests_->take_next(first_awaited())) std::visit(handle_any, *next);
+    while (auto* next = requests_->take_next(first_awaited())) std::visit(handle_any, *next);
   }
   void discard(queue_message& message) override { std::visit(removed_queue{port_.described}, message); }
   void on_idle() override {
@@ -103,6 +101,15 @@ public:
     run();
   }
 
+  void salvage(failure_remains& into) override {
+    into.is_removed = removed_;
+    into.take_over_from(writer_);
+    peers_.salvage(into);
+    if (records_) records_->salvage(into);
+    if (requests_) requests_->salvage(into);
+    for (const auto& w : deletions_) into.accepted.emplace_back(delete_queue{w.from, w.token});
+  }
+
 private:
   struct waiting {
     connection_actor from;
@@ -114,12 +121,14 @@ private:
   // --- messages come ---
 
   void handle(publish_batch& message) {
-    if (!records_ || !records_->admit(message)) peers_.at(self_, message.by, message.from);
+    if (!records_ || !records_->admit(message)) peers_.take_publishes(self_, message);
     node_.counters.published->inc(static_cast<std::int64_t>(message.messages.size()));
     port_.figures().add(queue_event::published, message.messages.size());
     node_.reached("publish.received");
+    fault_site("mailbox.received", port_.described);
     publish(message.messages);
     node_.reached("publish.accepted");
+    fault_site("mailbox.accepted", port_.described);
     run();
   }
 
@@ -129,6 +138,7 @@ private:
     port_.take_reserved(message.stored);
     auto late = log_.arrive(message.stored, node_.now());
     node_.reached("arrived");
+    fault_site("mailbox.arrived", port_.described);
     if (!late.empty()) publish(late);
     if (!message.unstored.empty()) publish(message.unstored);
     run();
@@ -165,15 +175,20 @@ private:
                                       port_.described))
       return refuse(request, std::move(*no));
     enter(request);
-    self_->send(request.from, reply{request.token, done{}, records_ ? first_offset_of(spec.id) : 0});
+    const auto first_offset = records_ ? first_offset_of(spec.id) : 0;
+    fault_site("mailbox.consumer_added", port_.described);
+    self_->send(std::exchange(request.from, {}), reply{request.token, done{}, first_offset});
     run();
   }
 
   void enter(const consume& request) {
-    auto& p = peers_.at(self_, request.by, request.from);
-    peers_.consumer_of(p, request.consumer.id).consuming = true;
-    const auto wishes = request.reading ? *request.reading : stream_reading{};
+    auto& reader = peers_.enter(self_, request);
+    auto wishes = request.reading ? *request.reading : stream_reading{};
     log_.add_reader(request.consumer, wishes.start, wishes.filter);
+    // In a rebuilt stream, "next" and "last" would mean other messages.
+    if (wishes.start.where == stream_start::from::next || wishes.start.where == stream_start::from::last)
+      wishes.start = {stream_start::from::offset, first_offset_of(request.consumer.id)};
+    reader.request->reading = std::make_shared<const stream_reading>(std::move(wishes));
   }
 
   // A search by time reads one message for each halving of a step.
@@ -191,6 +206,7 @@ private:
         enter(holder.as);
         log_.claim(holder.as.consumer.id, holder.held);
       }
+      message.of.reset();
     }
     log_.retain(node_.now());
     run();
@@ -200,7 +216,8 @@ private:
   void handle(cancel_consumer& request) {
     log_.remove_reader(request.consumer);
     peers_.forget(request.consumer);
-    self_->send(request.from, reply{request.token, done{}});
+    fault_site("mailbox.consumer_cancelled", port_.described);
+    self_->send(std::exchange(request.from, {}), reply{request.token, done{}});
     run();
   }
 
@@ -220,6 +237,7 @@ private:
       for (const auto& r : a.which)
         port_.figures().add(queue_event::acknowledged, r.last.value - r.first.value + 1);
     }
+    fault_site("mailbox.answered", port_.described);
     for (const auto& g : message.grants) log_.grant(g.to, g.bytes);
     run();
   }
@@ -230,7 +248,9 @@ private:
   void handle(purge_queue& request) { refuse(request, not_of_streams("queue.purge", port_.described)); }
 
   // An answer to a delivery erases nothing.
-  void handle(await_erased& request) { self_->send(request.from, reply{request.token, messages_removed{0}}); }
+  void handle(await_erased& request) {
+    self_->send(std::exchange(request.from, {}), reply{request.token, messages_removed{0}});
+  }
 
   void handle(inspect_queue& request) {
     self_->send(request.from, reply{request.token, queue_counts{log_.message_count(), log_.reader_count()}});
@@ -244,7 +264,7 @@ private:
       return refuse(request, {failed, port_.described + " in use"});
     if (request.if_empty && log_.message_count() > 0)
       return refuse(request, {failed, port_.described + " not empty"});
-    deletions_.push_back({request.from, request.token});
+    deletions_.push_back({std::exchange(request.from, {}), request.token});
     if (std::exchange(removal_asked_, true)) return;
     if (const auto vhost = origin_.vhost.lock())
       vhost->post(queue_removal{port_.shared_from_this(), {port_.id, origin_.name}});
@@ -256,7 +276,9 @@ private:
     removed_ = true;
     port_.close_to_others();  // before anybody hears of it
     const auto count = log_.message_count();
-    for (const auto& w : deletions_) self_->send(w.from, reply{w.token, messages_removed{count}});
+    for (const auto& w : std::exchange(deletions_, {}))
+      self_->send(w.from, reply{w.token, messages_removed{count}});
+    fault_site("mailbox.removing", port_.described);
     peers_.tell_cancelled(self_);
     log_.settle_all(out_);
     send_out();
@@ -307,6 +329,7 @@ private:
   void handle(journal_written&) {
     if (!writer_.on_written()) return;
     node_.reached("commit.answered");
+    fault_site("mailbox.written", port_.described);
     if (records_) records_->on_written();
     log_.on_committed(out_, node_.now());
     run();
@@ -343,6 +366,7 @@ private:
       if (writer_.is_finishing()) self_->quit();
       return;
     }
+    fault_site("mailbox.batch_taken", port_.described);
     outgoing with;
     if (records_) records_->add_to(with, log_.settled_by_batch());
     writer_.write(std::move(batch), std::move(with));
@@ -354,6 +378,7 @@ private:
   void run() {
     write();
     dispatch();
+    fault_site("mailbox.dispatched", port_.described);
     // A publisher that gets its confirm may ask the management API next.
     if (!out_.settlements.empty()) publish_counts();
     send_out();

@@ -4,6 +4,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/runtime/fault_injection.hpp"
 
 #include <utility>
 
@@ -24,23 +25,39 @@ void reply_to_asker(const connection_actor& asker, reply what) {
 
 void topology_proposer::propose(topology_proposal what, open_proposal waiting) {
   what.vhost = port_.name();
-  open_.push_back(std::move(waiting));
   node_.schema->propose(std::move(what), [weak = port_.weak_from_this()](outcomes decided) {
     if (const auto port = weak.lock()) port->post(proposal_answered{std::move(decided)});
   });
+  open_.push_back(std::move(waiting));
 }
 
 void topology_proposer::on(const proposal_answered& answered) {
   expects(!open_.empty(), "only a proposal is answered");
-  auto oldest = std::move(open_.front());
+  in_hand_ = std::move(open_.front());
   open_.pop_front();
-  std::visit([&](auto& waiting) { finish(waiting, answered.outcomes); }, oldest);
+  std::visit([&](auto& waiting) { finish(waiting, answered.outcomes); }, *in_hand_);
+  in_hand_.reset();
+}
+
+// Declarations and removals may be repeated. An import may not, since it has counted what it has done.
+std::optional<vhost_message> topology_proposer::take_interrupted() {
+  auto left = std::exchange(in_hand_, std::nullopt);
+  if (!left) return std::nullopt;
+  if (auto* asked = std::get_if<topology_request>(&*left)) return std::move(*asked);
+  if (auto* repeated = std::get_if<repeated_request>(&*left)) return std::move(repeated->what);
+  if (auto* removal = std::get_if<queue_removal>(&*left)) return std::move(*removal);
+  if (auto* released = std::get_if<release_owner>(&*left)) return std::move(*released);
+  if (const auto* import = std::get_if<running_import>(&*left); import != nullptr && import->what.when_done)
+    import->what.when_done(
+        refused("vhost '" + port_.name() + "' has failed during the import: import again"));
+  return std::nullopt;
 }
 
 // --- commands ---------------------------------------------------------------------------------------------------
 
 void topology_proposer::on(topology_request asked) {
   name_actor(asked.command);
+  fault_site("vhost.proposing", port_.name());
   if (!askers_.contains(asked.from) && !is_about_a_leaving_queue(asked.command)) {
     if (const auto outcome = try_out(asked.command); !outcome.has_changed) {
       if (outcome.refused || node_.schema->is_shown_everywhere()) return answer(asked, outcome);
@@ -70,6 +87,7 @@ void topology_proposer::answer(const topology_request& asked, const command_outc
     const auto* queue = where->find_queue(declared->name);
     what.what = queue_declared{queue != nullptr ? *queue : actor_named(declared->name), outcome.has_changed};
   }
+  fault_site("vhost.answering", port_.name());
   reply_to_asker(asked.from, std::move(what));
 }
 
@@ -164,13 +182,16 @@ void topology_proposer::finish(late_release& late, const outcomes& decided) {
 
 // --- imports ----------------------------------------------------------------------------------------------------
 
-void topology_proposer::on(import_topology asked) { go_on(running_import{std::move(asked)}); }
+void topology_proposer::on(import_topology asked) {
+  go_on(std::get<running_import>(in_hand_.emplace(running_import{std::move(asked)})));
+  in_hand_.reset();
+}
 
 // A file whose contents are all there makes only empty proposals, which need no majority.
-void topology_proposer::go_on(running_import import) {
+void topology_proposer::go_on(running_import& import) {
   auto& commands = import.what.commands;
   if (import.next == commands.size()) {
-    if (import.what.when_done) import.what.when_done(std::move(import.refused));
+    if (const auto done = std::exchange(import.what.when_done, nullptr)) done(std::move(import.refused));
     return;
   }
   topology_proposal what{.is_import = true};
@@ -192,14 +213,14 @@ void topology_proposer::go_on(running_import import) {
 
 void topology_proposer::finish(running_import& import, const outcomes& decided) {
   if (!decided) {
-    if (import.what.when_done) import.what.when_done(decided.error());
+    if (const auto done = std::exchange(import.what.when_done, nullptr)) done(decided.error());
     return;
   }
   for (std::size_t i = 0; i < import.proposed.size(); ++i) {
     if (const auto& refused = decided->at(i).refused)
       import.refused.push_back(described(import.what.commands[import.proposed[i]]) + ": " + refused->text);
   }
-  go_on(std::move(import));
+  go_on(import);
 }
 
 }  // namespace posthorn

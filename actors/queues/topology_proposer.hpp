@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <variant>
@@ -29,6 +30,9 @@ public:
   void on(release_owner asked, bool has_queues);
   void on(import_topology asked);
   void on(const proposal_answered& answered);
+
+  // A handler has thrown. Returns the request that it was answering, which is to be handled anew, if there is one.
+  [[nodiscard]] std::optional<vhost_message> take_interrupted();
 
   // The queue is being removed: gives the entry of the bin with which this node has asked for that, or null.
   [[nodiscard]] std::shared_ptr<const bin_entry> take_bin_entry(mailbox_id queue);
@@ -60,7 +64,7 @@ private:
   void finish(running_import& import, const outcomes& decided);
   void finish(late_release& late, const outcomes& decided);
   void finish(repeated_request& asked, const outcomes& decided);
-  void go_on(running_import import);
+  void go_on(running_import& import);
   void release_again();
   void answer(const topology_request& asked, const command_outcome& outcome);
 
@@ -73,7 +77,8 @@ private:
   node_context& node_;
   vhost_port& port_;
 
-  std::deque<open_proposal> open_;  // the oldest is answered first
+  std::deque<open_proposal> open_;        // the oldest is answered first
+  std::optional<open_proposal> in_hand_;  // a handler works on it
   // These three have an element for each open proposal of their kind.
   std::multiset<connection_actor> askers_;
   std::multiset<mailbox_id> leaving_;

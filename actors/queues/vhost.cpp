@@ -11,6 +11,8 @@
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/queues/topology_proposer.hpp"
+#include "actors/runtime/failure_streak.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "actors/runtime/snapshot_owner.hpp"
 #include "actors/runtime/supervisor.hpp"
 
@@ -57,7 +59,7 @@ using request =
 // for the thread and for the disk, and a commit is shared by enough that its sync weighs little.
 constexpr std::size_t step_size_max = 128;
 
-constexpr std::uint64_t policy_tick = 2;  // not snapshot_owner::next_step_tick
+constexpr std::uint64_t policy_tick = 2, vhost_resume_tick = 3;  // not snapshot_owner::next_step_tick
 
 // So many queues get their policies at once, and so many entries of a file are applied at once: it takes about a millisecond.
 constexpr std::size_t looked_at_once_max = 512;
@@ -83,6 +85,9 @@ struct topology_step {
   std::vector<importing_ptr> imported;
   std::map<connection_id, names> owned;  // exclusive queues that this step declares
   topology::changes told{};              // in a cluster, this node announces only these changes
+  // These say how far publishing has come, in case a handler throws in the middle.
+  std::size_t prepared_count = 0, replayed_count = 0;  // of `changes` and of `told`
+  bool is_published = false;
 };
 
 }  // namespace
@@ -92,28 +97,131 @@ public:
   vhost_logic(node_context& node, vhost_port& port)
       : node_{node}, port_{&port}, histories_{node}, proposer_{node, port} {}
 
-  // A step that is being written will be answered to the successor. After a failure, the process starts from the store.
+  // A step that is being written will be answered to the successor. After a failure, that goes on from the snapshot.
   void begin(worker_actor::pointer self, bool after_failure) {
     take_over(self);
-    if (after_failure) {
-      node_.on_fatal("a bug ended the actor of vhost '" + port_->name() + "'");
-      return;
-    }
-    look_at_queues();
-    on_idle();
+    is_resume_due_ = false;
+    if (!after_failure) failures_.reset();
+    guarded([this] { resume(); });
   }
 
   void on(vhost_message& message) {
-    std::visit([this](auto& m) { handle(m); }, message);
+    guarded([&] { handle_any(message); });
+  }
+  void on_idle() {
+    guarded([this] { snapshot_owner::on_idle(); });
   }
   void discard(vhost_message&) {}
   void on_tick(const tick& t) {
-    if (t.number == policy_tick) return look_at_queues();
-    snapshot_owner::on_tick(t);
+    guarded([&] {
+      if (t.number == policy_tick) return look_at_queues();
+      if (t.number != vhost_resume_tick) return snapshot_owner::on_tick(t);
+      is_resume_due_ = false;
+      resume();
+    });
   }
   void on_down(const caf::down_msg&) {}
 
 private:
+  // --- failures ---
+
+  // A stopped virtual host rejects declarations. What cannot be rejected, such as the cluster's decisions, it tries once a second.
+  template <class Work>
+  void guarded(const Work& work) {
+    try {
+      work();
+    } catch (...) {
+      if (auto interrupted = proposer_.take_interrupted()) in_hand_ = std::move(interrupted);
+      failures_.rethrow_or_stop(node_, "/vhosts/" + path_part(port_->name()) + "/topology",
+                                "vhost '" + port_->name() + "'");
+      reject_all();
+      if (!std::exchange(is_resume_due_, true))
+        self_->delayed_send(self_, std::chrono::seconds{1}, tick{vhost_resume_tick});
+    }
+  }
+
+  // Requests that may be repeated are copied, since a handler that fails may have taken them apart.
+  void handle_any(vhost_message& message) {
+    const bool is_declaration =
+        std::holds_alternative<topology_request>(message) || std::holds_alternative<import_topology>(message);
+    if (is_declaration && failures_.is_stopped()) return reject(message, failures_.why_stopped());
+    if (std::holds_alternative<topology_request>(message) || std::holds_alternative<queue_removal>(message) ||
+        std::holds_alternative<release_owner>(message) || std::holds_alternative<apply_policies>(message))
+      in_hand_ = message;
+    std::visit([this](auto& m) { handle(m); }, message);
+    in_hand_.reset();
+  }
+
+  void resume() {
+    if (auto failed = std::exchange(in_hand_, std::nullopt)) {
+      if (failures_.allows_retry()) {
+        handle_any(*failed);
+      } else {
+        reject(*failed, failure_text());
+      }
+    }
+    resume_step(failures_.allows_retry());
+    if (alternates_due_ && !step_) change_alternates();
+    look_at_queues();
+    failures_.on_recovered(node_.now());
+    snapshot_owner::on_idle();
+  }
+
+  [[nodiscard]] std::string failure_text() const {
+    return "vhost '" + port_->name() + "' has failed at this request, and was restarted";
+  }
+
+  void reject(vhost_message& message, const std::string& text) {
+    const refusal why{refusal::kind::resource_error, text};
+    if (const auto* asked = std::get_if<topology_request>(&message)) {
+      self_->send(asked->from, reply{asked->token, why});
+    } else if (const auto* removal = std::get_if<queue_removal>(&message)) {
+      removal->queue->post(queue_not_removed{why});
+      self_->send(removal->from, reply{0, why});
+    } else if (const auto* released = std::get_if<release_owner>(&message)) {
+      self_->send(released->from, reply{released->token, done{}});
+    } else if (auto* import = std::get_if<import_topology>(&message);
+               import != nullptr && import->when_done) {
+      std::exchange(import->when_done, nullptr)(refused(text));
+    }
+  }
+
+  // No client waits for a virtual host that has stopped. A step that is durable takes effect when it works again.
+  void reject_all() {
+    const auto& text = failures_.why_stopped();
+    if (auto failed = std::exchange(in_hand_, std::nullopt)) reject(*failed, text);
+    std::erase_if(waiting_, [&](const request& one) {
+      const auto* asked = std::get_if<topology_request>(&one);
+      if (asked != nullptr)
+        self_->send(asked->from, reply{asked->token, refusal{refusal::kind::resource_error, text}});
+      return asked != nullptr;
+    });
+    if (!step_) return;
+    for (const auto& one : std::exchange(step_->answers, {}))
+      self_->send(one.to, reply{one.what.token, refusal{refusal::kind::resource_error, text}});
+  }
+
+  // An import is not tried again, since it has given up the commands that it has applied.
+  void put_back(topology_step& s, bool rejects) override {
+    for (; !s.requests.empty(); s.requests.pop_back()) {
+      auto& last = s.requests.back();
+      std::optional<vhost_message> rejected;
+      if (const auto* import = std::get_if<importing_ptr>(&last)) {
+        (*import)->failed = refused(failure_text());
+        answer(**import);
+      } else if (auto* asked = std::get_if<topology_request>(&last); asked != nullptr && rejects) {
+        rejected = std::move(*asked);
+      } else if (auto* removal = std::get_if<queue_removal>(&last); removal != nullptr && rejects) {
+        rejected = std::move(*removal);
+      } else if (const auto* all = std::get_if<emptying>(&last); all == nullptr || all->when_empty) {
+        add_first(std::move(last));
+      }
+      if (rejected) reject(*rejected, failure_text());
+    }
+  }
+
+  // --- requests ---
+
   // In a cluster, the proposer takes all requests, and the steps only follow.
   [[nodiscard]] bool is_clustered() const noexcept { return node_.schema != nullptr; }
 
@@ -169,13 +277,13 @@ private:
 
   // Not while a step is written: it would publish the alternate exchanges of before. It gives them out itself.
   void change_alternates() {
+    if (const auto vhost_rules = node_.access->snapshot()->find_vhost(port_->name())) {
+      topology next{*port_->snapshot()};
+      set_alternates(next, vhost_rules->policies);
+      next.count_version();
+      port_->publish(std::make_shared<const topology>(std::move(next)));
+    }
     alternates_due_ = false;
-    const auto vhost_rules = node_.access->snapshot()->find_vhost(port_->name());
-    if (!vhost_rules) return;
-    topology next{*port_->snapshot()};
-    set_alternates(next, vhost_rules->policies);
-    next.count_version();
-    port_->publish(std::make_shared<const topology>(std::move(next)));
   }
 
   void look_at_queues() {
@@ -203,6 +311,7 @@ private:
   void apply(request message) override {
     step_->requests.push_back(std::move(message));
     std::visit([this](auto& m) { change(m); }, step_->requests.back());
+    fault_site("vhost.applied", port_->name());
   }
   bool write(const topology_step& step) override {
     if (std::none_of(step.changes.begin(), step.changes.end(),
@@ -405,7 +514,10 @@ private:
   }
 
   void publish(topology_step& s) override {
-    for (const auto& change : s.changes) {
+    if (s.is_published) return;
+    for (; s.prepared_count < s.changes.size(); ++s.prepared_count) {
+      fault_site("vhost.publishing", port_->name());
+      const auto& change = s.changes[s.prepared_count];
       if (const auto* added = std::get_if<queue_added>(&change)) {
         give_port(*added->queue, s.next);
       } else if (const auto* removed = std::get_if<queue_removed>(&change)) {
@@ -420,7 +532,8 @@ private:
         start_exchange_actor(made->exchange, s.next);
       }
     }
-    for (const auto& change : s.told) {
+    for (; s.replayed_count < s.told.size(); ++s.replayed_count) {
+      const auto& change = s.told[s.replayed_count];
       if (const auto* bound = std::get_if<binding_added>(&change)) histories_.replay(*bound->binding, s.next);
     }
     for (const auto& [owner, created] : s.owned) {
@@ -432,6 +545,8 @@ private:
     apply_policies_to_exchanges(s);
     s.next.count_version();
     port_->publish(std::make_shared<const topology>(std::move(s.next)));
+    s.is_published = true;
+    alternates_due_ = false;
     tell_bin(s.changes);
     announce(node_, port_->name(), is_clustered() ? s.told : s.changes);
   }
@@ -452,21 +567,28 @@ private:
   void answer(topology_step& s) override {
     const auto published = port_->snapshot();
     if (to_look_at_.empty()) applying_.clear();
-    for (const auto& queue : s.removed) {
+    // Each entry is cleared when it is done, so that a second call after a failure skips it.
+    for (auto& queue : s.removed) {
+      if (!queue) continue;
       if (std::binary_search(s.erased_later.begin(), s.erased_later.end(), queue->id)) {
         remove_then_erase(queue);
       } else {
         queue->post(queue_removed_now{queue});
       }
+      queue.reset();
     }
-    for (const auto& finished : s.finished) finished();
+    fault_site("vhost.answering", port_->name());
+    for (auto& finished : s.finished) {
+      if (finished) std::exchange(finished, nullptr)();
+    }
     for (const auto& import : s.imported) answer(*import);
     for (auto& a : s.answers) {
+      if (!a.to) continue;
       if (auto* declared = std::get_if<queue_declared>(&a.what.what)) {
         const auto* queue = published->find_queue(a.declared);
         declared->queue = queue != nullptr ? *queue : actor_named(a.declared);
       }
-      self_->send(a.to, std::move(a.what));
+      self_->send(std::exchange(a.to, {}), std::move(a.what));
     }
   }
 
@@ -480,8 +602,7 @@ private:
   // another one.
   void apply_policies_to_exchanges(topology_step& s) {
     const auto vhost_rules = node_.access->snapshot()->find_vhost(port_->name());
-    const bool all = std::exchange(alternates_due_, false);
-    if (vhost_rules && all) {
+    if (vhost_rules && alternates_due_) {
       set_alternates(s.next, vhost_rules->policies);
     } else if (vhost_rules && vhost_rules->policies.ordinary.size() != 0) {
       for (const auto& change : s.changes) {
@@ -572,6 +693,9 @@ private:
   bool alternates_due_ = false;                  // policies changed while a step was written
   std::vector<queue_ptr> to_look_at_;            // whose policies may be others
   std::vector<std::shared_ptr<void>> applying_;  // of those who wait until all of it is done
+  failure_streak failures_;
+  std::optional<vhost_message> in_hand_;  // a copy of the request that a handler works on
+  bool is_resume_due_ = false;            // a tick will try again what has failed
 };
 
 vhost_port::vhost_port(node_context& node, std::string name, topology_ptr first)

@@ -3,8 +3,8 @@
 #include "actors/queues/removed_queue.hpp"
 #include "actors/queues/unread_queues.hpp"
 
+#include <list>
 #include <utility>
-#include <vector>
 
 namespace posthorn {
 
@@ -17,8 +17,9 @@ public:
 
   void begin(worker_actor::pointer self, bool after_failure) override {
     self_ = self;
-    if (inner_) return inner_->begin(self, after_failure);
-    go_on();
+    if (!inner_) return go_on();
+    inner_->begin(self, after_failure);
+    pass_on_waiting();
   }
   void on(queue_message& message) override {
     if (!reading_) [[likely]]
@@ -50,9 +51,20 @@ private:
   void go_on() {
     const queue_port::content_state now = port_.content;
     if (now == queue_port::content_state::unread) return port_.origin->node.unread->want(reading_);
-    open(now == queue_port::content_state::known ? std::exchange(reading_, nullptr)->mailbox.found
-                                                 : recovered_mailbox{});
-    for (auto& message : std::exchange(waiting_, {})) on(message);
+    const bool is_known = now == queue_port::content_state::known;
+    inner_ = make_(port_, is_known ? reading_->mailbox.found : recovered_mailbox{});
+    if (is_known) reading_.reset();
+    inner_->begin(self_, false);
+    pass_on_waiting();
+  }
+
+  // If one of the messages fails, the next actor passes on the rest.
+  void pass_on_waiting() {
+    while (!waiting_.empty()) {
+      auto message = std::move(waiting_.front());
+      waiting_.pop_front();
+      on(message);
+    }
   }
 
   void open(const recovered_mailbox& found) {
@@ -93,7 +105,7 @@ private:
   worker_actor::pointer self_ = nullptr;   // the actor of now
   std::shared_ptr<unread_queue> reading_;  // null: the queue is read or deleted, and `inner_` gets everything
   std::unique_ptr<mailbox_logic> inner_;   // null: the queue is unread. That of a damaged one has no messages
-  std::vector<queue_message> waiting_;
+  std::list<queue_message> waiting_;
 };
 
 }  // namespace

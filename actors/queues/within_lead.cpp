@@ -15,7 +15,8 @@ public:
 
   void begin(worker_actor::pointer self, bool after_failure) override {
     if (has_ended_) return self->quit();
-    if (!inner_) inner_ = std::exchange(make_, nullptr)();
+    if (!inner_) inner_ = make_();
+    make_ = nullptr;
     attempt([&] { inner_->begin(self, after_failure); });
   }
   void on(queue_message& message) override {

@@ -9,6 +9,10 @@
 //
 //   idle --begin_step--> writing --on_written--> idle
 //
+// When a handler throws, the snapshot is still whole, and `resume_step` goes on from it. A step that was not written is dropped,
+// and its requests are tried again one by one, so that only the request that causes the failure is rejected. A step that was
+// written has to be published and answered all the same.
+//
 // The logic of a worker (actors/runtime/worker.hpp) derives from this class, and posts requests to itself by `add`.
 //
 // Threads   none: it belongs to one actor.
@@ -17,7 +21,9 @@
 #include "actors/messages.hpp"
 #include "mailbox/result.hpp"
 
+#include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -58,8 +64,19 @@ protected:
   void on_written(const std::optional<error>& failed) {
     if (!step_) return;
     if (!failed) return finish();
+    phase_ = phase::unwritten;
+    undo(*step_, *failed);
+    step_.reset();
+  }
+
+  // Completes or drops the step in which a handler has thrown, if there is one. Without `may_retry`, the request of a step
+  // that had only one is rejected.
+  void resume_step(bool may_retry) {
+    if (!step_ || phase_ == phase::writing) return;
+    if (phase_ == phase::written) return finish();
     auto step = take_step();
-    undo(step, *failed);
+    put_back(step, !may_retry && is_single_);
+    single_count_ = waiting_.size();
   }
 
   // Begins the next step after the messages of others on this thread, or after the delay.
@@ -84,30 +101,41 @@ protected:
   virtual void apply(Request request) = 0;
   // Sends to the committer what has to be durable. False: nothing has to.
   virtual bool write(const Step& step) = 0;
+  // These two are called again after a failure in either, and must skip what they have done.
   virtual void publish(Step& step) = 0;
   virtual void answer(Step& step) = 0;
   // Instead of the last two, when the step could not be made durable: answers that, and calls `go_on`.
   virtual void undo(Step& step, const error& why) = 0;
+  // A handler has thrown before the step was written. Puts its requests at the head of the next one, or rejects them.
+  virtual void put_back(Step& step, bool rejects) = 0;
 
   worker_actor::pointer self_ = nullptr;  // the actor that works on this value now
   std::deque<Request> waiting_;
   std::optional<Step> step_;  // the current one; nothing: idle
 
 private:
+  enum class phase : std::uint8_t { unwritten, writing, written };
+
   void begin_step() {
     step_.emplace(copy());
+    phase_ = phase::unwritten;
+    is_single_ = single_count_ != 0;
+    if (is_single_) single_count_ = std::min(single_count_, waiting_.size()) - 1;
     while (!waiting_.empty() && has_room(*step_)) {
       Request request = std::move(waiting_.front());
       waiting_.pop_front();
       apply(std::move(request));
+      if (is_single_) break;
     }
-    if (!write(*step_)) finish();
+    if (!write(*step_)) return finish();
+    phase_ = phase::writing;
   }
 
   void finish() {
-    auto step = take_step();
-    publish(step);
-    answer(step);
+    phase_ = phase::written;
+    publish(*step_);
+    answer(*step_);
+    step_.reset();
     go_on();
   }
 
@@ -117,7 +145,10 @@ private:
     return step;
   }
 
-  bool going_on_ = false;  // a tick will begin the next step
+  phase phase_ = phase::unwritten;  // of the current step
+  std::size_t single_count_ = 0;    // the number of further steps that take only one request
+  bool is_single_ = false;          // the current step does
+  bool going_on_ = false;           // a tick will begin the next step
 };
 
 }  // namespace posthorn

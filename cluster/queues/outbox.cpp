@@ -4,7 +4,9 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/queues/failure_remains.hpp"
 #include "actors/queues/succession.hpp"
+#include "actors/runtime/fault_injection.hpp"
 #include "cluster/queues/courier.hpp"
 #include "mailbox/addressed_message.hpp"
 #include "mailbox/outbox_ids.hpp"
@@ -17,7 +19,7 @@ namespace posthorn::cluster {
 
 namespace {
 
-class outbox_actor final : public mailbox_logic {
+class outbox_actor final : public salvageable_logic {
 public:
   outbox_actor(queue_port& port, const recovered_mailbox& recovered, courier& by)
       : port_{port}, node_{port.origin->node}, courier_{by}, stalled_{by.stalled}, writer_{port} {
@@ -29,9 +31,8 @@ public:
     if (is_stalled_) stalled_->remove(port_.outbox);
   }
 
-  void begin(worker_actor::pointer self, bool after_failure) override {
+  void begin(worker_actor::pointer self, bool) override {
     self_ = self;
-    if (after_failure) node_.on_fatal("a bug ended the outbox of " + port_.described);
     if (is_removed_) return self_->quit();
     writer_.begin(self);
     is_resting_ = false;
@@ -47,6 +48,14 @@ public:
     if (t.number == batch_writer::retry_tick) writer_.on_tick();
     if (t.number == rest_tick) is_resting_ = false;
     on_idle();
+  }
+
+  // The rebuilt outbox asks for the last receipt first, as after a start of the node.
+  void salvage(failure_remains& into) override {
+    into.is_removed = is_removed_;
+    into.take_over_from(writer_);
+    cancel_reservations(moving_);
+    courier_.waiting -= std::exchange(count_, 0);
   }
 
   void on_idle() override {
@@ -79,6 +88,7 @@ private:
       port_.outbox.size += one.message->body().size();
     }
     set_count(count_ + message.stored.size());
+    fault_site("outbox.arrived", port_.described);
     message.claim.reset();
   }
   void handle(journal_written&) { (void)writer_.on_written(); }
@@ -181,6 +191,7 @@ private:
     if (last_receipt_ == unknown) next.letters.clear();
     sent_count_ = next.letters.size();
     sent_ = courier_.carry(to, std::move(next), port_);
+    fault_site("outbox.sent", port_.described);
   }
 
   void on_receipt(const std::optional<receipt>& last) {
@@ -189,6 +200,7 @@ private:
     last_receipt_ = last->number;
     const auto count_before = count_;
     for (const auto& range : last->taken) take_out(range);
+    fault_site("outbox.receipt", port_.described);
     if (count_ < count_before) {
       port_.outbox.is_receiver_full = false;
       // A parcel of one message only probes. The receiver keeps up if it takes a larger one whole.
