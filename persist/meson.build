@@ -18,7 +18,7 @@ persist = static_library('persist',
   'backup_gate.cpp', 'decoded_change.cpp', 'group_change.cpp', 'replica_adoption.cpp', 'replica_copy.cpp', 'replica_tables.cpp',
   'replica_transaction.cpp', 'replica_view.cpp', 'replica_writer.cpp', 'replicas.cpp', 'mailbox_remains.cpp', 'unwritten_group.cpp', 'message_outlines.cpp',
   'shared_bodies.cpp', 'unread_mailbox.cpp',
-  'renumbering.cpp', 'backup_pieces.cpp', 'merged_store.cpp',
+  'renumbering.cpp', 'backup_pieces.cpp', 'merged_store.cpp', 'restored_streams.cpp',
   'damage_remedy.cpp', 'page_check.cpp', 'page_layout.cpp', 'replica_scrub.cpp', 'store_rebuild.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
@@ -33,5 +33,5 @@ persist_headers = files('access_table.hpp', 'actor_records.hpp', 'actor_tables.h
   'transaction.hpp', 'tree_events.hpp', 'trial_read.hpp', 'verify.hpp', 'compaction.hpp', 'group_change.hpp', 'replicas.hpp',
   'backup_gate.hpp', 'decoded_change.hpp', 'replica_copy.hpp', 'replica_tables.hpp', 'replica_transaction.hpp', 'replica_view.hpp',
   'replica_writer.hpp', 'unwritten_group.hpp', 'message_outlines.hpp', 'shared_bodies.hpp', 'unread_mailbox.hpp',
-  'backup_pieces.hpp', 'merged_store.hpp',
+  'backup_pieces.hpp', 'merged_store.hpp', 'restored_streams.hpp',
   'damage_remedy.hpp', 'page_check.hpp', 'page_layout.hpp', 'replica_scrub.hpp', 'store_rebuild.hpp')

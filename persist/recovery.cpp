@@ -5,6 +5,7 @@
 #include "persist/keys.hpp"
 #include "persist/read_ahead.hpp"
 #include "persist/replica_tables.hpp"
+#include "persist/restored_streams.hpp"
 #include "persist/store.hpp"
 
 #include <memory>
@@ -40,6 +41,9 @@ result<recovered_store> store::recover() {
   if (auto r = erase_unfinished(remains.unfinished, tell_progress); !r) return r.error();
   if (auto r = restore_deliveries(std::move(remains.deliveries), out); !r) return r.error();
   if (auto r = add_ownerless(remains); !r) return r.error();
+  const auto in_transaction = [this](const auto& work) { return write(work); };
+  if (auto r = recover_stream_gaps(settings_.directory, environment_.get(), tables_, in_transaction, out); !r)
+    return r.error();
   return out;
 }
 

@@ -2,6 +2,7 @@
 #include "persist/definitions.hpp"
 #include "persist/record.hpp"
 #include "persist/replica_writer.hpp"
+#include "persist/restored_streams.hpp"
 #include "persist/store.hpp"
 
 #include <set>
@@ -149,7 +150,7 @@ private:
     constexpr std::size_t size_beside_messages = 256;
     moved_ += size_beside_messages;
     for (const auto step : {&renumberer::rename_queue, &renumberer::rename_exchange,
-                            &renumberer::rename_actor, &renumberer::rename_notes}) {
+                            &renumberer::rename_actor, &renumberer::rename_notes, &renumberer::rename_gap}) {
       if (auto r = (this->*step)(txn, ids); !r) return r;
     }
     return txn.erase(tables_.meta, as_key(half_moved_key));
@@ -188,6 +189,14 @@ private:
     atomic_writes anew;
     anew.states.push_back({std::move(**actor)});
     return tables_.actors.overwrite(txn, anew);
+  }
+
+  result<void> rename_gap(write_transaction& txn, id_change ids) {
+    const auto end = read_stream_gap(txn.handle(), tables_, ids.from);
+    if (!end) return end.error();
+    if (*end == sequence{}) return {};
+    if (auto r = write_stream_gap(txn, tables_, ids.from, {}); !r) return r;
+    return write_stream_gap(txn, tables_, ids.to, *end);
   }
 
   result<void> rename_notes(write_transaction& txn, id_change ids) {

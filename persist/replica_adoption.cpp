@@ -2,6 +2,7 @@
 #include "persist/definitions.hpp"
 #include "persist/record.hpp"
 #include "persist/replica_transaction.hpp"
+#include "persist/restored_streams.hpp"
 
 #include <algorithm>
 
@@ -71,6 +72,9 @@ result<void> replica_transaction::adopt_one(group_id group, mailbox_id mailbox,
                                             const past_deliveries& known) {
   auto used = read().last_message(mailbox);
   if (!used) return used.error();
+  const auto gap = read_stream_gap(txn_.handle(), tables_, mailbox);
+  if (!gap) return gap.error();
+  *used = std::max(*used, *gap);
   const auto& graves = erasures_.messages();
   for (auto at = graves.lower_bound({mailbox, {}}); at != graves.end() && at->first.first == mailbox; ++at)
     *used = std::max(*used, at->second);

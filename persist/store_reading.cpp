@@ -5,6 +5,7 @@
 #include "persist/message_record.hpp"
 #include "persist/pages_ahead.hpp"
 #include "persist/replicas.hpp"
+#include "persist/restored_streams.hpp"
 
 #include <string>
 
@@ -123,6 +124,9 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   const auto actor = tables_.actors.actor_of(txn->handle(), mailbox);
   if (!actor) return actor.error();
   if (*actor) out.used = std::max(out.used, (*actor)->used);
+  const auto gap = read_stream_gap(txn->handle(), tables_, mailbox);
+  if (!gap) return gap.error();
+  out.used = std::max(out.used, *gap);
   const auto bin = tables_.bin.read(txn->handle(), mailbox);
   if (!bin) return bin.error();
   for (const auto& entry : *bin) out.binned.add(entry.sequences);

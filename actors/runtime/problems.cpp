@@ -92,6 +92,9 @@ std::string remedy_of(const problem& which) {
     case problem_kind::outbox:
       return "consume from a full queue, or start the nodes that `posthorn cluster status` shows as down";
     case problem_kind::certificate:
+      if (which.path == "cluster")
+        return "replace the files of cluster.certificate, cluster.key and cluster.ca, then send the node "
+               "SIGHUP";
       return "replace the files of tls.certificate and tls.key, then send the node SIGHUP";
   }
   return {};

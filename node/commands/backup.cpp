@@ -13,6 +13,7 @@
 #include "persist/compaction.hpp"
 #include "persist/damage_guard.hpp"
 #include "persist/file_system.hpp"
+#include "persist/restored_streams.hpp"
 #include "persist/store_copy.hpp"
 
 #include <CLI/CLI.hpp>
@@ -97,7 +98,11 @@ result<std::uint64_t> copy_to_target(const backup_options& options,
         {options.from, STDOUT_FILENO, "standard output", note_of_now(), options.rate_mib << 20}, on_progress);
   }
   if (options.to.ends_with(file_ending)) return write_to_file(options, on_progress);
-  return back_up({options.from, options.to, options.rate_mib << 20}, on_progress);
+  auto size = back_up({options.from, options.to, options.rate_mib << 20}, on_progress);
+  // A node can start on such a copy directly.
+  if (const auto marked = size ? mark_as_restored(options.to) : result<void>{}; !marked)
+    return marked.error();
+  return size;
 }
 
 exit_code failed_copy(const command_context& context, const error& why) {
@@ -263,6 +268,7 @@ exit_code restore_store(const command_context& context, const backup_options& op
       restore_archive(file.get(), name, options.to, [&](std::uint64_t read) { progress.show(read >> 20); });
   progress.clear();
   if (!done) return failed_copy(context, done.error());
+  if (const auto marked = mark_as_restored(options.to); !marked) return failed_copy(context, marked.error());
   tell(context.out, context.is_json, options.to + " is the store of " + name + ' ' + done->note, "directory",
        options.to, done->size, std::chrono::steady_clock::now() - begin);
   if (!context.is_json)
