@@ -131,7 +131,7 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
     bindings += snapshot->binding_count();
     snapshot->for_each_exchange([&](const exchange_state& exchange) {
       if (!exchange.delays || !exchange.own_mailbox) return;
-      in_exchanges += port_of(*exchange.own_mailbox).ready.load(std::memory_order_relaxed);
+      in_exchanges += working_port { *exchange.own_mailbox } -> ready.load(std::memory_order_relaxed);
     });
     snapshot->for_each_queue([&](const queue_ptr& queue) {
       // A queue counts at its home only, so that the nodes of a cluster add up.

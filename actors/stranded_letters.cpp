@@ -70,7 +70,7 @@ private:
     if (!is_for_actor && letter->to.size() < sizeof(mailbox_id))
       return corrupted("a message does not say which queue it is for");
     if (!last_receipt_) {
-      receiver_ = is_for_actor ? outbox : latest_mailbox(access_, {id_key::read(as_key(letter->to))});
+      receiver_ = is_for_actor ? outbox : receiver_of(letter->to);
       const auto last = store_.read_receipt(receiver_, {outbox.value});
       if (!last) return last.error();
       last_receipt_.emplace();
@@ -91,6 +91,27 @@ private:
     writes_.transfers.push_back({*to, *at, letter->message, time_for(*to, *letter->message)});
     ++counts.delivered;
     return {};
+  }
+
+  // A queue or an exchange whose node was replaced has the same name as before, and an id with another home.
+  // The label contains the id (8 bytes), the length of the virtual host's name (2), and both names.
+  [[nodiscard]] mailbox_id receiver_of(std::string_view label) const {
+    constexpr std::size_t names_at = 10;
+    const auto id = latest_mailbox(access_, {id_key::read(as_key(label))});
+    if (if_there(id) == id || label.size() < names_at) return id;
+    const auto size = big_endian::load<std::uint16_t>(&as_key(label)[sizeof id]);
+    const auto names = label.substr(names_at);
+    const auto vhost = recovered_.vhosts.find(std::string{names.substr(0, size)});
+    if (vhost == recovered_.vhosts.end() || names.size() < size) return id;
+    const auto is_successor = [&](const auto& one) {
+      return one.id != mailbox_id{} && one.name == names.substr(size) && home_of(one.id) != home_of(id);
+    };
+    const auto& queues = vhost->second.queues;
+    const auto& exchanges = vhost->second.exchanges;
+    if (const auto queue = std::find_if(queues.begin(), queues.end(), is_successor); queue != queues.end())
+      return queue->id;
+    const auto exchange = std::find_if(exchanges.begin(), exchanges.end(), is_successor);
+    return exchange != exchanges.end() ? exchange->id : id;
   }
 
   [[nodiscard]] mailbox_id if_there(mailbox_id id) const {

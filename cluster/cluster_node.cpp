@@ -181,6 +181,9 @@ public:
                                                            const recovered_mailbox& recovered) override {
     return cluster::make_outbox(port, recovered, queues_->outboxes());
   }
+  void find_stalled_outboxes(const node_context& node, std::vector<problem>& out) const override {
+    queues_->outboxes().stalled->find_problems(node, out);
+  }
 
 private:
   result<void> make_parts(node_context& node, const recovered_store& recovered) {

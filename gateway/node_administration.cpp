@@ -4,6 +4,7 @@
 #include "actors/queues/quota_account.hpp"
 #include "actors/queues/stateful_exchange.hpp"
 #include "actors/queues/vhost.hpp"
+#include "actors/queues/working_port.hpp"
 #include "gateway/node_status.hpp"
 
 #include <algorithm>
@@ -143,7 +144,9 @@ result<std::shared_ptr<queue_port>> node_administration::exchange_port_of(const 
   if (!found->delays || !found->own_mailbox) {
     return refused("the " + described + " delays no messages: name one of the type x-delayed-message");
   }
-  return port_of(*found->own_mailbox).shared_from_this();
+  const working_port working{*found->own_mailbox};
+  if (working->is_proxy()) return overloaded("the " + described + " has no leader just now: ask again");
+  return working->shared_from_this();
 }
 
 void node_administration::list_delayed(

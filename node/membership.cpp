@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/node_events.hpp"
 #include "actors/other_nodes.hpp"
+#include "actors/queues/working_port.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/probe.hpp"
@@ -36,6 +37,23 @@ std::string residents_of(const broker& running, bool has_heir, bool durable_only
       !actors || !actors->empty())
     out += out.empty() ? "durable actors" : ", and durable actors";
   return out;
+}
+
+// Names the exchanges whose delayed messages are lost with this node. Empty if there are none.
+std::string delaying_exchanges_of(const broker& running, bool has_heir) {
+  constexpr std::size_t named_max = 5;
+  std::string out;
+  std::size_t count = 0;
+  for (const auto& vhost : running.vhosts()) {
+    vhost->snapshot()->for_each_exchange([&](const exchange_state& exchange) {
+      if (!exchange.delays || !exchange.own_mailbox || (has_heir && exchange.definition.group != group_id{}))
+        return;
+      const working_port working{*exchange.own_mailbox};
+      if (working->is_proxy() || working->ready == 0 || ++count > named_max) return;
+      out += (out.empty() ? "" : ", ") + in_quotes(exchange.definition.name);
+    });
+  }
+  return count > named_max ? out + " and " + std::to_string(count - named_max) + " more" : out;
 }
 
 error change_under_way() {
@@ -255,6 +273,10 @@ void node_membership::leave(bool is_forced, outcome answer) {
     return answer(refused(
         "this node has " + own +
         ", which would be gone with all messages: delete what it has, or leave with --force (?force=true)"));
+  }
+  if (const auto own = delaying_exchanges_of(*broker_, has_heir); !is_forced && !own.empty()) {
+    return answer(refused("only this node has the delayed messages of " + own +
+                          ": wait for them, cancel them, or leave with --force (?force=true)"));
   }
   if (!is_forced && part_->outbox_count() != 0) {
     return answer(refused(

@@ -117,16 +117,24 @@ queue_ptr recoveries::replicated_queue(const std::string& vhost, const std::stri
   return found != nullptr && (*found)->group != group_id{} && !(*found)->of_actor ? *found : nullptr;
 }
 
+queue_ptr recoveries::recoverable_mailbox(const std::string& vhost, const std::string& name) const {
+  if (auto queue = replicated_queue(vhost, name)) return queue;
+  const auto port = broker_ != nullptr ? broker_->find_vhost(vhost) : nullptr;
+  const auto where = port ? port->snapshot() : nullptr;
+  const auto* exchange = where ? where->find_exchange(name) : nullptr;
+  return exchange != nullptr && exchange->definition.group != group_id{} ? exchange->own_mailbox : nullptr;
+}
+
 void recoveries::recover(const std::string& vhost, const std::string& name,
                          const outcome<recovered_queue>& done) {
   const auto cannot = "cannot recover " + described(vhost, name) + ": ";
-  const auto old = replicated_queue(vhost, name);
+  const auto old = recoverable_mailbox(vhost, name);
   if (!old) return done(refused(cannot + "there is no such replicated queue"));
   if (const auto allowed = may_recover(old->group); !allowed)
     return done(error{allowed.error().code, cannot + allowed.error().text});
   const auto on_decided = [this, vhost, name, cannot, done](const result<bool>& has_changed) {
     if (!has_changed) return done(error{has_changed.error().code, cannot + has_changed.error().text});
-    const auto made = replicated_queue(vhost, name);
+    const auto made = recoverable_mailbox(vhost, name);
     if (!*has_changed || !made) return done(refused(cannot + "it was deleted or recovered meanwhile"));
     with_.network.post([this] { go_on(); });
     await_lead(made->group, made->id, with_.network.now() + order_wait_max, done);
@@ -309,6 +317,7 @@ void recoveries::watch_stalled() {
   }
   if (stalled_at_.empty()) return;
   std::map<group_id, mailboxes> due;  // has the stalled groups that have queues
+  std::map<group_id, mailboxes> exchanges;
   const auto access = broker_->access();
   for (const auto& vhost : broker_->vhosts()) {
     const auto rules = access->find_vhost(vhost->name());
@@ -321,13 +330,23 @@ void recoveries::watch_stalled() {
       const auto delay = has_policies ? promotion_delay(*queue, rules->policies) : std::nullopt;
       if (delay && now - stalled->second >= *delay) its.push_back({queue->id, vhost->name(), queue->name});
     });
+    vhost->snapshot()->for_each_exchange([&](const exchange_state& exchange) {
+      const auto& its = exchange.definition;
+      if (stalled_at_.contains(its.group)) exchanges[its.group].push_back({its.id, vhost->name(), its.name});
+    });
   }
   for (const auto& group : access->groups()) {
     if (!stalled_at_.contains(group->id) || proposed_.contains(group->id)) continue;
-    if (const auto its = due.find(group->id); its != due.end()) {
+    const bool had_election = now - stalled_at_.at(group->id) >= election_wait;
+    const bool has_exchanges = exchanges.contains(group->id);
+    if (has_exchanges && had_election && is_hopeless(group->id) && may_recover(group->id)) {
+      propose(
+          {step::replace, group->id, std::move(exchanges[group->id])},
+          "group " + std::to_string(group->id.value) +
+              " can never have a majority again, so its exchanges are recovered from this node's replica");
+    } else if (const auto its = due.find(group->id); its != due.end()) {
       promote(group->id, std::move(its->second));
-    } else if (group->kinds.empty() && group->recoveries.empty() &&
-               now - stalled_at_.at(group->id) >= election_wait) {
+    } else if (!has_exchanges && group->kinds.empty() && group->recoveries.empty() && had_election) {
       end_if_hopeless(group->id);
     }
   }
@@ -348,13 +367,17 @@ void recoveries::promote(group_id group, mailboxes due) {
 }
 
 // Every member runs, so a leader that this node does not know would have told it of other replicas.
-void recoveries::end_if_hopeless(group_id group) {
+bool recoveries::is_hopeless(group_id group) const {
   const auto all = with_.members.members();
   const bool hears_all = std::all_of(all->members.begin(), all->members.end(),
                                      [&](const member& one) { return one.is_standby || runs(one.number); });
-  if (!hears_all || all->removed.empty() || read_.contains(group)) return;
+  return hears_all && !all->removed.empty() && !read_.contains(group) &&
+         with_.groups.end_of(group).is_hopeless;
+}
+
+void recoveries::end_if_hopeless(group_id group) {
+  if (!is_hopeless(group)) return;
   auto end = with_.groups.end_of(group);
-  if (!end.is_hopeless) return;
   if (end.has == replica_end::content::whole) {
     if (!emptied_.contains(group)) return empty_outboxes(group, std::move(end));
   } else if (const auto now = figures_of(group); !now || voter_count(*now) != 0) {

@@ -51,6 +51,8 @@ private:
 
   // Null: there is no such queue, or it has no group.
   [[nodiscard]] queue_ptr replicated_queue(const std::string& vhost, const std::string& name) const;
+  // Returns that queue, or else the mailbox of a replicated exchange with this name, or null.
+  [[nodiscard]] queue_ptr recoverable_mailbox(const std::string& vhost, const std::string& name) const;
   [[nodiscard]] result<void> may_recover(group_id group) const;
   [[nodiscard]] bool runs(node_number node) const;
   [[nodiscard]] bool hears_schema_majority() const;
@@ -69,6 +71,7 @@ private:
 
   void watch_stalled();
   void promote(group_id group, mailboxes due);
+  [[nodiscard]] bool is_hopeless(group_id group) const;
   void end_if_hopeless(group_id group);
   void empty_outboxes(group_id group, replica_end end);
   void pass_on(const std::vector<loaded_message>& letters, const std::function<void()>& done) const;

@@ -64,10 +64,19 @@ void schema::change(const recovery_change& asked, node_number from, schema_effec
 bool schema::replace_queue(const recovery_change::mailbox& asked, group_record& old, group_record& made,
                            schema_effects& out) {
   const auto in = image_.vhosts.find(asked.vhost);
-  const auto* const found = in != image_.vhosts.end() ? in->second.where.find_queue(asked.name) : nullptr;
-  if (found == nullptr || (*found)->id != asked.id || (*found)->group != old.id) return false;
-  renew(in->second, queue_removed{*found}, made.home, out, made.id);
-  made.fills[asked.id] = {(*in->second.where.find_queue(asked.name))->id, true};
+  if (in == image_.vhosts.end()) return false;
+  const auto& where = in->second.where;
+  const auto is_meant = [&](const auto& one) { return one.id == asked.id && one.group == old.id; };
+  if (const auto* queue = where.find_queue(asked.name); queue != nullptr && is_meant(**queue)) {
+    renew(in->second, queue_removed{*queue}, made.home, out, made.id);
+    made.fills[asked.id] = {(*where.find_queue(asked.name))->id, true};
+  } else if (const auto* exchange = where.find_exchange(asked.name);
+             exchange && is_meant(exchange->definition)) {
+    renew(in->second, exchange_removed{exchange->definition}, made.home, out, made.id);
+    made.fills[asked.id] = {where.find_exchange(asked.name)->definition.id, true};
+  } else {
+    return false;
+  }
   auto& open = old.recoveries[asked.id] = {.vhost = asked.vhost, .name = asked.name, .filling = made.id};
   for (const auto& [number, one] : image_.members) {
     // A standby could keep what it has only by founding a group.

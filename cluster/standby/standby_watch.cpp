@@ -217,8 +217,11 @@ const std::set<group_id>& standby_watch::unused_groups() {
   if (std::exchange(unused_at_, index) == index) return unused_;
   unused_ = defined_;
   std::erase_if(unused_, [this](group_id group) { return !broker_->access()->kinds_of(group).empty(); });
-  for (const auto& vhost : broker_->vhosts())
-    vhost->snapshot()->for_each_queue([this](const queue_ptr& queue) { unused_.erase(queue->group); });
+  for (const auto& vhost : broker_->vhosts()) {
+    const auto where = vhost->snapshot();
+    where->for_each_queue([this](const queue_ptr& queue) { unused_.erase(queue->group); });
+    where->for_each_exchange([this](const exchange_state& one) { unused_.erase(one.definition.group); });
+  }
   return unused_;
 }
 

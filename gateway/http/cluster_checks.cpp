@@ -9,6 +9,7 @@
 #include "gateway/http/json_answer.hpp"
 #include "gateway/http/members.hpp"
 #include "gateway/http/query.hpp"
+#include "gateway/http/topology_order.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -66,8 +67,18 @@ response check_quorum(const call& asked) {
   const auto stops_actors = [&](const group_summary& group) {
     return stops(group) && !asked.access->kinds_of(group.id).empty();
   };
-  if (queues.empty() && std::none_of(cluster.groups.begin(), cluster.groups.end(), stops_actors))
-    return check_service(asked);
+  if (queues.empty() && std::none_of(cluster.groups.begin(), cluster.groups.end(), stops_actors)) {
+    bool stops_exchange = false;
+    for (const auto& where : topologies_of(asked)) {
+      where->for_each_exchange([&](const exchange_state& exchange) {
+        const auto* const group = cluster.find(exchange.definition.group);
+        // An exchange with one replica is away during a restart, like a classic queue.
+        stops_exchange = stops_exchange || (group != nullptr && group->replicas.size() > 1 && stops(*group));
+      });
+    }
+    if (!stops_exchange) return check_service(asked);
+    return failed_for_queues("replicated exchanges have no majority without this node", {});
+  }
   return failed_for_queues("replicated queues or actors have no majority without this node",
                            std::move(queues));
 }

@@ -30,6 +30,11 @@ result<group_id> group_in(const json::object& fields, const call& asked) {
   const auto vhost = text_in(fields, "vhost").value_or("/");
   const auto where = find_topology(asked, vhost);
   const auto* const queue = where ? where->find_queue(*name) : nullptr;
+  // A replicated exchange can be named like a queue, unless a replicated queue has the same name.
+  if (const auto* const exchange = where ? where->find_exchange(*name) : nullptr;
+      exchange != nullptr && exchange->definition.group != group_id{} &&
+      (queue == nullptr || (*queue)->group == group_id{}))
+    return exchange->definition.group;
   if (queue == nullptr || (*queue)->of_actor)
     return error{errc::unreachable,
                  "there is no queue " + in_quotes(*name) + " in virtual host " + in_quotes(vhost)};

@@ -115,10 +115,23 @@ std::optional<response> refusal_to_lose_queues(const call& asked, const cluster_
       for (const auto& one : group->replicas) has_survivor = has_survivor || one.is_running;
     }
   });
+  std::vector<scoped_name> delaying;
+  for (const auto& where : topologies_of(asked)) {
+    where->for_each_exchange([&](const exchange_state& exchange) {
+      const auto& its = exchange.definition;
+      if (exchange.delays && cluster.is_lost_without(who.number, its.id, its.group))
+        delaying.emplace_back(where->vhost(), its.name);
+    });
+  }
   std::string why;
   if (!lost.empty()) {
     why = std::to_string(lost.size()) + (lost.size() == 1 ? " queue lives" : " queues live") + " on " +
           in_quotes(who.name) + " and would be lost with all messages: " + queues_in_words(lost) + ". ";
+  }
+  if (!delaying.empty()) {
+    why += std::string{"The delayed messages of "} +
+           (delaying.size() == 1 ? "this exchange" : "these exchanges") + " would be lost with " +
+           in_quotes(who.name) + ": " + queues_in_words(delaying) + ". ";
   }
   if (has_survivor) why += "`posthorn cluster recover` lets those go on that have another replica. ";
   if (const auto awaited = recoveries_awaiting(asked, who.number); !awaited.empty()) {

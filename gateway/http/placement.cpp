@@ -80,22 +80,26 @@ void run_after_survey(cluster_view& cluster, const route& line, const call& aske
 
 using found_home = std::optional<node_number>;
 
+found_home node_running(const call& asked, const queue_definition& mailbox) {
+  if (mailbox.group == group_id{}) return home_of(mailbox.id);
+  const auto now = asked.node.cluster->summary();
+  const auto* const group = now.find(mailbox.group);
+  return group != nullptr ? group->home() : std::nullopt;
+}
+
 found_home home_of_queue(const call& asked, const std::string& vhost, const std::string& name) {
   const auto where = find_topology(asked, vhost);
   const auto* const queue = where ? where->find_queue(name) : nullptr;
   if (queue == nullptr || (*queue)->of_actor)
     return vhost == "/" ? asked.node.cluster->home_of_actor(name) : std::nullopt;
-  if ((*queue)->group == group_id{}) return home_of((*queue)->id);
-  const auto now = asked.node.cluster->summary();
-  const auto* const group = now.find((*queue)->group);
-  return group != nullptr ? group->home() : std::nullopt;
+  return node_running(asked, **queue);
 }
 
 found_home home_of_exchange(const call& asked, const std::string& vhost, const std::string& name) {
   const auto where = find_topology(asked, vhost);
   const auto* const exchange = where ? where->find_exchange(name) : nullptr;
   if (exchange == nullptr || !exchange->own_mailbox) return std::nullopt;
-  return home_of(exchange->own_mailbox->id);
+  return node_running(asked, *exchange->own_mailbox);
 }
 
 // The path is that of an actor in the tree: "/vhosts/%2F/queues/orders", "/actors/order/7".

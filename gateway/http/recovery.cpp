@@ -103,14 +103,19 @@ response list_recoveries(const call& asked) {
   take_leaders_word(now);
   json::array standing, open;
   for (const auto& where : topologies_of(asked)) {
-    where->for_each_queue([&](const queue_ptr& queue) {
-      const auto* const group = queue->of_actor ? nullptr : now.find(queue->group);
+    const auto add = [&](const std::string& name, group_id in) {
+      const auto* const group = now.find(in);
       if (group == nullptr || group->leader) return;
       standing.push_back({{"vhost", text_of(where->vhost())},
-                          {"queue", text_of(queue->name)},
+                          {"queue", text_of(name)},
                           {"group", group->id.value},
                           {"survivors", list_of(survivors_of(*group))}});
+    };
+    where->for_each_queue([&](const queue_ptr& queue) {
+      if (!queue->of_actor) add(queue->name, queue->group);
     });
+    where->for_each_exchange(
+        [&](const exchange_state& one) { add(one.definition.name, one.definition.group); });
   }
   for (const auto& group : asked.access->groups()) {
     for (const auto& [id, one] : group->recoveries) {

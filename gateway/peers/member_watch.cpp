@@ -53,8 +53,11 @@ void leave_out_abandoned(std::vector<http::group_summary>& groups, const broker&
     if (!group.leader && running.access()->kinds_of(group.id).empty()) abandoned.insert(group.id);
   }
   if (abandoned.empty()) return;
-  for (const auto& vhost : running.vhosts())
-    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) { abandoned.erase(queue->group); });
+  for (const auto& vhost : running.vhosts()) {
+    const auto where = vhost->snapshot();
+    where->for_each_queue([&](const queue_ptr& queue) { abandoned.erase(queue->group); });
+    where->for_each_exchange([&](const exchange_state& one) { abandoned.erase(one.definition.group); });
+  }
   std::erase_if(groups, [&](const auto& group) { return abandoned.contains(group.id); });
 }
 

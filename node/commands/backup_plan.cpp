@@ -28,8 +28,9 @@ cluster_residents residents_in(const copied_definitions& definitions, const acce
           .push_back("queue " + in_quotes(one.name) + where);
     }
     for (const auto& one : vhost.exchanges) {
-      if (one.id != mailbox_id{})
-        out.of_node[home_of(one.id)].push_back("exchange " + in_quotes(one.name) + where);
+      if (one.id == mailbox_id{}) continue;
+      (one.group == group_id{} ? out.of_node[home_of(one.id)] : out.of_group[one.group])
+          .push_back("exchange " + in_quotes(one.name) + where);
     }
   }
   for (const auto& member : members) {

@@ -9,6 +9,7 @@
 #include "persist/replica_writer.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace posthorn {
 
@@ -28,8 +29,10 @@ result<former_node> former_node::open(const std::filesystem::path& directory) {
 result<void> former_node::list_queues() {
   const auto found = store_->recover();
   if (!found) return found.error();
+  std::set<mailbox_id> exchanges;
   for (const auto& [vhost, in] : found->vhosts) {
     for (const auto& one : in.queues) queues_.push_back({vhost, one.name, one.id, one.group});
+    for (const auto& one : in.exchanges) exchanges.insert(one.id);
   }
   const auto actors = store_->actor_paths("/actors/", "", 1);
   has_more_ = !actors || !actors->empty();
@@ -46,7 +49,8 @@ result<void> former_node::list_queues() {
     const auto mailboxes = content().mailboxes_of(group->id);
     if (!mailboxes) return mailboxes.error();
     for (const auto& one : *mailboxes)
-      has_more_ = has_more_ || (is_between_journals(one.id) && one.may_have_messages);
+      has_more_ =
+          has_more_ || ((is_between_journals(one.id) || exchanges.contains(one.id)) && one.may_have_messages);
   }
   return {};
 }
