@@ -20,6 +20,7 @@ persist = static_library('persist',
   'shared_bodies.cpp', 'unread_mailbox.cpp',
   'renumbering.cpp', 'backup_pieces.cpp', 'merged_store.cpp', 'restored_streams.cpp',
   'damage_remedy.cpp', 'page_check.cpp', 'page_layout.cpp', 'replica_scrub.cpp', 'store_rebuild.cpp',
+  'crash_record.cpp', 'fatal_signals.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, persist_schema_dep, lmdb_dep, xxhash_dep],
   cpp_pch: core_pch)
 persist_dep = declare_dependency(link_with: persist, include_directories: root_inc,
@@ -34,4 +35,4 @@ persist_headers = files('access_table.hpp', 'actor_records.hpp', 'actor_tables.h
   'backup_gate.hpp', 'decoded_change.hpp', 'replica_copy.hpp', 'replica_tables.hpp', 'replica_transaction.hpp', 'replica_view.hpp',
   'replica_writer.hpp', 'unwritten_group.hpp', 'message_outlines.hpp', 'shared_bodies.hpp', 'unread_mailbox.hpp',
   'backup_pieces.hpp', 'merged_store.hpp', 'restored_streams.hpp',
-  'damage_remedy.hpp', 'page_check.hpp', 'page_layout.hpp', 'replica_scrub.hpp', 'store_rebuild.hpp')
+  'damage_remedy.hpp', 'page_check.hpp', 'page_layout.hpp', 'replica_scrub.hpp', 'store_rebuild.hpp', 'crash_record.hpp', 'fatal_signals.hpp')
