@@ -1,6 +1,7 @@
 #include "persist/damage_guard.hpp"
 
 #include "persist/damage_remedy.hpp"
+#include "persist/fatal_signals.hpp"
 #include "persist/lock_file.hpp"
 
 #include <unistd.h>
@@ -21,9 +22,15 @@ std::array<char, 1024> sentence{};
 std::size_t sentence_size = 0;
 std::array<struct sigaction, guarded.size()> before{};
 
-extern "C" void report_damage(int signal, siginfo_t* about, void*) {
+extern "C" void report_damage(int signal, siginfo_t* about, void* context) {
   // A full disk says nothing about the store.
   if (signal == SIGBUS && waited_for_lock_file(about->si_addr)) return;
+  // Neither does a crash in a handler of the program.
+  for (std::size_t i = 0; i < guarded.size() && message_in_progress::exists(); ++i) {
+    if (guarded[i] != signal || (before[i].sa_flags & SA_SIGINFO) == 0) continue;
+    ::sigaction(signal, &before[i], nullptr);
+    return before[i].sa_sigaction(signal, about, context);
+  }
   (void)!::write(STDERR_FILENO, sentence.data(), sentence_size);
   ::_exit(damage_guard::exit_code);
 }
@@ -34,12 +41,14 @@ damage_guard::damage_guard(const char* program, const std::filesystem::path& dir
   const auto text = std::string{program} + ": the store in " + directory.string() +
                     " is damaged and was left as it is; see what can still be read with `posthorn verify " +
                     directory.string() + "`, then " + damage_remedy(directory) + "\n";
-  wait_for_room_in_lock_file();  // also when this guard is gone
+  // These handlers stay when this guard is gone.
+  wait_for_room_in_lock_file();
+  watch_fatal_signals();
   sentence_size = std::min(text.size(), sentence.size());
   std::memcpy(sentence.data(), text.data(), sentence_size);
   struct sigaction action {};
   action.sa_sigaction = report_damage;
-  action.sa_flags = SA_SIGINFO | SA_NODEFER;
+  action.sa_flags = SA_SIGINFO | SA_NODEFER | SA_ONSTACK;
   sigemptyset(&action.sa_mask);
   for (std::size_t i = 0; i < guarded.size(); ++i) ::sigaction(guarded[i], &action, &before[i]);
 }
