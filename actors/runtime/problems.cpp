@@ -42,6 +42,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::filling: return "filling";
     case problem_kind::outbox: return "outbox";
     case problem_kind::certificate: return "certificate";
+    case problem_kind::poison_message: return "poison_message";
   }
   return "unknown";
 }
@@ -84,6 +85,7 @@ std::string remedy_of(const problem& which) {
     case problem_kind::unknown_type:
       return "start a program that handles this type, or give the type an alias";
     case problem_kind::dead_letters: return "posthorn messages send-back " + path + vhost;
+    case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
     case problem_kind::journal: return "free some space on the disk before the node is stopped";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
     case problem_kind::nobody_takes: return "start a consumer of this queue";

@@ -41,6 +41,7 @@ enum class problem_kind : std::uint8_t {
   outbox,           // messages wait in an outbox, because their receiver is full or unreachable
   dead_letters,     // messages that queues or durable actors gave up wait to be looked at
   certificate,      // the node's certificate ends within 14 days
+  poison_message,   // a message was dead-lettered because its handler crashed the node
 };
 inline constexpr std::array all_problem_kinds{
     problem_kind::journal,       problem_kind::memory,       problem_kind::disk,
@@ -48,7 +49,8 @@ inline constexpr std::array all_problem_kinds{
     problem_kind::given_up,      problem_kind::unable,       problem_kind::restarts_low,
     problem_kind::handler_stuck, problem_kind::failing,      problem_kind::unknown_type,
     problem_kind::nobody_takes,  problem_kind::stuck,        problem_kind::filling,
-    problem_kind::outbox,        problem_kind::dead_letters, problem_kind::certificate};
+    problem_kind::outbox,        problem_kind::dead_letters, problem_kind::certificate,
+    problem_kind::poison_message};
 // As it is written here: "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
