@@ -27,6 +27,7 @@ actors = static_library('actors',
   'queues/unread_queues.cpp', 'queues/when_read.cpp', 'queues/late_erasure.cpp', 'runtime/woken_together.cpp',
   'durable/known_senders.cpp', 'quota_book.cpp', 'queues/target_capacity.cpp',
   'runtime/failure_streak.cpp', 'queues/mailbox_scan.cpp', 'queues/rebuild.cpp',
+  'durable/crash_log.cpp', 'durable/poison_problems.cpp',
   include_directories: root_inc, dependencies: [access_dep, persist_dep, caf_dep, boost_dep], cpp_pch: caf_pch)
 actors_dep = declare_dependency(link_with: [actors, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
   dependencies: [access_dep, persist_dep, caf_dep])
