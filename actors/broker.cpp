@@ -321,8 +321,8 @@ result<void> broker::start_tree(recovered_store recovered) {
   }
   node.actors_vhost = *ports.find("/");
   vhosts_ = std::make_shared<const vhost_map>(std::move(ports));
-  node.actors =
-      std::make_shared<actor_registry>(node, std::move(recovered.actors), std::move(recovered.mailboxes));
+  node.actors = std::make_shared<actor_registry>(node, std::move(recovered.actors),
+                                                 std::move(recovered.mailboxes), settings_.data_directory);
   child_definition all_actors;
   all_actors.spec.name = "actors";
   all_actors.as_supervisor = node.actors->tree();

@@ -2,6 +2,7 @@
 
 #include "actors/access_registry.hpp"
 #include "actors/durable/actor_homes.hpp"
+#include "actors/durable/crash_log.hpp"
 #include "actors/durable/durable_actor.hpp"
 #include "actors/durable/history.hpp"
 #include "actors/durable/reminders.hpp"
@@ -62,12 +63,17 @@ queue_ptr actor_definition(node_context& node, std::string name) {
 }
 
 actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
-                               std::map<mailbox_id, recovered_mailbox> mailboxes)
+                               std::map<mailbox_id, recovered_mailbox> mailboxes,
+                               const std::filesystem::path& data_directory)
     : node_{node},
       reminders_{std::make_shared<reminder_port>(node)},
       routers_{node},
+      crashes_{std::make_shared<crash_log>(
+          data_directory, node.clock.date(),
+          [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
       with_messages_{std::move(with_messages)},
       mailboxes_{std::move(mailboxes)} {
+  if (node.simulated == nullptr) watch_fatal_signals();
   node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
   clients_ = supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
   if (node.others != nullptr) {

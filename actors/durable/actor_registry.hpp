@@ -12,6 +12,7 @@
 #include "actors/durable/router.hpp"
 #include "actors/queues/queue.hpp"
 
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -25,6 +26,7 @@ namespace posthorn {
 
 class supervisor;
 class actor_homes;
+class crash_log;
 struct reminder_port;
 
 // An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
@@ -36,7 +38,8 @@ class actor_registry {
 public:
   // `with_messages`: the actors that have messages in the store; those of a kind wake when it is added.
   actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
-                 std::map<mailbox_id, recovered_mailbox> mailboxes);
+                 std::map<mailbox_id, recovered_mailbox> mailboxes,
+                 const std::filesystem::path& data_directory);
   ~actor_registry();
   actor_registry(const actor_registry&) = delete;
   actor_registry& operator=(const actor_registry&) = delete;
@@ -69,6 +72,7 @@ public:
   // Why a message by the default exchange leads nowhere, and what to do.
   [[nodiscard]] error why_nowhere(std::string_view name) const;
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
+  [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
   bool go_to_sleep(queue_port& port);
   // A mailbox that is always there, such as the one of a client's replies: "clients/…", which is no kind.
   void keep(const std::string& name, std::shared_ptr<queue_port> port);
@@ -142,6 +146,7 @@ private:
   std::shared_ptr<supervisor> tree_, clients_;
   std::shared_ptr<reminder_port> reminders_;
   router_table routers_;
+  std::shared_ptr<crash_log> crashes_;
   std::unique_ptr<actor_homes> homes_;  // null: the node is alone
 
   mutable std::mutex mutex_;  // guards what follows

@@ -1,5 +1,7 @@
 #include "actors/durable/durable_actor.hpp"
 
+#include "actors/durable/actor_registry.hpp"
+#include "actors/durable/crash_log.hpp"
 #include "actors/durable/history.hpp"
 #include "actors/durable/known_senders.hpp"
 #include "actors/durable/message_tree.hpp"
@@ -83,11 +85,8 @@ private:
 // Lets others see which message has its turn.
 class turn_mark {
 public:
-  turn_mark(queue_port& port, const std::map<std::string, std::string, std::less<>>& names,
-            std::string_view type)
-      : port_{port} {
-    const auto found = names.find(type);
-    if (found != names.end()) port_.in_turn.store(&found->second, std::memory_order_relaxed);
+  turn_mark(queue_port& port, const std::string* type_name) : port_{port} {
+    port_.in_turn.store(type_name, std::memory_order_relaxed);
   }
   ~turn_mark() { port_.in_turn.store(nullptr, std::memory_order_relaxed); }
   turn_mark(const turn_mark&) = delete;
@@ -103,6 +102,7 @@ public:
                 kind_figures figures, std::string name, actor_state state)
       : node_{node},
         port_{port},
+        crashes_{node.actors->crashes()},
         kind_{std::move(kind)},
         figures_{figures},
         name_{std::move(name)},
@@ -181,9 +181,20 @@ public:
                    when, state_.mailbox, *kind_, state_.turn, state_.questions.size(),
                    trace ? &*trace : nullptr}};
     span_teller tell{node_, trace, envelope, name_, kind_->name};
+    const auto named = kind_->type_names.find(*type);
+    const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
+    const crash_log::handling handling{crashes_->file_for_signals(), port_.described,
+                                       type_name != nullptr ? std::string_view{*type_name} : *type, envelope,
+                                       message.at};
+    if (const auto why = crashes_->find_poison(handling, message.attempts)) [[unlikely]] {
+      crashes_->note_dead_lettered(handling, state_.path,
+                                   port_.rules()->makes_dead_letter_queue ? kind_->dead_letter_queue() : "");
+      return ended(tell, verdict::rejected, *why);
+    }
     bool direct = false;  // the state was changed, and not by events alone
     try {
-      const turn_mark mark{port_, kind_->type_names, *type};
+      const turn_mark mark{port_, type_name};
+      const message_in_progress in_case_of_crash{handling};
       (*handle)(turn, envelope.body(), turn.format());
       direct = kind_->journal.on() && changed_directly(turn);
     } catch (const unreadable_message& e) {
@@ -193,6 +204,7 @@ public:
     } catch (...) {
       return ended(tell, verdict::failed, "a handler threw something that is no std::exception");
     }
+    crashes_->note_handled(handling);
     if (turn.rejected()) return ended(tell, verdict::rejected, *turn.rejected());
     if (turn.spoilt()) {
       return ended(tell, verdict::failed,
@@ -400,6 +412,7 @@ private:
   // fixed after construction
   node_context& node_;
   queue_port& port_;  // of its mailbox
+  std::shared_ptr<crash_log> crashes_;
   std::shared_ptr<const actor_kind> kind_;
   kind_figures figures_;
   std::string name_;

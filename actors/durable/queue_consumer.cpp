@@ -1,9 +1,12 @@
 #include "actors/durable/queue_consumer.hpp"
 
+#include "actors/durable/actor_registry.hpp"
+#include "actors/durable/crash_log.hpp"
 #include "actors/node_context.hpp"
 #include "actors/queues/delivery_permit.hpp"
 #include "actors/queues/queue_port.hpp"
 #include "actors/queues/vhost.hpp"
+#include "mailbox/properties.hpp"
 
 #include <caf/logger.hpp>
 
@@ -33,7 +36,10 @@ public:
   static inline const char* name = "posthorn.consumer";
 
   consumer_shell(connection_actor::pointer self, consumer_parts parts)
-      : self_{self}, parts_{std::move(parts)} {}
+      : self_{self},
+        parts_{std::move(parts)},
+        crashes_{parts_.node->actors->crashes()},
+        described_{"a consumer of " + parts_.queue->described} {}
 
   connection_actor::behavior_type make_behavior() {
     return {
@@ -96,9 +102,22 @@ private:
 
   void take(delivery d) {
     parts_.node->tracer.on_delivered(d, parts_.queue->origin->name, "the program", true);
+    // The callback may move the held message elsewhere, so this reference keeps it for the signal handler.
+    const auto message = d.message;
+    const crash_log::handling handling{crashes_->file_for_signals(), described_,
+                                       text_property(message->properties(), property::type).value_or(""),
+                                       *message, d.at};
     held_message held{parts_.queue, parts_.request.consumer.id, std::move(d)};
+    // A queue without a dead-letter exchange would drop the message, which is worse than another crash.
+    if (crashes_->find_poison(handling, held.attempts()) && parts_.queue->rules()->dead_letter_exchange)
+        [[unlikely]] {
+      crashes_->note_dead_lettered(handling, parts_.queue->origin->name, {});
+      return held.reject();
+    }
     try {
+      const message_in_progress in_case_of_crash{handling};
       parts_.take(held);
+      crashes_->note_handled(handling);
       if (!held.is_answered()) held.acknowledge();
     } catch (const std::exception& e) {
       tell(e.what());
@@ -116,6 +135,8 @@ private:
 
   connection_actor::pointer self_;
   consumer_parts parts_;
+  std::shared_ptr<crash_log> crashes_;
+  std::string described_;
   std::deque<std::pair<delivery, std::shared_ptr<delivery_permit>>> waiting_;  // the credit bounds them
 };
 
