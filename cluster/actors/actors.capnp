@@ -79,3 +79,7 @@ struct PlainFrame {
     kinds @37 :List(Data);  # The sender's program has these kinds of durable actors by now.
   }
 }
+
+struct CrashRecords {  # node -> node on the topic `crashes`, no answer. The receiver merges them with its own.
+  records @0 :Data;  # see persist/crash_record.hpp
+}

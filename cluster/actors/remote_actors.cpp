@@ -5,6 +5,7 @@
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
 #include "cluster/actors/actor_questions.hpp"
+#include "cluster/actors/crash_exchange.hpp"
 #include "cluster/actors/guest_children.hpp"
 #include "cluster/actors/kind_leaders.hpp"
 #include "cluster/actors/remote_children.hpp"
@@ -62,6 +63,8 @@ public:
     guests_.shut_down();
     questions_.shut_down();
   }
+
+  void share_crashes() { exchange_crash_records(network_, network_->node.actors->crashes()); }
 
   void share(const plain_actors* own) override { network_->share(own); }
 
@@ -284,6 +287,7 @@ std::shared_ptr<remote_actors> remote_actors::start(links& way, const schema_gro
   auto made = std::make_shared<linked_actors>(way, group, groups, running);
   way.post([&way, &groups, made] {
     made->follow_kinds(groups);
+    made->share_crashes();
     way.listen(topic::actors,
                {.on_frame = [made](node_number node, frame what) { made->on_frame(node, what); },
                 .on_up = [made](node_number node) { made->on_up(node); },

@@ -46,7 +46,8 @@ enum class topic : std::uint8_t {
   groups = 9,
   copies = 10,
   standby = 14,
-  clocks = 20
+  clocks = 20,
+  crashes = 37
 };
 
 // The other topics travel on the connection for small frames.

@@ -1,0 +1,19 @@
+// Shares the records of crashes (actors/durable/crash_log.hpp) among the nodes, so that a poison message need not crash each
+// node that may lead its group. A node sends all its records to a node that comes up, and to all nodes when it changes one.
+// Releases without this topic ignore its frames.
+//
+// Threads   the cluster's.
+#pragma once
+
+#include "actors/durable/crash_log.hpp"
+#include "cluster/actors/actor_network.hpp"
+
+#include <memory>
+
+namespace posthorn::cluster {
+
+// Call it before the links serve. The exchange lives as long as they do.
+void exchange_crash_records(const std::shared_ptr<actor_network>& network,
+                            const std::shared_ptr<crash_log>& crashes);
+
+}  // namespace posthorn::cluster
