@@ -1,6 +1,7 @@
 // The broker gathers the problems of a node for its operators.
 #include "actors/broker.hpp"
 #include "actors/durable/actor_registry.hpp"
+#include "actors/durable/poison_problems.hpp"
 #include "actors/queue_problems.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/unread_queues.hpp"
@@ -111,6 +112,7 @@ std::vector<problem> broker::actor_problems() const {
     }
   }
   auto out = node.problems.by_reason();
+  for (auto& one : find_poison_problems(node, *node.actors->crashes())) out.push_back(std::move(one));
   for (const auto& port : node.actors->dead_letter_queues()) {
     const working_port queue{*port};
     const auto count = queue->ready.load(std::memory_order_relaxed);
