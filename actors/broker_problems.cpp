@@ -97,6 +97,7 @@ std::vector<problem> broker::problems() const {
   tree().find_low_restarts(out);
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
   node.quotas->find_problems(out);
+  if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
   find_ending_certificate(node, out);
   std::stable_sort(out.begin(), out.end(),
                    [](const problem& a, const problem& b) { return a.what < b.what; });

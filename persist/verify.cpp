@@ -327,6 +327,16 @@ private:
     });
   }
 
+  // Returns true if the note is a deduplication key of a replicated exchange.
+  static bool is_seen_record(const cursor::item& item) {
+    constexpr auto kind_at = sizeof(mailbox_id);
+    const auto key = as_text(item.key);
+    if (key.size() <= kind_at || key[kind_at] != static_cast<char>(replica_key::record)) return false;
+    const auto content = read_replica_record("replica_notes", item);
+    return content &&
+           seen_in_record({{}, std::string{key.substr(kind_at + 1)}, std::string{as_text(*content)}}, 0);
+  }
+
   void read_replicas() {
     for (const auto* name : {"groups", "group_members", "replica_notes"}) {
       each(name, [&](const cursor::item& item) {
@@ -345,6 +355,7 @@ private:
     each(
         "replica_notes",
         [&](const cursor::item& item) {
+          if (is_seen_record(item)) ++report_.seen;
           const auto block = outline_block_in(item);
           for (const auto& one : block.outlines) {
             if (look_up(messages, message_key{block.mailbox, one.at}) &&

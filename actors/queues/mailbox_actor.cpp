@@ -116,8 +116,12 @@ void mailbox_actor::handle(arrived& message) {
   const auto now = node_.now();
   if (!message.unstored.empty()) publish(message.unstored, now);
   note_arrivals(now);
+  if (message.claim) {
+    // Senders add the claim to the length, so the messages must count twice only for an instant.
+    publish_lengths();
+    message.claim.reset();
+  }
   run(now);
-  message.claim.reset();
 }
 
 // Their sequences are taken from the port, where others reserve theirs.

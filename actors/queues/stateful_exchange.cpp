@@ -3,6 +3,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/queues/delivery_watch.hpp"
 #include "actors/queues/failure_remains.hpp"
 #include "actors/queues/led_records.hpp"
 #include "actors/queues/mailbox_scan.hpp"
@@ -46,6 +47,8 @@ constexpr std::int64_t kinds_wait_max = 30'000, kinds_look_delay = 100;  // mill
 constexpr std::uint64_t go_on_tick = 2, poll_tick = 3, first_due_tick = 4;
 // The actor polls at this interval while it waits for something that sends it no message.
 constexpr std::chrono::milliseconds exchange_poll_interval{10};
+// A confirm waits up to this many milliseconds for outboxes to deliver. The messages are safe before that.
+constexpr std::int64_t delivery_wait_max = 2000;
 
 // The same as for a queue: see port_factory.cpp.
 const child_spec exchange_actor_rules{.name = "",
@@ -146,6 +149,13 @@ private:
     publisher_id from{};
     std::uint64_t number = 0;
     std::optional<deduplication_key> key;
+  };
+
+  // These publishes are committed, and outboxes are delivering their messages.
+  struct delivering {
+    std::vector<publish> publishes;
+    std::vector<std::weak_ptr<void>> watches;
+    std::int64_t until = 0;
   };
 
   // Nobody asks these of an exchange.
@@ -399,6 +409,23 @@ private:
     }
   }
 
+  // The batch with the copies of `passing_under_way_` is committed.
+  void on_passed() {
+    if (passing_under_way_.empty()) return;
+    delivering_.push_back({std::exchange(passing_under_way_, {}), std::exchange(watches_under_way_, {}),
+                           node_.now() + delivery_wait_max});
+  }
+
+  void settle_delivered() {
+    const bool is_ending = is_removed_ || writer_.is_finishing();
+    for (; !delivering_.empty(); delivering_.pop_front()) {
+      auto& oldest = delivering_.front();
+      while (!oldest.watches.empty() && oldest.watches.back().expired()) oldest.watches.pop_back();
+      if (!oldest.watches.empty() && !is_ending && node_.now() < oldest.until) return;
+      for (const auto& p : oldest.publishes) settle(p);
+    }
+  }
+
   // Returns the publishes that the batch which was just taken settles when it is committed.
   [[nodiscard]] std::vector<settlement> settled_by_batch() const {
     effects out;
@@ -512,6 +539,7 @@ private:
 
   void end() {
     is_gone_ = true;
+    settle_delivered();
     for (const auto& p : std::exchange(passing_, {})) settle(p);
     for (const auto& [key, p] : std::exchange(duplicates_, {})) fx_.settle(p.from, p.number);
     answer_publishers();
@@ -531,8 +559,8 @@ private:
   [[nodiscard]] bool is_retiring() const noexcept { return port_.retires == queue_port::retirement::due; }
 
   void retire() {
-    if (!writer_.is_free() || waiting_.has_unsent() || !incoming_.empty() || !clearing_.empty() ||
-        port_.in.depth() != 0)
+    if (!writer_.is_free() || waiting_.has_unsent() || !incoming_.empty() || !delivering_.empty() ||
+        !clearing_.empty() || port_.in.depth() != 0)
       return;
     if (seen_ && !std::exchange(is_on_disk_, true)) {
       // The group takes over the cache from the store.
@@ -550,6 +578,7 @@ private:
     waiting_ = delayed_messages{port_.durable};
     seen_.reset();
     incoming_.clear();
+    delivering_.clear();
     outgoing_ = {};
     peers_.clear();
     publish_counts();
@@ -582,7 +611,7 @@ private:
     fault_site("mailbox.written", port_.described);
     seen_under_way_.clear();
     if (!is_removed_) waiting_.on_committed(fx_);
-    for (const auto& p : std::exchange(passing_under_way_, {})) settle(p);
+    on_passed();
     if (is_removed_) return send_rest();
     settle_tickets();
     answer_orders();
@@ -597,7 +626,7 @@ private:
       // A lead writes no records with a batch whose messages it holds back.
       auto& records = outgoing_.writes.records;
       records.insert(records.begin(), seen_under_way_.begin(), seen_under_way_.end());
-      for (const auto& p : std::exchange(passing_under_way_, {})) settle(p);
+      on_passed();
     }
     passing_.insert(passing_.begin(), passing_under_way_.begin(), passing_under_way_.end());
     passing_under_way_.clear();
@@ -622,6 +651,11 @@ private:
       if (!batch.appends.empty()) seen_under_way_ = outgoing_.writes.records;
       records_->add_to(outgoing_, settled_by_batch());
     }
+    watches_under_way_.clear();
+    for (auto& one : outgoing_.parcels) {
+      if (!passing_.empty() && one.to->is_proxy())
+        watches_under_way_.push_back(watch_delivery(one.messages, port_));
+    }
     passing_under_way_ = std::exchange(passing_, {});
     writer_.write(std::move(batch), std::exchange(outgoing_, {}));
   }
@@ -645,6 +679,7 @@ private:
   void run() {
     if (is_gone_ || !is_open()) return;
     if (is_removed_) return send_rest();
+    settle_delivered();
     if (!incoming_.empty()) take_in();
     const auto now = node_.now();
     if (!clearing_.empty()) clear_some();
@@ -672,7 +707,7 @@ private:
       }
     }
     answer_publishers();
-    if (!incoming_.empty()) poll_again();
+    if (!incoming_.empty() || !delivering_.empty()) poll_again();
     arm(now);
   }
 
@@ -725,7 +760,9 @@ private:
 
   outgoing outgoing_;                                 // goes with the next batch
   std::vector<publish> passing_, passing_under_way_;  // whose messages those are
-  std::vector<pending_order> orders_;                 // to be answered
+  std::vector<std::weak_ptr<void>> watches_under_way_;
+  std::deque<delivering> delivering_;
+  std::vector<pending_order> orders_;  // to be answered
   std::deque<pending_order> clearing_;
   std::uint64_t timer_ = 0;     // the last that was set
   std::int64_t armed_for_ = 0;  // milliseconds since 1970; 0: it is not

@@ -24,7 +24,8 @@
 //
 // In a cluster the exchange is replicated like a quorum queue: this actor runs behind a led port, and the
 // remembered keys are records of its mailbox. Messages for other groups go into outboxes. Publishes wait while
-// an outbox is at its limit, and are rejected if it has stalled (target_capacity.hpp).
+// an outbox is at its limit, and are rejected if it has stalled (target_capacity.hpp). A confirm waits a moment
+// for the outboxes to deliver (delivery_watch.hpp).
 #pragma once
 
 #include "actors/queues/queue_port.hpp"

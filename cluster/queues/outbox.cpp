@@ -4,6 +4,7 @@
 #include "actors/durable/actor_registry.hpp"
 #include "actors/journal/batch_writer.hpp"
 #include "actors/journal/outgoing.hpp"
+#include "actors/queues/delivery_watch.hpp"
 #include "actors/queues/failure_remains.hpp"
 #include "actors/queues/succession.hpp"
 #include "actors/runtime/fault_injection.hpp"
@@ -13,7 +14,9 @@
 #include "mailbox/sequence_set.hpp"
 
 #include <algorithm>
+#include <map>
 #include <optional>
+#include <set>
 
 namespace posthorn::cluster {
 
@@ -55,6 +58,7 @@ public:
     into.is_removed = is_removed_;
     into.take_over_from(writer_);
     cancel_reservations(moving_);
+    end_stall();
     courier_.waiting -= std::exchange(count_, 0);
   }
 
@@ -77,6 +81,8 @@ public:
 private:
   static constexpr std::uint64_t rest_tick = 2;
   static constexpr std::chrono::milliseconds rest_min{5}, rest_max{250};
+  // Senders wait through a stall of this many milliseconds, which covers a change of leader.
+  static constexpr std::int64_t watched_stall_max = 1000;
   static constexpr std::uint64_t unknown = courier::no_receipt;
 
   template <class Other>
@@ -89,7 +95,10 @@ private:
     }
     set_count(count_ + message.stored.size());
     fault_site("outbox.arrived", port_.described);
-    message.claim.reset();
+    if (auto watch = take_watch(message); watch && !message.stored.empty()) {
+      watches_.emplace(message.stored.back().at, std::move(watch));
+      if (is_waiting_pointless()) release_watches();
+    }
   }
   void handle(journal_written&) { (void)writer_.on_written(); }
   void handle(journal_unwritten& message) {
@@ -109,6 +118,7 @@ private:
   void end() {
     is_removed_ = true;
     set_count(0);
+    watches_.clear();
     port_.close_to_others();
     port_.close();
     self_->quit();
@@ -202,6 +212,7 @@ private:
     for (const auto& range : last->taken) take_out(range);
     fault_site("outbox.receipt", port_.described);
     if (count_ < count_before) {
+      release_watches(last->taken.back().last);
       port_.outbox.is_receiver_full = false;
       // A parcel of one message only probes. The receiver keeps up if it takes a larger one whole.
       if (letters_max_ > 1 && count_before - count_ >= sent_count_) end_stall();
@@ -224,10 +235,25 @@ private:
       port_.outbox.stalled_since = node_.now();
       stalled_->add(port_.outbox, addressee_, is_outbox_for_actors(port_.id));
     }
+    if (is_waiting_pointless()) release_watches();
     is_resting_ = true;
     letters_max_ = 1;
     self_->delayed_send(self_, rest_, tick{rest_tick});
     rest_ = std::min(rest_max, rest_ * 2);
+  }
+
+  [[nodiscard]] bool is_waiting_pointless() const {
+    return is_stalled_ &&
+           (port_.outbox.is_receiver_full || node_.now() - port_.outbox.stalled_since >= watched_stall_max);
+  }
+
+  // Wakes the senders that wait for messages up to this sequence.
+  void release_watches(sequence up_to = sequence_end) {
+    std::set<std::shared_ptr<queue_port>> senders;
+    for (auto at = watches_.begin(); at != watches_.end() && at->first <= up_to; at = watches_.erase(at)) {
+      if (auto sender = release_watch(at->second)) senders.insert(std::move(sender));
+    }
+    for (const auto& sender : senders) sender->post(arrived{});
   }
 
   void end_stall() {
@@ -254,6 +280,7 @@ private:
 
   sequence_set waiting_;  // the range from before the start may have gaps
   std::uint64_t count_ = 0;
+  std::map<sequence, std::shared_ptr<void>> watches_;  // The key is the last message of each.
   std::vector<sequence_range> taken_;  // the receiver has these, and they are still to be erased
   std::optional<node_number> home_;    // where the last parcel went
   mailbox_id receiver_{};              // a queue that is recovered has new receipts
