@@ -448,7 +448,7 @@ private:
     figures_due_ = false;
     std::vector<stream_figures::reader> lags;
     for (const auto& [id, c] : peers_.consumers()) {
-      if (log_.known(id)) lags.push_back({log_.lag_of(id), port_.stream->next_offset - log_.lag_of(id), id});
+      if (log_.known(id)) lags.push_back({log_.lag_of(id), offset_of(log_.position_of(id)), id});
     }
     std::sort(lags.begin(), lags.end(), std::greater<>{});
     port_.stream->lag_max.store(lags.empty() ? 0 : lags.front().lag, std::memory_order_relaxed);

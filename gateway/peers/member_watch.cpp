@@ -133,7 +133,7 @@ bool member_watch::is_catching_up() const {
   if (catch_up_.is_done()) return false;
   if (!has_majority()) return true;
   catch_up_.update(part_.groups().figures(), broker_.context().number, part_.network().now());
-  return !catch_up_.is_done();
+  return catch_up_.is_behind();
 }
 
 std::string member_watch::fenced_because() const {
