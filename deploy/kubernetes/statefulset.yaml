@@ -72,7 +72,7 @@ spec:
   serviceName: posthorn-nodes
   # One after the other, the first pod would wait for the second for ever.
   podManagementPolicy: Parallel
-  # A node that is back has time to catch up before the next one stops.
+  # A node that is back is ready when its replicas have caught up. Its clients get this much more time to reconnect.
   minReadySeconds: 10
   selector:
     matchLabels:

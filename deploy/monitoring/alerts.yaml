@@ -58,6 +58,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not reach {{ $labels.member }}: queues that only it has cannot be used"
           description: "`posthorn cluster status` shows the nodes. One that starts again joins by itself"
+      - alert: PosthornCertificateExpires
+        expr: posthorn_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.listener }} certificate of {{ $labels.instance }} expires within 14 days"
+          description: "Replace its files, and send the node SIGHUP"
+      - alert: PosthornClocksDiffer
+        expr: posthorn_cluster_clock_skew_seconds > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value | humanizeDuration }}"
+          description: "Synchronize the clocks of both machines, for example with NTP"
       - alert: PosthornStandbyLags
         expr: posthorn_cluster_standby_lag_seconds > 60
         for: 1m
