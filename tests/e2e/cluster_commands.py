@@ -135,7 +135,7 @@ def test_a_leader_leaves_keeps_its_users_stays_out_and_can_come_back(t):
     equal(names(node, "queues", **boss), ["kept"])
 
 
-def test_a_node_that_hears_it_was_forgotten_goes_on_alone(t):
+def test_a_node_that_hears_it_was_forgotten_keeps_its_users_and_serves_nobody(t):
     mq1, _, cut_off, stopped = group = cluster(t, 4, down_after=1, relayed=True)
     add_administrator(mq1, "boss")
     client = cut_off.connect()
@@ -145,8 +145,9 @@ def test_a_node_that_hears_it_was_forgotten_goes_on_alone(t):
         mq1.wait_down(node)
         says(mq1.posthorn("cluster", "forget", node.name), 0)
         back()
-        logs(node, "has left its cluster and runs alone")
+        logs(node, "was forgotten by its cluster and serves no client")
         node.wait_ready()
+        node.api("GET", "health/checks/ready-to-serve-clients", status=503)
         equal((node.api("GET", "cluster")["clustered"], names(node, "users")), (False, ["boss", "guest"]))
     equal((close_of(client).code, names(mq1, "cluster")), (320, ["mq1", "mq2"]))
 

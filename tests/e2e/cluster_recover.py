@@ -137,7 +137,8 @@ def test_a_queue_goes_on_from_one_replica_and_the_lost_nodes_are_forgotten(t):
     said = other.posthorn("cluster", "recover", "log", "--from", survivor.name)
     require("the 20 messages" in said.stdout and "log.recovered" in said.stdout, said.stdout + said.stderr)
     publish(other, "log", ["20"])
-    equal([(each["offset"], each["payload"]) for each in other.api("GET", "streams/%2F/log/messages?offset=19")], [(19, "19"), (20, "20")])
+    last, new = [(each["offset"], each["payload"]) for each in other.api("GET", "streams/%2F/log/messages?offset=19")]
+    equal((last, new[0] > 2**32, new[1]), ((19, "19"), True, "20"), "the messages around the gap")
     equal([each["queue"] for each in recoveries(other)["standing"]], ["waits"])
     equal(metric(other, "posthorn_cluster_recoveries_open"), 2)
 

@@ -208,7 +208,7 @@ def test_a_planned_switch_and_the_way_back_lose_nothing(t):
     t.note("; ".join(" ".join(line.split()) for line in done.stdout.splitlines()[1:3]))
 
     poll("the old site hears of it", lambda: "standby_promoted" in [each["code"] for each in home.api("GET", "problems")], WITHIN)
-    send(home, "orders", [b"too late"])
+    home.api("GET", "health/checks/ready-to-serve-clients", status=503)
     far.restart()
     require("take that setting out" in far.log(), "the log says what to change")
     equal([each["name"] for each in far.api("GET", "cluster")["nodes"]], ["far1"])

@@ -2,6 +2,7 @@
 // stream_log_model_test.cpp.
 #include "mailbox/properties.hpp"
 #include "mailbox/recent_chunks.hpp"
+#include "mailbox/stream_gap.hpp"
 #include "mailbox/stream_log.hpp"
 
 #include <catch2/catch_test_macros.hpp>
@@ -368,6 +369,23 @@ TEST_CASE("readers find the chunks that were read last, within their request and
   CHECK(chunks.find({{{11}, {13}}, 9, 0}).size() == 2);
   CHECK(chunks.find({{{14}, {99}}, 1, 0}).at(0).at == sequence{15});
   CHECK(chunks.find({{{16}, {99}}, 9, 0}).empty());
+}
+
+TEST_CASE("a gap ends after all earlier offsets, and is no part of a reader's lag", "[stream]") {
+  constexpr std::int64_t date = 1'800'000'000'000;
+  const auto end = end_of_stream_gap({3}, date);
+  CHECK(end.value == 1'800'000'000'000'000);
+  CHECK(end_of_stream_gap(end, 0).value == end.value + stream_gap_min);
+  stream s;
+  s.publish({"a", "b", "c"});
+  s.log.skip_to({end.value + 1});
+  s.publish({"d", "e"});
+  s.read(1, {from::first}, 1);
+  s.read(2, {from::offset, 40}, 1);
+  CHECK(s.delivered(1).size() == 1);
+  CHECK(s.log.lag_of({1}) == 4);
+  CHECK(s.log.position_of({1}) == sequence{2});
+  CHECK(s.log.lag_of({2}) == 1);
 }
 
 TEST_CASE("a receiver sees at which offset a message stands", "[stream]") {

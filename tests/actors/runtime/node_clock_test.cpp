@@ -116,6 +116,34 @@ TEST_CASE("over a restart, the time that the node was down counts, and no change
   CHECK(third.date_of(third.now()) == m.wall);
 }
 
+TEST_CASE("no wall clock moves the cluster time, and no correction makes anything due sooner",
+          "[node_clock]") {
+  machine m;
+  auto clock = m.clock();
+  clock.detach_cluster_time();
+  CHECK(clock.is_to_be_kept());
+  m.wall += 2 * hour;
+  (void)clock.look();
+  CHECK(clock.cluster_time() == noon);
+  clock.correct_cluster_time(3 * hour);
+  CHECK(clock.cluster_time() == noon + 3 * hour);
+  CHECK(clock.now() == noon);
+  clock.correct_cluster_time(-hour);
+  CHECK(clock.cluster_time() == noon + 2 * hour);
+  CHECK(clock.cluster_ahead() == 3 * hour);
+  CHECK(clock.look() == 0);
+  const auto kept = clock.to_keep();
+  m.pass(hour);
+  m.reboot();
+  auto second = m.clock();
+  second.go_on(kept);
+  CHECK(second.cluster_time() == noon + 3 * hour);
+  CHECK(second.knows_downtime());
+  m.wall = 0;
+  second.go_on(kept);
+  CHECK(!second.knows_downtime());
+}
+
 TEST_CASE("the store keeps the clock, and notices when it is damaged", "[node_clock]") {
   const kept_clock clock{-24 * hour, noon};
   auto stored = encode_kept_clock(clock);

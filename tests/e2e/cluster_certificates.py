@@ -1,0 +1,68 @@
+"""The certificates of the links between nodes: their expiry is reported, and SIGHUP reads them again."""
+import shutil
+import signal
+import time
+
+from cluster_commands import logs
+from cluster_harness import cluster
+from cluster_standby import metric
+from harness import equal, poll, require
+from transport import authority
+
+EXPIRY = 'posthorn_certificate_expiry_timestamp_seconds{listener="cluster"}'
+CHECK = "health/checks/certificate-expiration/1/weeks"
+
+
+class lasting_authority(authority):
+    """Its own certificate is valid for 100 days."""
+
+    def __init__(self, directory, name):
+        super().__init__(directory, name)
+        self.openssl("req", "-x509", "-key", self.key, "-days", "100", "-out", self.certificate, "-subj", f"/CN={name}")
+
+
+def install(node, root, days):
+    """Writes the node's three files, and returns the options that name them."""
+    options = []
+    for flag, source in zip(("certificate", "key", "ca"), (*root.issue(node.name, days=days), root.certificate)):
+        options += [f"--cluster-{flag}", shutil.copy(source, f"{node.directory}/{flag}.pem")]
+    return options
+
+
+def days_left(node):
+    return round((metric(node, EXPIRY) - time.time()) / 86400)
+
+
+def own_problems(node):
+    return [each for each in node.api("GET", "problems") if each["code"] == "certificate" and "node" not in each]
+
+
+def test_cluster_certificates_are_reported_and_read_again(t):
+    mq1, mq2, mq3 = group = cluster(t, 3, start=False)
+    old, new = lasting_authority(t.directory, "old"), lasting_authority(t.directory, "new")
+    for node in group:
+        node.secret_file, node.options = None, install(node, old, 3)
+    group.start()
+    logs(mq1, "or its issuer expires in 2 days")
+    problem, = own_problems(mq1)
+    require(problem["path"] == "cluster" and "cluster.certificate" in problem["remedy"], str(problem))
+    mq1.api("GET", CHECK, status=503)
+    equal(days_left(mq1), 3)
+
+    with open(f"{mq1.directory}/key.pem", "w", encoding="ascii") as key:
+        key.write("broken")
+    mq1.process.send_signal(signal.SIGHUP)
+    logs(mq1, "the cluster certificate in use stays")
+    mq3.restart()
+    group.wait_formed()
+
+    # The third node comes back with another authority, so it is admitted only if the others have read their files.
+    for node in group:
+        install(node, new, 200)
+    for node in (mq1, mq2):
+        node.process.send_signal(signal.SIGHUP)
+        poll("the issuer expires first", lambda node=node: days_left(node) == 100)
+    mq3.restart()
+    group.wait_formed()
+    equal(own_problems(mq1), [])
+    mq1.api("GET", CHECK)
