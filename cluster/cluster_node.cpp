@@ -269,6 +269,7 @@ private:
     const auto done = std::make_shared<std::promise<result<void>>>();
     auto answer = done->get_future();
     links_->post([this, done] {
+      schema_->release_lease();
       failover_->finish([this, done] { groups_->retire([done] { done->set_value({}); }); });
     });
     (void)around_->await(std::move(answer));

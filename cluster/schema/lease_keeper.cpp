@@ -85,13 +85,15 @@ void lease_keeper::on_up(node_number node) {
 result<std::uint64_t> lease_keeper::on_frame(node_number from, const frame& sent) {
   std::uint64_t followed = 0;
   std::optional<time> asked_at;
+  bool is_reply = false;
   const auto read = read_frame<wire::SharedFollowed>(sent, [&](wire::SharedFollowed::Reader root) {
     followed = root.getIndex();
     leases_.on_followed(from, followed);
     if (!root.hasLease()) return;
     const auto lease = root.getLease();
     if (lease.getAsks()) asked_at = time{lease.getAskedAt()};
-    if (lease.getGrants()) {
+    is_reply = lease.getGrants();
+    if (is_reply) {
       const auto at = std::clamp(time{lease.getGrantedAt()}, time{0}, with_.network.now());
       leases_.on_granted(from, at, lease.getApplied());
     }
@@ -106,9 +108,10 @@ result<std::uint64_t> lease_keeper::on_frame(node_number from, const frame& sent
   if (!read) return read.error();
   absences_.on_heard(from);
   // While a node replays its log, its index may be lower than the floors that it reported before its start.
+  // A node without a lease asks in return, because the sender may have ignored its request for that reason.
   if (asked_at && is_in_use_ && followed_ != 0 &&
       leases_.grant(from, with_.truth.image().index, with_.network.now()))
-    send(from, {.grants = asked_at});
+    send(from, {.asks = !is_reply && state() != lease_state::held, .grants = asked_at});
   return followed;
 }
 
