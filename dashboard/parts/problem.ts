@@ -142,6 +142,14 @@ function tellOfNode(problem: Problem): ToldProblem {
       return { ...inQueue, title: `The consumers of ${queue}${others} do not answer` };
     case 'filling':
       return { ...inQueue, title: `${queue}${others} ${many ? 'fill' : 'fills'} up` };
+    case 'outbox':
+      return {
+        ...seen,
+        title: detail,
+        detail: `To deliver them, ${problem.remedy}.`,
+        href: '/cluster',
+        look: 'See the cluster',
+      };
     case 'dead_letters':
       return {
         ...inQueue,
