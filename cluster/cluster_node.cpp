@@ -96,6 +96,7 @@ public:
       recoveries_->serve(running);
       standbys_->serve(running);
       if (is_removed_) end_waiting();
+      watch_log(running.context());
       if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
     });
   }
@@ -193,6 +194,7 @@ private:
       return promoted;
     auto directory = around_->open_directory(directory_, name_);
     if (!directory) return directory.error();
+    log_directory_ = *directory;
     auto opened = around_->open_links(settings_, identity_of(**directory), log_);
     if (!opened) return opened.error();
     links_ = std::move(*opened);
@@ -277,6 +279,18 @@ private:
 
   // The following run on the cluster's thread.
 
+  // Until the log has its write, neither acknowledgements nor votes of this node are durable.
+  void watch_log(node_context& node) {
+    const std::string path = "/cluster/log";
+    if (!log_directory_->is_waiting()) {
+      node.problems.end(problem_kind::journal, path);
+    } else {
+      node.problems.begin(problem_kind::journal, path, "the disk is full, and the cluster's log cannot be written",
+                          node.clock.date());
+    }
+    links_->after(std::chrono::seconds{1}, [this, &node] { watch_log(node); });
+  }
+
   void on_removed() {
     is_removed_ = true;
     if (on_removed_) on_removed_();
@@ -322,6 +336,7 @@ private:
   std::promise<result<void>> is_member_;
   std::function<void()> on_ready_;
 
+  std::shared_ptr<cluster_directory> log_directory_;
   std::unique_ptr<tcp_links> links_;
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
