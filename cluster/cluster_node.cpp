@@ -285,8 +285,8 @@ private:
     if (!log_directory_->is_waiting()) {
       node.problems.end(problem_kind::journal, path);
     } else {
-      node.problems.begin(problem_kind::journal, path, "the disk is full, and the cluster's log cannot be written",
-                          node.clock.date());
+      node.problems.begin(problem_kind::journal, path,
+                          "the disk is full, and the cluster's log cannot be written", node.clock.date());
     }
     links_->after(std::chrono::seconds{1}, [this, &node] { watch_log(node); });
   }

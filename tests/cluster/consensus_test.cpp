@@ -203,4 +203,71 @@ TEST_CASE("a frame that no node would send is refused", "[consensus]") {
   CHECK(!is_taken(proposal_batch{.store = {1}}));
 }
 
+namespace {
+
+// The entry "confirmed" is committed on 1 and 2 alone. Then 2 restarts without it, and knows that it may have lost a write.
+void lose_a_committed_entry(stage& on) {
+  on.lead(1, {1, 2, 3});
+  on[1].submit("confirmed", on.now);
+  on.talk({1, 2});
+  REQUIRE(on[1].commit_index() == on[1].last_index());
+  on.restart(2, [](group_state& state) {
+    REQUIRE(state.entries.back()->data == "confirmed");
+    state.entries.pop_back();
+    state.marks.commit = std::min<std::uint64_t>(state.marks.commit, state.entries.size());
+    state.marks.doubted_term = state.marks.term;
+  });
+}
+
+}  // namespace
+
+TEST_CASE("a replica that may have lost a write elects nobody until all voters have answered",
+          "[consensus]") {
+  stage on{voters({1, 2, 3})};
+  lose_a_committed_entry(on);
+  on.restart(1);
+  for (const stage::party& among : {stage::party{2, 3}, stage::party{1, 2, 3}}) {
+    CHECK(!on.elect(3, among));
+    CHECK(!on.elect(2, among));
+  }
+  on.lead(1, {1, 2});
+  on.beat(1, {1, 2});
+  CHECK(!on[2].is_in_doubt());
+  CHECK(on[2].last_index() == on[1].last_index());
+}
+
+TEST_CASE("a leader sends again what a follower has acknowledged and lost", "[consensus]") {
+  stage on{voters({1, 2, 3})};
+  lose_a_committed_entry(on);
+  const auto term = on[1].term();
+  for (int beat = 0; beat < 3; ++beat) on.beat(1, {1, 2});
+  CHECK(on[2].failure() == consensus::fault::none);
+  CHECK(on[2].entry(on[1].last_index())->data == "confirmed");
+  CHECK(on[2].term() == term);
+  on.restart(2);
+  CHECK(!on[2].is_in_doubt());
+  CHECK(on.elect(2, {2, 3}));
+}
+
+TEST_CASE("after a power cut that tears the last write of every voter, the longest log wins", "[consensus]") {
+  stage on{voters({1, 2, 3})};
+  on.lead(1, {1, 2, 3});
+  on[1].submit("last", on.now);
+  on.talk({1, 3});
+  for (const auto store : {1U, 2U, 3U})
+    on.restart(store, [](group_state& state) { state.marks.doubted_term = state.marks.term; });
+  CHECK(!on.elect(3, {1, 3}));
+  CHECK(!on.elect(2, {1, 2, 3}));
+  CHECK(on.elect(3, {1, 2, 3}));
+}
+
+TEST_CASE("a replica in doubt does not wait for a voter whose disk is lost", "[consensus]") {
+  stage on{voters({1, 2, 3})};
+  on.lead(1, {1, 2, 3});
+  on.restart(2, [](group_state& state) { state.marks.doubted_term = state.marks.term; });
+  CHECK(!on.elect(3, {2, 3}));
+  on[2].on_gone({1});
+  CHECK(on.elect(3, {2, 3}));
+}
+
 }  // namespace posthorn::cluster::simulated

@@ -84,6 +84,74 @@ TEST_CASE("damage with a later write behind it is no end of the log", "[flat_log
   }
 }
 
+TEST_CASE("damage anywhere in the last write puts every group in doubt, and nothing else does",
+          "[flat_log]") {
+  // Files are used again, so old blocks of all sizes lie where the next write goes.
+  small_log at{0};
+  REQUIRE(at.log.append({entry_write(1, "quiet", 5), snapshot_write(1, 5)}));
+  dice chance{3};
+  for (std::uint64_t index = 1; index <= 120; ++index) {
+    REQUIRE(at.log.append({entry_write(index * 2 - 1), snapshot_write(index * 2 - 1)}));
+    const auto before = at.disk.files;
+    const auto data = std::string(chance.below(1500), 'x') + "entry " + std::to_string(index) + '.';
+    REQUIRE(at.log.append({entry_write(index * 2, data)}));
+    for (const auto& [name, content] : at.disk.files) {
+      const auto data_at = content.find(data);
+      if (data_at == std::string::npos) continue;
+      auto begin = data_at / log_sector_size * log_sector_size;
+      while (!unseal(std::string_view{content}.substr(begin), 7)) begin -= log_sector_size;
+      for (const auto damaged : {content.size(), begin, begin + 20, begin + 39, data_at}) {
+        folder copy;
+        copy.files = at.disk.files;
+        copy.files.insert(before.begin(), before.end());
+        if (damaged < content.size()) copy.files[name][damaged] ^= 4;
+        const auto states = flat_log{copy, 7, 4096}.recover().value();
+        CAPTURE(index, damaged);
+        REQUIRE(states.at({}).marks.doubted_term == (damaged < content.size() ? 1 : 0));
+        REQUIRE(states.at({5}).marks.doubted_term == states.at({}).marks.doubted_term);
+      }
+    }
+    if (index % 25 == 0) REQUIRE(at.reopen().has_value());
+  }
+}
+
+TEST_CASE("a doubt outlasts the write that replaces the damaged one, until its group ends it", "[flat_log]") {
+  // The damaged write follows another one in its file, or begins a file.
+  for (const std::size_t write : {3U, 8U}) {
+    small_log at{write - 2};
+    REQUIRE(at.log.append({entry_write(1, "quiet", 5)}));
+    REQUIRE(at.log.append({entry_write(write - 1)}));
+    at.disk.files.at("log-" + std::to_string(write / 8))[write % 8 * log_sector_size] ^= 1;
+    REQUIRE(at.state().marks.doubted_term == 1);
+    REQUIRE(at.log.append({entry_write(write - 1)}));
+    CHECK(at.state().marks.doubted_term == 0);
+    CHECK(at.state(5).marks.doubted_term == 1);
+  }
+}
+
+TEST_CASE("a vote is never in the last write", "[flat_log]") {
+  const auto disk = std::make_shared<folder>();
+  const auto open = [&disk] { return cluster_directory::open(disk, {"mq", {1}, 2}, 8192); };
+  REQUIRE(open().value()->write({.groups = {{.marks = {3, {42}}}}}));
+  disk->files.at("log-0")[2 * log_sector_size + 50] ^= 1;
+  CHECK(open().value()->take({}).marks.vote == store_id{42});
+}
+
+TEST_CASE("no two writes share a physical sector, also in a log that was begun with small ones",
+          "[flat_log]") {
+  constexpr std::size_t sector = 4096, file_size = 8 * sector;
+  folder disk;
+  flat_log older{disk, 7, file_size};
+  REQUIRE(older.create());
+  REQUIRE(older.append({entry_write(1)}));
+  disk.sector = sector;
+  flat_log log{disk, 7, file_size};
+  REQUIRE(log.recover().has_value());
+  for (std::uint64_t index = 2; index <= 4; ++index) REQUIRE(log.append({entry_write(index)}));
+  disk.files.at("log-0").replace(3 * sector, sector, sector, 'x');
+  CHECK(flat_log{disk, 7, file_size}.recover().value().at({}).entries.size() == 3);
+}
+
 TEST_CASE("a missing file and a damaged snapshot are noticed", "[flat_log]") {
   small_log at{20};
   REQUIRE(at.log.append({snapshot_write(2)}));

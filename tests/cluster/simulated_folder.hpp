@@ -35,6 +35,7 @@ public:
   // So many writes succeed. The next is torn, and nothing happens after it.
   std::optional<int> power_lasts;
   dice chance;
+  std::size_t sector = log_sector_size;
   std::size_t created_count = 0, overwritten_count = 0;
 
   result<std::vector<std::string>> names() override {
@@ -77,6 +78,8 @@ public:
   void remove(const std::string& name) override {
     if (!power_lasts) files.erase(name);
   }
+
+  [[nodiscard]] std::size_t sector_size() const noexcept override { return sector; }
 
 private:
   [[nodiscard]] bool is_dark() const { return power_lasts && *power_lasts < 0; }

@@ -185,6 +185,25 @@ private:
     }
   }
 
+  // A node with a torn write waits for a voter that was wiped, and of whose name its own log does not know yet.
+  [[nodiscard]] bool needs_an_operator() const {
+    const auto exists = [this](store_id store) {
+      return std::any_of(all.hosts.begin(), all.hosts.end(), [store](const auto& one) {
+        return one.running && one.running->self.store == store;
+      });
+    };
+    return !all.leader() && std::any_of(all.hosts.begin(), all.hosts.end(), [&exists](const auto& one) {
+      const auto* group = one.running ? one.running->replica->group() : nullptr;
+      if (group == nullptr || !group->is_in_doubt()) return false;
+      const auto known = one.running->replica->members();
+      return std::any_of(group->replicas().begin(), group->replicas().end(), [&](const replica& voter) {
+        const auto is_it = [&voter](const member& other) { return other.store == voter.store; };
+        return voter.votes && !exists(voter.store) &&
+               (!known || std::none_of(known->members.begin(), known->members.end(), is_it));
+      });
+    });
+  }
+
   void come_to_rest() {
     mend();
     // Every request for a removal has had its answer by then.
@@ -194,6 +213,7 @@ private:
       return all.is_calm() && std::all_of(all.hosts.begin(), all.hosts.end(),
                                           [](const auto& one) { return one.running != nullptr; });
     });
+    if (!is_calm && needs_an_operator()) return;
     demand(is_calm, "the cluster comes to rest when nothing fails any more");
     const auto applied = all.record.applied_count;
     for (const auto& one : all.hosts) all.propose(one.place);

@@ -115,6 +115,54 @@ def test_etcd_with_certificates(t):
     logged(stranger, "its certificate is not accepted")
 
 
+def test_etcd_with_a_user_and_a_password(t):
+    root = authority(os.path.join(t.directory, "authority"))
+    served, named, nameless = root.issue("etcd", "/O=etcd"), root.issue("root"), root.issue("node", "/O=posthorn")
+    registry = etcd(t, scheme="https", options=["--cert-file", served[0], "--key-file", served[1], "--client-cert-auth", "--trusted-ca-file",
+                                                root.certificate, "--bcrypt-cost", "4"]).start()
+
+    def control(*words):
+        return subprocess.run([program("etcdctl"), "--endpoints", registry.url, "--cacert", root.certificate, "--cert", named[0], "--key", named[1],
+                               *words], check=True, capture_output=True, text=True, env={"ETCDCTL_API": "3"}).stdout
+    for words in ("user add root:other", "user grant-role root root", "role add mq", "role grant-permission mq --prefix=true readwrite /mq/",
+                  "user add mq:s3cret", "user grant-role mq mq", "auth enable"):
+        control(*words.split())
+    password = write(os.path.join(t.directory, "password"), "outdated\n")
+    node, anonymous, with_name = group = discovering(t, 3, f"etcd:{registry.url}/mq", "--cluster-expected-nodes", "1")
+    node.options = ["--cluster-discovery", f"etcd:{registry.url.replace('://', '://mq@')}/mq", "--cluster-expected-nodes", "1",
+                    "--cluster-discovery-password-file", password]
+    for each, (certificate, key) in ((node, nameless), (anonymous, nameless), (with_name, named)):
+        each.options += ["--cluster-discovery-ca", root.certificate, "--cluster-discovery-certificate", certificate, "--cluster-discovery-key", key]
+        each.spawn()
+    logged(anonymous, "name a user")
+    logged(with_name, "use a client certificate without a common name")
+    logged(node, "invalid user ID or password")
+    write(password, "\ufeffs3cret\r\n")
+    group.wait_formed([node])
+    # A new password ends the node's token.
+    write(password, "changed")
+    control("user", "delete", "mq")
+    control("user", "add", "mq:changed")
+    control("user", "grant-role", "mq", "mq")
+    control("del", "/mq/mq1")
+    poll("the key is back", lambda: "/mq/mq1" in control("get", "--prefix", "/mq/"), 30)
+    require("s3cret" not in node.log(), "the log has the password")
+
+
+def test_etcd_is_found_behind_a_silent_address_of_its_name(t):
+    def work():
+        net, silent = lan(t), "192.0.2.253"
+        subprocess.run([program("ip"), "address", "add", f"{silent}/24", "dev", "switch"], check=True)
+        etcd(t, lan.SERVER, 2379).start()
+        node = net.plug(host, "mq1", ["--cluster-discovery", "etcd:http://etcd/mq", "--cluster-expected-nodes", "1"])
+        net.names.publish({"etcd.test": [silent, lan.SERVER]})
+        net.names.start()
+        with socket.create_server((silent, 2379)):
+            net.start()
+        require("fails, and is tried again" not in node.log(), node.log())
+    apart(t, work)
+
+
 def test_lists_that_are_partial_and_differ_make_one_cluster(t):
     registry, slowest, rounds = etcd(t).start(), 0.0, t.rounds(2)
     for number in range(rounds):
@@ -159,6 +207,7 @@ def test_a_source_that_answers_with_garbage_or_not_at_all(t):
     cases = [(b"\x16\x03\xff" * 100 + b"\r\n\r\n", "its answer is no HTTP"), (b"", "it has closed the connection"),
              (sent(b"<html>"), "is none of etcd's"), (sent(b"[" * 100_000), "is none of etcd's"), (sent(b"{}")[:-1], "its answer is no HTTP"),
              (sent(b'{"message": "no\\nleader"}', b"503 No"), "status 503: no?leader"), (sent(b" " * (5 << 20)), "larger than 4 MiB"),
+             (sent(b"in plain text\n", b"400 No"), "status 400: in plain text"), (sent(b'{"error": "denied"}', b"403 No"), "status 403: denied"),
              (sent(b'{"header": {"revision": "7"}, "kvs": [1, {"key": 2}]}'), "has granted no lease"), (None, "")]
     is_asked, is_over = threading.Event(), threading.Event()
 
@@ -247,7 +296,10 @@ def test_wrong_settings_say_what_to_do(t):
     (node,) = discovering(t, 1, "none")
     for options, said in ((["consul:mq"], '"dns:NAME", "srv:NAME"'), (["dns:"], "write dns:NAME"), (["dns:mq:0"], "write dns:NAME"),
                           (["srv:a/b"], "write srv:NAME"), (["etcd:http://127.0.0.1:1"], "write etcd:URL/PREFIX"),
-                          (["etcd:http://carol:s3cret@127.0.0.1:1/mq"], "without a user"), (["kubernetes:a/b/c"], "write kubernetes:SERVICE"),
+                          (["etcd:http://carol:s3cret@127.0.0.1:1/mq"], "without a password"),
+                          (["etcd:http://carol@127.0.0.1:1/mq"], "belong together"),
+                          (["etcd:http://carol@127.0.0.1:1/mq", "--cluster-discovery-password-file", "/dev/null"], "cannot read a password"),
+                          (["kubernetes:a/b/c"], "write kubernetes:SERVICE"),
                           (["kubernetes:mq"], "this is no pod"), (["dns:localhost", "--cluster", "none"], "needs cluster.listen"),
                           (["dns:localhost", "--cluster-nodes", "127.0.0.1:1"], "leave one out"),
                           (["none", "--cluster-forget-after", "1s"], "needs cluster.discovery"),
@@ -262,8 +314,9 @@ def test_the_keys_of_rabbitmq(t):
              ['nodes = "mq1:25672, mq2:25672"']),
             ("dns.hostname = mq.test|peer_discovery_backend = dns|target_cluster_size_hint = 5", ['discovery = "dns:mq.test"', "expected_nodes = 5"]),
             ("peer_discovery_backend = k8s|k8s.service_name = mq-nodes", ['discovery = "kubernetes:mq-nodes"']),
-            ("peer_discovery_backend = etcd|etcd.endpoints.1 = e1:2379|etcd.endpoints.2 = e2:2379|etcd.cluster_name = shop|etcd.ssl_options.cacertfile = /ca",
-             ['discovery = "etcd:https://e1:2379,https://e2:2379/posthorn/rabbitmq/shop"', 'discovery_ca = "/ca"']))):
+            ("peer_discovery_backend = etcd|etcd.endpoints.1 = e1:2379|etcd.endpoints.2 = e2:2379|etcd.cluster_name = shop|etcd.ssl_options.cacertfile = /ca"
+             "|etcd.username = mq",
+             ['discovery = "etcd:https://mq@e1:2379,https://e2:2379/posthorn/rabbitmq/shop"', 'discovery_ca = "/ca"']))):
         ours = os.path.join(t.directory, f"{number}.toml")
         text = "".join(f"cluster_formation.{line}\n" for line in [*lines.split("|"), "node_cleanup.interval = 30"])
         done = t.posthorn("import-config", write(os.path.join(t.directory, "rabbitmq.conf"), text), ours)

@@ -152,7 +152,7 @@ TEST_CASE("a torn end of the log is its end, and damage before it is damage", "[
   auto log = directory.content(log_file);
   const auto entry = GENERATE(0, 1);
   CAPTURE(entry);
-  log[static_cast<std::size_t>(entry) * commit_log::sector + 40] ^= 1;
+  log[static_cast<std::size_t>(entry) * commit_log::write_unit + 40] ^= 1;
   after.set_content(log, log_file);
   const auto opened = store::open({after.path(), small_map, false});
   if (entry == 1) {
@@ -166,6 +166,20 @@ TEST_CASE("a torn end of the log is its end, and damage before it is damage", "[
   const auto report = verify(after.path());
   REQUIRE(report);
   CHECK_FALSE(report->clean());
+}
+
+TEST_CASE("a power cut that destroys the sector of the last write leaves earlier commits whole", "[log]") {
+  const scratch_directory directory, after;
+  const auto s = store_with_log(directory);
+  crash_into(directory, after);
+  auto log = directory.content(log_file);
+  constexpr std::size_t physical_sector = 4096;
+  const auto end = log_size(std::as_bytes(std::span{log}));
+  CHECK(end == 2 * physical_sector);
+  std::fill_n(log.begin() + static_cast<std::ptrdiff_t>(end - physical_sector), physical_sector, 'x');
+  after.set_content(log, log_file);
+  auto next = open_store(after, small_map, small_log);
+  CHECK(bodies(*next, one) == strings{"body 1", "body 2", "body 3", "body 4", "body 5", "six"});
 }
 
 TEST_CASE("a copy has what only the log has, and so does a look at a store", "[log][backup]") {
