@@ -21,17 +21,17 @@ namespace posthorn {
 
 namespace {
 
-// An actor that has stopped after failures still runs, and ends its problem itself.
+// An actor that has stopped after failures still runs, and may list its problem before its start is reported.
 bool is_stopped_by_itself(const problem_list& problems, const std::string& path) {
   const auto known = problems.find(std::array{problem_kind::given_up}, path);
   return known && known->reason.starts_with(stopped_after_failures);
 }
 
 bool goes_on(const problem& which, const supervisor& tree) {
-  if (which.reason.starts_with(stopped_after_failures)) return true;
   const auto now = tree.show(which.path);
   if (which.what == problem_kind::given_up && is_end_of_group(which.reason)) return true;
   if (!now) return false;
+  if (which.reason.starts_with(stopped_after_failures)) return true;
   if (which.what == problem_kind::given_up) return now->state == child_state::failed;
   return now->figures && now->figures->busy_for > now->rules.handler_limit;
 }
@@ -75,7 +75,7 @@ void broker::note_problem(const supervision_event& event) {
       if (const auto known = problems.find(std::array{problem_kind::given_up}, event.path);
           known && is_end_of_group(known->reason))
         return;
-      [[fallthrough]];
+      return problems.end(problem_kind::given_up, event.path);
     case kind::started:
     case kind::restarted:
       if (!is_stopped_by_itself(problems, event.path)) problems.end(problem_kind::given_up, event.path);

@@ -194,15 +194,17 @@ private:
     state.is_writing = remains.is_writing;
     state.is_open = remains.is_open;
     state.in_doubt.insert(remains.in_doubt.begin(), remains.in_doubt.end());
-    auto again = std::move(remains.accepted);
+    std::vector<queue_message> again;
+    const auto retry_or_reject = [&](queue_message& message) {
+      const auto* publishes = std::get_if<publish_batch>(&message);
+      if (failures_.allows_retry() && (publishes == nullptr || publishes->count.incarnation != 0))
+        return again.push_back(std::move(message));
+      if (publishes != nullptr) remains.rejected_count += publishes->messages.size();
+      reject_unhandled(port_, message, port_.described + " has failed at this request, and was restarted");
+    };
+    std::for_each(remains.accepted.begin(), remains.accepted.end(), retry_or_reject);
     for (auto* failed : {in_hand, remains.failed ? &*remains.failed : nullptr}) {
-      if (failed == nullptr || !needs_handling(*failed, remains.consumers)) continue;
-      const auto* publishes = std::get_if<publish_batch>(failed);
-      if (failures_.allows_retry() && (publishes == nullptr || publishes->count.incarnation != 0)) {
-        again.push_back(std::move(*failed));
-      } else {
-        reject_unhandled(port_, *failed, port_.described + " has failed at this request, and was restarted");
-      }
+      if (failed != nullptr && needs_handling(*failed, remains.consumers)) retry_or_reject(*failed);
     }
     std::move(remains.waiting.begin(), remains.waiting.end(), std::back_inserter(again));
     std::move(again.rbegin(), again.rend(), std::front_inserter(state.waiting));

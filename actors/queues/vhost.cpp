@@ -144,7 +144,13 @@ private:
   void handle_any(vhost_message& message) {
     const bool is_declaration =
         std::holds_alternative<topology_request>(message) || std::holds_alternative<import_topology>(message);
-    if (is_declaration && failures_.is_stopped()) return reject(message, failures_.why_stopped());
+    if (failures_.is_stopped()) [[unlikely]] {
+      // In a cluster, an auto-delete queue would ask again at once if its removal were rejected.
+      if (is_declaration || (!is_clustered() && std::holds_alternative<queue_removal>(message)))
+        return reject(message, failures_.why_stopped());
+      if (auto* released = std::get_if<release_owner>(&message))
+        self_->send(std::exchange(released->from, {}), reply{released->token, done{}});
+    }
     if (std::holds_alternative<topology_request>(message) || std::holds_alternative<queue_removal>(message) ||
         std::holds_alternative<release_owner>(message) || std::holds_alternative<apply_policies>(message))
       in_hand_ = message;

@@ -25,7 +25,7 @@ std::string cause_of_failure() {
 }
 
 failure_streak::failure_streak() = default;
-failure_streak::~failure_streak() { reset(); }
+failure_streak::~failure_streak() = default;
 
 void failure_streak::on_failure(std::int64_t now) noexcept {
   if (std::exchange(works_since_, not_working) <= now - healthy_time) count_ = 0;

@@ -3,7 +3,7 @@
 // Failures are in a row unless the actor has worked for a second between them. An actor that has stopped keeps running, so that
 // it can reject requests instead of leaving them unanswered. An operator's restart ends the stop.
 //
-// Ownership   a part of the actor's logic. Its end also ends the problem.
+// Ownership   a part of the actor's logic.
 // Threads     the actor's.
 #pragma once
 
@@ -16,7 +16,7 @@ namespace posthorn {
 
 struct node_context;
 
-// The reason of a `given_up` problem begins with this text if a failure_streak has listed it, and will end it.
+// The reason of a `given_up` problem begins with this text if a failure_streak has listed it.
 inline constexpr std::string_view stopped_after_failures = "it has stopped, because it keeps failing: ";
 
 // The text of the exception that is being handled. Rethrows the exception by which a simulation ends its node.
