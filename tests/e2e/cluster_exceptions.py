@@ -1,0 +1,41 @@
+"""Exceptions in the actors and connections of three nodes. exceptions.py has those of a node alone."""
+import replicas
+from cluster_harness import cluster
+from exceptions import WORK, WORK_PATH, answer_to, confirming, restart, stopped
+from harness import equal, poll
+from injection import injector, storm
+
+
+def faulty_cluster(t):
+    group = cluster(t, 3, start=False)
+    injectors = [injector(t, each) for each in group]
+    group.start()
+    replicas.wait_whole(group)
+    return group, injectors
+
+
+def test_exceptions_under_load(t):
+    """The long form is --rounds 1000."""
+    _, injectors = faulty_cluster(t)
+    t.note(storm(t, injectors).run(t.rounds(80)))
+
+
+def test_a_replicated_queue_takes_each_publish_once_and_stops_alone(t):
+    (mq1, mq2, mq3), (inject, _, _) = group, _ = faulty_cluster(t)
+    replicas.declare(group, "work", mq1)
+    channel, sites = confirming(mq2, arguments=replicas.QUORUM), ("mailbox.accepted", "mailbox.batch_sent", "mailbox.written")
+    for site in sites:
+        inject.throw(site, WORK)
+        equal(answer_to(channel, site), "basic.ack")
+    equal(len(inject.thrown()), 3, "exceptions")
+    inject.throw("mailbox.received", WORK, 1000)
+    equal(answer_to(channel, b"poison"), "basic.nack")
+    inject.clear()
+    equal(answer_to(channel, b"after the poison"), "basic.ack")
+    inject.throw("mailbox.dispatched", WORK, 1000)
+    equal(answer_to(channel, b"never stored"), "basic.nack")
+    poll("the queue is a problem", lambda: stopped(mq1) == [WORK_PATH])
+    inject.clear()
+    restart(mq1, WORK_PATH)
+    reader = mq3.connect().channel()
+    equal([reader.get("work", no_ack=True).body.decode() for _ in range(5)], [*sites, "after the poison", ""])
