@@ -56,9 +56,9 @@ mailbox::mailbox(bool durable, mailbox_limits limits, const recovered_mailbox& r
   if (book_ && book_->rules.deduplicates) book_->kept = std::make_shared<kept_messages>();
   // Nobody has noted which messages of the bin were delivered before.
   doubtful_up_to_ = recovered.binned.last();
+  given_ = recovered.awaited;
   if (recovered.count == 0) return;
   add_stored(recovered);
-  given_ = recovered.awaited;
   sent_last_ = recovered.last;
   doubtful_up_to_ = std::max(doubtful_up_to_, recovered.last);
   if (keeps_counts() && (!recovered.deliveries || recovered.deliveries->interrupted))

@@ -52,8 +52,8 @@ struct recovered_mailbox {
   // Only a replicated mailbox has these, by their keys: see `mailbox_record`.
   std::map<std::string, std::string> records{};
 
-  // Other actors may still store messages under these sequences between `first` and `last`, and the mailbox then gets
-  // them through `arrive`. The ranges are in order. Only a mailbox that is rebuilt while the node runs has any.
+  // Other actors may still store messages under these sequences, and the mailbox then gets them through `arrive`.
+  // The ranges are in order. Only a mailbox that is rebuilt while the node runs has any.
   std::vector<sequence_range> awaited{};
 
   // The start has not looked at its messages, so none is counted: persist/unread_mailbox.hpp.

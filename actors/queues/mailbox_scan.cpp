@@ -3,7 +3,6 @@
 #include "actors/runtime/fault_injection.hpp"
 #include "mailbox/deduplication.hpp"
 
-#include <cstddef>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -74,10 +73,13 @@ result<bool> mailbox_scan::read_slice() {
 }
 
 stored_content mailbox_scan::finish(counted_arrivals& filter) {
-  const auto ranges = counted_.ranges();
-  for (std::size_t i = 1; i < ranges.size(); ++i)
-    found_.mailbox.awaited.push_back({{ranges[i - 1].last.value + 1}, {ranges[i].first.value - 1}});
-  if (awaited_count_ != 0) counted_.add(filter.counted_);
+  if (awaited_count_ != 0) {
+    sequence_set unseen{sequence_range{{1}, found_.mailbox.used}};
+    unseen.remove(counted_);
+    unseen.remove(found_.mailbox.binned);
+    found_.mailbox.awaited = unseen.ranges();
+    counted_.add(filter.counted_);
+  }
   filter.last_ = found_.mailbox.used;
   filter.awaited_count_ = awaited_count_;
   filter.counted_ = std::move(counted_);
