@@ -81,10 +81,10 @@ void replica_scrub::check_groups() {
   }
   // After a crash, the tables may be ahead of their index until the log is replayed.
   static_cast<void>(take_digests());
-  end_pass();
+  drop_old_file_if_sound();
 }
 
-void replica_scrub::end_pass() {
+void replica_scrub::drop_old_file_if_sound() {
   if (damaged_groups().empty() && !damaged_page()) remove_damaged_file(directory_);
 }
 
@@ -145,14 +145,16 @@ void replica_scrub::run(const scrub_pace& pace) {
       next = reads.begin();
     }
     if (next != reads.end()) {
-      if (!read_on(next->first, next->second)) reads.erase(next);
+      if (!read_on(next->first, next->second)) {
+        reads.erase(next);
+        drop_old_file_if_sound();
+      }
     } else if (pages) {
       if (!check_more_pages(*pages)) {
         pages.reset();
         for (const auto group : stored_groups()) reads.try_emplace(group);
       }
     } else if (begun_at) {
-      end_pass();
       const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(clock::now() - *begun_at);
       pass_at = clock::now() + std::clamp(9 * took, pace.rest_min, pace.rest_max);
       begun_at.reset();

@@ -69,7 +69,7 @@ private:
   bool read_on(group_id group, group_read& progress);
   bool check_more_pages(page_position& position);
   [[nodiscard]] std::vector<group_id> stored_groups() const;
-  void end_pass();
+  void drop_old_file_if_sound();
 
   const replica_writer& writer_;
   MDB_env* const environment_;

@@ -181,7 +181,8 @@ void group_replica::send() {
     if (note.term == raft_.term()) note.echo = node_.nodes.last_sent_at(note.peer);
     node_.nodes.add({group_.id, std::move(note)});
   }
-  if (effects.needs_copy && !leader_)
+  // A damaged leader cannot give a copy, and this replica may be the last that has what the leader has lost.
+  if (effects.needs_copy && !leader_ && !node_.nodes.is_damaged(raft_.leader(), group_.id))
     give_up_store("this node lacks more than the leader's log has, and gets a copy");
 }
 
