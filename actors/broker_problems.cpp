@@ -5,11 +5,14 @@
 #include "actors/queue_problems.hpp"
 #include "actors/queues/queue.hpp"
 #include "actors/queues/unread_queues.hpp"
+#include "actors/queues/vhost.hpp"
 #include "actors/queues/working_port.hpp"
 #include "actors/quota_book.hpp"
 #include "actors/runtime/failure_streak.hpp"
 #include "actors/runtime/supervisor.hpp"
+#include "mailbox/readable_text.hpp"
 #include "persist/lock_file.hpp"
+#include "persist/replica_writer.hpp"
 
 #include <algorithm>
 #include <array>
@@ -62,6 +65,24 @@ void find_ending_certificate(const node_context& node, std::vector<problem>& out
         "other nodes");
 }
 
+// The store's errors name a mailbox by its id, and operators need the name of its queue.
+void find_damaged_replicas(const broker& running, std::vector<problem>& out) {
+  for (const auto& damaged : running.context().store.replicas().writer().scrub().damaged_groups()) {
+    const auto& why = damaged.second;
+    auto reason =
+        "this node's replica of group " + std::to_string(damaged.first.value) + " is damaged: " + why;
+    for (const auto& vhost : running.vhosts()) {
+      vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+        if (queue->group != damaged.first) return;
+        const auto mailbox = "mailbox " + std::to_string(queue->id.value);
+        if (why.find(mailbox + ":") != std::string::npos || why.find(mailbox + " ") != std::string::npos)
+          reason += " (queue " + in_quotes(queue->name) + " in vhost " + in_quotes(vhost->name()) + ")";
+      });
+    }
+    out.push_back({problem_kind::replica_damaged, "/journal", std::move(reason)});
+  }
+}
+
 }  // namespace
 
 void broker::note_problem(const supervision_event& event) {
@@ -94,6 +115,7 @@ std::vector<problem> broker::problems() const {
   if (node.removals_wait || lock_file_lacks_room())
     out.push_back({problem_kind::journal, "/journal", "the disk is full, and acknowledgements are not kept"});
   for (auto& one : node.unread->problems()) out.push_back(std::move(one));
+  find_damaged_replicas(*this, out);
   tree().find_low_restarts(out);
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
   node.quotas->find_problems(out);

@@ -4,6 +4,7 @@
 #include "mailbox/result.hpp"
 
 #include <chrono>
+#include <stdexcept>
 
 namespace posthorn {
 
@@ -79,6 +80,9 @@ bool batch_writer::finish(const finish_queue& request) noexcept {
 
 std::vector<loaded_message> batch_writer::load(const load_request& request) const {
   auto messages = journal().load(port_.id, request);
+  // No other replica can lead, or the journal would have ended. The rebuild of the mailbox then stops it alone.
+  if (!messages && messages.error().code == errc::corrupted && journal().group() != group_id{})
+    throw std::runtime_error{"its replica is damaged: " + messages.error().text};
   if (!messages) {
     port_.origin->node.on_fatal("cannot read from the store: " + port_.described + ": " +
                                 messages.error().text);

@@ -174,6 +174,17 @@ def test_a_damaged_replica_that_is_the_only_one_is_kept_and_reported(t):
     damage_body(mq2, b"stream-120")
     mq2.start()
     poll("the problem is listed", lambda: ("replica_damaged",) in columns(mq1, "problems", "code"), WITHIN)
+    require("queue 'stream'" in str(mq1.api("GET", "problems")), "the problem names the queue")
+    with mq1.connect() as connection:
+        channel = connection.channel()
+        channel.call("basic.qos", prefetch_count=500)
+        channel.consume("stream", arguments={"x-stream-offset": "first"})
+        for body in bodies_of("stream"):
+            answer = channel.wait("basic.deliver", "basic.cancel", timeout=WITHIN)
+            if answer.name == "basic.cancel":
+                break
+            equal(answer.body, body, "the next message")
+        equal(answer.name, "basic.cancel")
     equal(leader_of([mq1, mq2], "stream"), mq2)
     stop(mq2)
     code, report, _ = verified(t, mq2)
