@@ -66,12 +66,14 @@ std::string remedy_word(std::string_view name) {
 std::string remedy_of(const problem& which) {
   const auto path = remedy_word(which.path);
   const auto vhost = which.vhost.empty() || which.vhost == "/" ? "" : " --vhost " + remedy_word(which.vhost);
+  // The command line takes a name such as --erase for an option, unless it follows "--".
+  const auto queue = which.path.starts_with('-') ? vhost + " -- " + path : ' ' + path + vhost;
   switch (which.what) {
     case problem_kind::memory:
     case problem_kind::disk: return "posthorn alarms list";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::damaged:
-      return "restore a backup, or give up its messages: posthorn delete_queue " + path + vhost;
+      return "restore a backup, or give up its messages: posthorn delete_queue" + queue;
     case problem_kind::replica_damaged:
       return "start the other nodes of its group, which refill it. If none has a sound replica, restore a "
              "backup of "
@@ -84,7 +86,7 @@ std::string remedy_of(const problem& which) {
     case problem_kind::failing: return "posthorn actors show " + path;
     case problem_kind::unknown_type:
       return "start a program that handles this type, or give the type an alias";
-    case problem_kind::dead_letters: return "posthorn messages send-back " + path + vhost;
+    case problem_kind::dead_letters: return "posthorn messages send-back" + queue;
     case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
     case problem_kind::journal: return "free some space on the disk before the node is stopped";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;

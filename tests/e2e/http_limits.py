@@ -110,7 +110,7 @@ def test_headers_have_to_fit_an_amqp_frame(t):
     equal(node.connect().channel().call("basic.get", queue="q", no_ack=True).name, "basic.get-ok")
     require("do not fit the frames" not in node.log_tail(), "the largest accepted header fits")
     admin.ask("POST", PUBLISH, message())
-    moved = admin.ask("POST", "/api/queues/%2F/q/move?wait_ms=10000", {"queue": "other", "set_headers": {"a": "x" * 9000}})[1]
+    moved = admin.ask("POST", "/api/queues/%2F/q/move?wait_ms=5000", {"queue": "other", "set_headers": {"a": "x" * 9000}})[1]
     require("amqp.frame_max" in json.dumps(moved), moved)
     equal(node.connect().channel().call("basic.get", queue="other", no_ack=True).name, "basic.get-empty")
 
