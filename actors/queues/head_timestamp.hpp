@@ -4,9 +4,9 @@
 // Threads   the queue's actor.
 #pragma once
 
-#include "actors/journal/journal.hpp"
 #include "mailbox/mailbox.hpp"
 #include "mailbox/properties.hpp"
+#include "persist/store.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -15,15 +15,13 @@ namespace posthorn {
 
 class head_timestamp {
 public:
-  // Returns seconds since 1970, or 0 if there is no ready message or it has no timestamp.
-  [[nodiscard]] std::int64_t of(const mailbox& box, const journal& store, mailbox_id id) {
-    const auto next = box.next_in_turn();
-    if (!next) return 0;
-    if (*next == at_) return seconds_;
-    at_ = *next;
+  // Returns seconds since 1970, or 0 if the message has no timestamp. `next` is `box.next_in_turn()`.
+  [[nodiscard]] std::int64_t of(sequence next, const mailbox& box, const store& stored, mailbox_id id) {
+    if (next == at_) return seconds_;
+    at_ = next;
     if (const auto* const message = box.next_in_memory()) return seconds_ = seconds_in(*message);
-    // A read that fails is reported when the message is delivered.
-    const auto loaded = store.load(id, {{at_, at_}, 1, 0, true});
+    // The journal would react to a failed read. That is left to the read that delivers the message.
+    const auto loaded = stored.load(id, {{at_, at_}, 1, 0, true});
     return seconds_ = loaded && !loaded->empty() ? seconds_in(*loaded->front().message) : 0;
   }
 

@@ -400,6 +400,11 @@ void mailbox_actor::publish_lengths() {
   const auto next = box_.next_in_turn();
   if (next) arrivals_.forget_before(*next);
   port_.head_since.store(next ? arrivals_.time_of(*next) : 0, std::memory_order_relaxed);
+  // The messages of durable actors are not shown as those of a queue.
+  const auto seconds =
+      next && port_.path.empty() ? head_timestamp_.of(*next, box_, node_.store, port_.id) : 0;
+  if (seconds != 0 || port_.known_figures() != nullptr)
+    port_.figures().head_timestamp.store(seconds, std::memory_order_relaxed);
   if (rules_->single_active) [[unlikely]]
     port_.active_consumer.store(box_.active_consumer().value_or(consumer_id{}).value,
                                 std::memory_order_relaxed);

@@ -11,6 +11,7 @@
 #include "actors/journal/outgoing.hpp"
 #include "actors/queues/dead_letter_sender.hpp"
 #include "actors/queues/failure_remains.hpp"
+#include "actors/queues/head_timestamp.hpp"
 #include "actors/queues/led_records.hpp"
 #include "actors/queues/mailbox_repairs.hpp"
 #include "actors/queues/noted_deliveries.hpp"
@@ -146,6 +147,7 @@ protected:
   waiting_letters letters_;
   std::int64_t last_used_;  // milliseconds since 1970
   arrival_times arrivals_;
+  head_timestamp head_timestamp_;
   std::unique_ptr<mailbox_repairs> repairs_;  // null until an operator gives an order
   std::unique_ptr<led_records> records_;      // null: the mailbox is not replicated
   bool is_linger_armed_ = false;              // a `linger_tick` will come

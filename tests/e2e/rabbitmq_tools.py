@@ -7,6 +7,7 @@ import pathlib
 import socket
 import stat
 import threading
+import urllib.request
 
 from cluster_commands import says
 from cluster_harness import cluster
@@ -173,7 +174,7 @@ def test_commands_of_setup_scripts(t):
     typed(t, node, "rabbitmqctl enable_feature_flag nonsense", 70, "no feature flag")
     typed(t, node, "rabbitmqctl status --unit mb", 0, "\nRabbitMQ version: 4.", "\nListeners\n", " mb\n")
     typed(t, node, "rabbitmqctl cluster_status", 0, "\nRunning Nodes\n\n" + api.ask("GET", "overview")["node"])
-    api.ask("POST", "alarms/disk/raise", status=200)
+    api.ask("POST", "alarms/disk/raise", status=204)
     typed(t, node, "rabbitmq-diagnostics check_running", 0, "ok\npublishers wait")
     node.kill()
     typed(t, node, f"rabbitmqctl wait --pid {node.process.pid}", 69, "is not running")
@@ -231,3 +232,29 @@ def test_a_folder_of_definitions_is_read_and_its_links_are_named(t):
     for text in (log, said):
         require(all(f"{each['component']} '{each['name']}' in virtual host 'shop' will not run" in text for each in links), text)
         require("hidden" not in text, text)
+
+
+def test_a_queue_shows_the_timestamp_of_its_next_message(t):
+    group = cluster(t, 2)
+    mq1, mq2 = group
+
+    def shows(seconds):
+        for node in group:
+            poll(f"{node} lists {seconds}", lambda: node.api("GET", "queues")[0]["head_message_timestamp"] == seconds, 30)  # pylint: disable=cell-var-from-loop
+
+    mq1.api("PUT", "queues/%2F/old", {"durable": True}, 201)
+    for properties in ({"timestamp": 1700000001}, {"timestamp": 1700000002}, {}):
+        mq2.api("POST", "exchanges/%2F/amq.default/publish",
+                {"routing_key": "old", "payload": "", "payload_encoding": "string", "properties": {"delivery_mode": 2, **properties}})
+    shows(1700000001)
+    take = {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}
+    mq1.api("POST", "queues/%2F/old/get", take)
+    mq1.terminate()
+    group.start()
+    shows(1700000002)
+    series = b'rabbitmq_queue_head_message_timestamp{vhost="/",queue="old"} 1700000002'
+    request = urllib.request.Request(f"http://127.0.0.1:{mq1.http_port}/metrics/per-object", headers={"Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q="})
+    with urllib.request.urlopen(request, timeout=30) as answer:
+        require(series in answer.read(), "the metric has it, too")
+    mq1.api("POST", "queues/%2F/old/get", take)
+    shows(None)
