@@ -1,5 +1,6 @@
 #include "persist/crash_record.hpp"
 
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include <cstring>
