@@ -105,7 +105,8 @@ void attachment::probe() {
 
 void attachment::renew(std::int64_t end) {
   is_probing_ = false;
-  end_permit_at(end);
+  // A later end was computed from a time that this node sent before the cluster set its time back.
+  end_permit_at(end <= way_.node.now() + permit_time_max.count() ? end : 0);
   if (!waiting_.empty()) wake_waiting();
 }
 

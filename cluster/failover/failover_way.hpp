@@ -8,9 +8,14 @@
 #include "cluster/leads/group_leads.hpp"
 #include "cluster/queues/schema_gate.hpp"
 
+#include <chrono>
 #include <functional>
 
 namespace posthorn::cluster {
+
+// No permit lasts longer than this after the node's last frame, so it is over before anybody takes that node for silent. After a
+// longer rest, the node asks for a new one.
+inline constexpr std::chrono::milliseconds permit_time_max{900};
 
 struct failover_way {
   node_context& node;

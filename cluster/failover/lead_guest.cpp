@@ -11,9 +11,6 @@ namespace {
 // Deliveries have so long beyond the lease to reach another node's connections. A successor gives their messages away only
 // when that node has answered it, or has been silent for the time of an election, which is longer.
 constexpr std::chrono::milliseconds permit_grace{500};
-// No permit lasts longer than this after the node's last frame, so it is over before anybody takes that node for silent. After a
-// longer rest, the node asks for a new one.
-constexpr std::chrono::milliseconds permit_time_max{900};
 // The clocks of two nodes drift apart by less than one part in so many.
 constexpr int clock_drift_parts = 1000;
 // The leader may be the one that is cut off. This outlasts the lease that it has then, so it takes nobody's seat.
