@@ -95,7 +95,8 @@ std::optional<std::string> reason_to_be_out_of_service(const std::string& health
   return std::nullopt;
 }
 
-exit_code status(const command_context& context) {
+// `rabbitmqctl status` is a common liveness check, so it succeeds for a node that is only out of service.
+exit_code status(const command_context& context, bool is_familiar) {
   const auto health = http_get(context.access, "/healthz");
   if (!health) return context.fail(health.error());
   const auto out_of_service = reason_to_be_out_of_service(health->body);
@@ -121,7 +122,7 @@ exit_code status(const command_context& context) {
   } else {
     context.out << as_text(*overview, reason) << problems_text(problems);
   }
-  return is_healthy ? exit_code::ok : exit_code::check_failed;
+  return is_healthy || (is_familiar && health->status == 200) ? exit_code::ok : exit_code::check_failed;
 }
 
 }  // namespace
@@ -151,7 +152,8 @@ void add_status(CLI::App& app, command_context& context) {
         if (code != exit_code::ok) return code;
         context.out << "Posthorn\n\n";
       }
-      return *is_of_cluster && is_in_a_cluster(context) ? print_cluster_status(context) : status(context);
+      return *is_of_cluster && is_in_a_cluster(context) ? print_cluster_status(context)
+                                                        : status(context, is_familiar);
     };
   });
 }
