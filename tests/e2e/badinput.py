@@ -2,14 +2,18 @@
 import contextlib
 import os
 import random
+import re
 import resource
+import select
 import socket
 import struct
 import time
 
 import amqp_raw
 from amqp_raw import PROTOCOL_HEADER, field, frame, header_payload, longstr, method_payload, shortstr, table
+from cluster_harness import cluster
 from harness import poll, require
+from transport import authority, tls_options
 
 MEMORY_TOLERANCE = 48 << 20
 
@@ -159,6 +163,43 @@ def test_oversized_frames(t):
         require(node.rss_anon() < 400 << 20, f"{node.rss_anon() >> 20} MiB for bodies that were only announced")
         for connection in held:
             connection.drop()
+
+
+def test_input_without_end_before_a_login(t):
+    """Each client sends one stage of the handshake without end, and reads nothing. The node has to hang up or stop reading."""
+    close = frame(1, 0, method_payload("connection.close", reply_code=200))
+    # A ClientHello of 16 MiB begins in the first record, and goes on in the others.
+    hello, record = b"\x16\x03\x01\x00\x04\x01\xff\xff\xff", b"\x16\x03\x01\x40\x00" + bytes(16384)
+    node = cluster(t, 1, options=["--amqp-proxy-trusted", "127.0.0.1", *tls_options(authority(t.directory).issue("node"))])[0]
+    floods = [(node.port, b"PROXY ", b"x"), (node.port, b"\r\n\r\n\0\r\nQUIT\n\x21\x11\xff\xff", b"x"), (node.port, hello, record),
+              (node.port, PROTOCOL_HEADER + b"\x01\0\0\x7f\xff\xff\xff", b"x"), (node.port, PROTOCOL_HEADER, close),
+              (node.cluster_port, hello, record), (node.cluster_port, b"", b"x")]
+    use(node)
+    before, grown = node.rss_anon(), 0
+    with contextlib.ExitStack() as stack:
+        sending = {}
+        for port, first, rest in floods * 4:
+            client = stack.enter_context(socket.socket())
+            # Small buffers and segments keep the kernel from taking megabytes of replies off the node.
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
+            client.connect(("127.0.0.1", port))
+            client.sendall(first)
+            client.setblocking(False)
+            sending[client] = [rest * (65536 // len(rest)), 0]
+        while ready := select.select([], list(sending), [], 1)[1]:
+            for client in ready:
+                piece, sent = sending[client]
+                try:
+                    sending[client][1] += client.send(piece[sent % len(piece):])
+                except OSError:
+                    del sending[client]
+            grown = max(grown, node.rss_anon() - before)
+    t.note(f"own memory grew by {grown >> 10} KiB")
+    with open(node.binary, "rb") as program:
+        is_sanitized = re.search(rb"__[at]san_init", program.read())  # A sanitizer keeps freed memory.
+    require(is_sanitized or grown < 3 << 20, f"28 clients without a login take {grown >> 10} KiB")
+    use(node)
 
 
 def nested(letter, depth):

@@ -21,7 +21,7 @@ from amqp_raw import closed, field, frame, gone, method_payload, publish_frames,
 from behaviours_administration import administration, own_user, own_vhost, undo
 from behaviours_stage import (asker, bodies, connect, elapsed, get_soon, kept_queue, line, open_channel, own_queue, publish,
                               refusal, refused, same, silent, wait_for)
-from harness import equal, poll, require
+from harness import equal, poll, require, skip
 
 OPEN, NONE = (10, 40), (0, 0)
 
@@ -330,6 +330,44 @@ def test_closed_by_the_operator_76(t):
     connection.wait_gone()
     equal(asker(t, vhost=vhost)("queue.declare", queue=queue, passive=True),
           refusal(404, f"no queue '{queue}' in vhost '{vhost}'", (50, 10)), "its exclusive queue is gone")
+
+
+def test_a_consumer_ends_when_its_permission_is_withdrawn_71(t):
+    if t.suite.peer:
+        raise skip("RabbitMQ lets the consumer go on")
+    operator = administration(t)
+    vhost = own_vhost(t, operator)
+    made = open_channel(t, vhost=vhost)
+    made.queue("kept", durable=True)
+    for kind in ("classic", "quorum", "stream"):
+        made.queue(kind, durable=True, arguments={"x-queue-type": kind})
+    user = own_user(t, operator, **{vhost: (".*", ".*", ".*")})
+    channel = open_channel(t, vhost=vhost, user=user, password="secret")
+    channel.call("basic.qos", prefetch_count=10)
+    kept, lost = channel.consume("kept"), [channel.consume(queue) for queue in ("classic", "quorum", "stream")]
+    unaware = open_channel(t, vhost=vhost, user=user, password="secret", capabilities={})
+    publish(made, "classic", b"held")
+    held = channel.wait("basic.deliver")
+    unaware.consume("classic", no_ack=True)
+    operator.set_permissions(user, vhost, "", "", "^kept$")
+    equal(sorted(channel.wait("basic.cancel").consumer_tag for _ in lost), sorted(lost))
+    with refused(403, f"the permission of user '{user}' to read queue 'classic' in vhost '{vhost}' was withdrawn", NONE):
+        unaware.wait("nothing")
+    channel.send("basic.ack", delivery_tag=held.delivery_tag)
+    for queue in ("classic", "quorum", "stream", "kept"):
+        publish(made, queue, queue.encode())
+    message = channel.wait("basic.deliver")
+    equal((message.consumer_tag, message.body), (kept, b"kept"))
+    wait_for(made, "classic", 1, 0)
+    wait_for(made, "quorum", 1, 0)
+
+
+def test_new_connections_get_the_current_name_of_the_cluster(t):
+    node = t.node()
+    for name in ("first", "second"):
+        equal(t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "set_cluster_name", name).returncode, 0)
+        with node.connect() as connection:
+            equal(connection.start.server_properties["cluster_name"], name)
 
 
 def test_update_secret_77(t):

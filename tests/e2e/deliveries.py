@@ -59,6 +59,22 @@ def test_the_first_limit_counts_what_is_held_already_44(t):
     equal(watcher.count(two)[0], 2)
 
 
+def test_consumers_under_a_limit_for_a_channel_take_turns_44(t):
+    own_behaviour(t)
+    for arguments in ({}, {"x-priority": 1}):
+        channel = open_channel(t)
+        queue = own_queue(t, channel)
+        limit(channel, 1)
+        tags = [channel.consume(queue, arguments=arguments) for _ in range(3)]
+        publish(channel.owner.channel(2), queue, *[b"x"] * 12)
+        served = []
+        for _ in range(12):
+            message = channel.wait("basic.deliver")
+            served.append(message.consumer_tag)
+            channel.send("basic.ack", delivery_tag=message.delivery_tag)
+        equal([served.count(tag) for tag in tags], [4, 4, 4], f"with the arguments {arguments}")
+
+
 def test_a_limit_for_a_channel_is_shared_by_its_queues_44(t):
     """Each of them has its turn, however much the others hold."""
     own_behaviour(t)

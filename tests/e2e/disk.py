@@ -9,7 +9,9 @@ import threading
 import time
 
 import amqp_raw
+from behaviours_stage import publish
 from harness import equal, poll, require, skip
+from management import door
 
 QUEUE = "backlog"
 NAME = struct.Struct(">4sQ")
@@ -322,26 +324,23 @@ def test_a_disk_that_another_program_fills_does_not_end_the_node(t):
     drain(node, seen, lambda: len(seen) == 200)
 
 
-def test_a_publisher_that_waits_for_its_confirm_hears_of_an_alarm_75(t):
-    """It publishes nothing more, so that nothing but the node can begin."""
-    node = t.node()
-    waits, consumes = node.connect(), node.connect()
-    channel = waits.channel()
-    channel.queue(QUEUE, durable=True)
-    channel.call("confirm.select")
-    channel.publish("", QUEUE, "x", delivery_mode=2)
-    channel.confirm()
-    consumes.channel().consume(QUEUE)
-    url = f"http://127.0.0.1:{node.http_port}"
-    for resource in ("disk", "memory"):
-        equal(t.posthorn("--url", url, "alarms", "raise", resource).returncode, 0)
-        equal(waits.wait(0, "connection.blocked", timeout=5).reason, f"low on {resource}")
-        equal(t.posthorn("--url", url, "alarms", "clear", resource).returncode, 0)
-        waits.wait(0, "connection.unblocked", timeout=5)
-    consumes.channel(2).count(QUEUE)
-    require(not consumes.inbox[0], "who has never published hears nothing")
-    waits.close()
-    consumes.close()
+def test_only_a_publisher_that_waits_for_its_confirm_hears_of_an_alarm_75(t):
+    """Neither client publishes during the alarm. The node's commits take two seconds, so one still waits for its confirm."""
+    node = t.node(faulty=True, environment={"POSTHORN_FAULT": "slow_commits"})
+    api, waits, done = door(node), node.connect().channel(), node.connect().channel()
+    waits.queue(QUEUE, durable=True)
+    publish(done, done.queue(exclusive=True).queue, b"confirmed before the alarm")
+    waits.call("confirm.select")
+    api.ask("GET", "alarms")  # The node checks the password only once.
+    waits.publish("", QUEUE, "x", delivery_mode=2)
+    waits.call("basic.qos")
+    api.ask("POST", "alarms/disk/raise", status=204)
+    equal(waits.owner.wait(0, "connection.blocked").reason, "low on disk")
+    waits.confirm()
+    api.ask("POST", "alarms/disk/clear", status=204)
+    waits.owner.wait(0, "connection.unblocked")
+    done.count(QUEUE)
+    equal(list(done.owner.inbox[0]), [], "a client with nothing outstanding is not notified")
 
 
 def test_a_disk_that_grows_is_used_at_once(t):
