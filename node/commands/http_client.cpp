@@ -278,6 +278,12 @@ result<http_answer> talk_to(const node_access& access, beast::http::verb method,
   talk.parser.body_limit(std::uint64_t{256} << 20U);
   talk.start(*url);
   talk.io.run_for(timeout);
+  // A command that waits for the node may have begun before the node wrote its token.
+  if (talk.failure == asio::error::connection_refused && access.is_url_default && !access.follows_data_dir) {
+    auto by_directory = access;
+    by_directory.follows_data_dir = true;
+    return talk_to(by_directory, method, path, timeout, order);
+  }
   if (talk.is_done && talk.failure.category() == asio::error::get_ssl_category()) {
     return tls_error(access, talk, *url);
   }

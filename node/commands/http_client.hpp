@@ -29,6 +29,7 @@ struct node_access {
   // If this directory's node listens at `url`, requests go to its admin socket instead, without a user.
   std::string data_dir{};
   bool follows_data_dir = false;  // the directory's node is meant, whatever `url` says
+  bool is_url_default = false;    // if nothing listens at `url`, the directory's node is meant
   // From --timeout. It replaces the timeout of each request.
   std::optional<std::chrono::seconds> timeout{};
 };

@@ -106,6 +106,7 @@ result<void> find_own_node(const node_choice& given, node_access& access) {
   access.follows_data_dir =
       !given.has_url && (guess.is_named || (token && !is_at_url && may_follow_default(*token, access)));
   if (access.follows_data_dir && token) access.url = url_of_listener(token->listeners.front());
+  access.is_url_default = !given.has_url;
   if (!given.has_credentials) access.data_dir = directory.string();
   return {};
 }
