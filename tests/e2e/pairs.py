@@ -20,6 +20,7 @@ LEFT_OUT = {
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
                                                               "many_queues.a_body"],
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
+    "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "their node is a part of an example's program": ["bank.", "examples."],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "every_route.", "tls."],
 }

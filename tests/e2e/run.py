@@ -27,7 +27,7 @@ TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clie
           "repair", "exchange_types", "behaviours_declaration",
           "behaviours_publishing", "behaviours_consuming", "behaviours_expiry_and_limits", "behaviours_lifecycle", "access",
           "policies", "problems", "quotas", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
-          "deliveries", "crash", "fire", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "unread", "many_queues", "stored", "backup",
+          "deliveries", "crash", "fire", "exceptions", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "unread", "many_queues", "stored", "backup",
           "connection_exceptions", "memory", "every_route", "operating", "rabbitmq_tools", "differential"]
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOPICS += sorted(name[:-3] for name in os.listdir(HERE) if name.startswith("cluster_") and name.endswith(".py"))
