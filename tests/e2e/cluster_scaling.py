@@ -2,6 +2,7 @@
 import collections
 import contextlib
 import hashlib
+import subprocess
 import time
 
 from behaviours_stage import confirming
@@ -119,8 +120,10 @@ def test_a_rolling_restart_or_upgrade(t):
         node.binary = older
     group.start()
     declare_all(group)
+    # Replicas can be chosen by hand since the version that spreads them.
+    is_too_old = older and b"spread" not in subprocess.run([older, "--help-all"], capture_output=True, check=False).stdout
     for node in restart_in_turn(t, group, t.suite.posthornd):
-        if older and node is group[0]:
+        if is_too_old and node is group[0]:
             answer = node.api("DELETE", "queues/quorum/%2F/kept/replicas/delete", {"node": "mq1"}, 409)
             require("upgrade node 'mq" in answer["reason"], answer["reason"])
 
