@@ -54,12 +54,13 @@ TEST_CASE("a damaged replica is kept while no sound one leads", "[groups]") {
 
 TEST_CASE("a damaged replica with the longest log passes it on", "[groups]") {
   loaded_group at{GENERATE(range(0U, 5U))};
-  at.kill(2);
+  at.isolate(2);
   at.run_for(ms{30});
   at.kill(0);
   at.damage(1);
-  at.start(2);
+  at.connect(1, 2);
   CHECK(at.run_until(ms{10'000}, [&] { return at.has_lease(2); }));
+  at.cuts.clear();
   at.start(0);
   CHECK(at.calms(3));
 }

@@ -251,5 +251,5 @@ def test_random_bit_flips(t):
                 stop(node)
         except AssertionError as error:
             raise AssertionError(f"after a flip in {where}: {error}") from None
-        outcomes[outcome] += 1
+        outcomes[f"{outcome} in {re.split('[- ]', where)[0]}"] += 1
     t.note(", ".join(f"{count} {outcome}" for outcome, count in sorted(outcomes.items())))
