@@ -63,8 +63,8 @@ std::set<std::string> contents_of(const topology& where) {
         q->owner.value_or(connection_id{}).value);
   });
   where.for_each_exchange([&](const exchange_state& e) {
-    add(e.definition.name + e.definition.arguments, e.definition.id.value, e.definition.durable,
-        e.definition.auto_delete);
+    add(e.definition.name + e.definition.arguments, e.definition.id.value, e.definition.group.value,
+        e.definition.durable, e.definition.auto_delete);
   });
   where.for_each_binding(
       [&](const binding_definition& b) { add(b.source + ">" + b.destination, b.id.value, b.durable); });
@@ -181,6 +181,9 @@ TEST_CASE("the same entries give the same schema, whether a node follows, restor
   topology::changes made;
   for (std::uint64_t seed = 1; seed <= 2000; ++seed) {
     CAPTURE(seed);
+    if (seed == 1000) {
+      for (auto* nodes : {&steady, &restored}) nodes->apply(protocol_change{schema_protocol_max});
+    }
     auto effects = random_entry(steady, seed);
     random_entry(restored, seed);
     for (const auto& change : effects.topologies["/"]) follower.follow(change, made);
@@ -589,6 +592,49 @@ TEST_CASE("a replicated queue outlives its home, unless its group can only have 
     nodes.replicate({4});
     CHECK(nodes.group_of("single").home == node_number{4});
   }
+}
+
+TEST_CASE("an exchange that keeps state gets a group once all members know that", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  const auto exchange = [&](const char* name) { return nodes.where().find_exchange(name)->definition; };
+  nodes.ask(an_exchange("early", true, true));
+  CHECK_FALSE(nodes.value.has_to_replicate(first));
+  nodes.replicate();
+  CHECK(exchange("early").group == group_id{});
+
+  nodes.apply(protocol_change{exchange_replication_protocol});
+  nodes.propose({.commands = {an_exchange("late", false, true), an_exchange("plain")}});
+  CHECK(exchange("late").group != group_id{});
+  CHECK(exchange("plain").group == group_id{});
+  CHECK(nodes.value.has_to_replicate(first));
+  CHECK_FALSE(nodes.value.has_to_replicate(second));
+  const auto id = exchange("early").id, late_id = exchange("late").id;
+  nodes.replicate();
+  const auto group = exchange("early").group;
+  CHECK(group != group_id{});
+  CHECK(nodes.value.queue_count(group) == 1);
+
+  nodes.restart(first);
+  nodes.value.on_removed(++nodes.index, first, {});
+  CHECK(exchange("early").id == id);
+  CHECK(exchange("late").id == late_id);
+  nodes.ask(delete_exchange{"early"}, second);
+  CHECK(nodes.value.queue_count(group) == 0);
+}
+
+TEST_CASE("the former ids of a renewed queue lead to it until it is deleted", "[schema]") {
+  three_nodes nodes;
+  nodes.ask(a_queue("q"));
+  const auto oldest = nodes.id_of("q");
+  nodes.value.on_removed(++nodes.index, first, second);
+  const auto older = nodes.id_of("q");
+  nodes.value.on_removed(++nodes.index, second, third);
+  const auto id = nodes.id_of("q");
+  nodes.value = decode_schema(encode_schema(nodes.value)).value();
+  CHECK(nodes.value.successors() == std::map<mailbox_id, mailbox_id>{{oldest, id}, {older, id}});
+  nodes.propose({.removals = {{id, "q"}}}, third);
+  CHECK(nodes.value.image().former_ids.empty());
 }
 
 TEST_CASE("a snapshot of the schema that is cut short is refused", "[schema]") {

@@ -5,7 +5,7 @@ from behaviours_stage import confirming, get_soon, open_channel, publish, wait_f
 from cluster_harness import cluster
 from flow import declare
 from harness import equal, poll, require, skip
-from replicas import QUORUM, lead_from
+from replicas import QUORUM, WITHIN, lead_from, wait_whole
 
 WAITS_MS = 20
 OUTLASTS_A_CUT = 20  # A link that may be silent for so many seconds stays up while a test sends through its cut.
@@ -178,6 +178,48 @@ def test_what_waits_for_a_queue_goes_with_it(t):
     declare("out", way.receiver, way.sender)
     poll("the outbox is empty", lambda: way.waiting() == 0)
     equal(way.arrived("out"), 0, "messages in the new queue of that name")
+
+
+def outbox_problems(node):
+    return {(each["path"], each["count"], "full" in each["reason"]) for each in node.api("GET", "problems") if each["code"] == "outbox"}
+
+
+def test_what_waits_for_a_queue_follows_it_to_a_replaced_node(t):
+    """One sender sees the replacement happen. The other is down meanwhile, and learns of it by comparing."""
+    one, two, three = group = cluster(t, down_after=2, environment={"POSTHORN_CLUSTER_SPREAD": "false"})
+    sources = [("classic", one, {}), ("quorum", one, QUORUM), ("absent", two, {})]
+    for name, home, kind in sources:
+        declare(f"from-{name}", three, home)
+        declare(name, home, **kind, **{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": f"from-{name}"})
+    declare("from-delayed", three, one)
+    declare("full", two, one, **{"x-max-length": 1, "x-overflow": "reject-publish"})
+    channel = confirming(open_channel(t, one))
+    channel.exchange("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "fanout"})
+    for queue in ("from-delayed", "full"):
+        channel.bind(queue, "later")
+    wait_whole(group)
+    three.wipe()
+    sent = [b"%d" % number for number in range(20)]
+    for name, _, _ in sources:
+        publish(channel, name, *sent, delivery_mode=2)
+    for body in sent:
+        channel.publish("later", "", body, delivery_mode=2, headers={"x-delay": 1})
+    channel.confirm()
+    ends = [f"from-{name}" for name in ("classic", "quorum", "absent", "delayed")]
+    listed = {(queue, 20, False) for queue in ends} | {("full", 19, True)}
+    poll("the outboxes are problems", lambda: outbox_problems(one) == listed, WITHIN)
+    # Two more nodes keep the majority while the second sender is down.
+    for _ in range(2):
+        group.add().start(WITHIN)
+    poll("five nodes vote", lambda: sum(each["votes"] for each in one.api("GET", "cluster")["nodes"]) == 5, WITHIN)
+    two.kill()
+    three.start(WITHIN)
+    group.start()
+    channel = open_channel(t, one)
+    for queue in ends:
+        equal([get_soon(channel, queue, timeout=WITHIN).body for _ in sent], sent, queue)
+    poll("only the full queue is a problem", lambda: outbox_problems(one) == {("full", 19, True)}, WITHIN)
+    equal([channel.count(queue)[0] for queue in ends], [0] * len(ends))
 
 
 def test_the_checker_sees_a_message_that_came_twice(t):

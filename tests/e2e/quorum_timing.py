@@ -1,6 +1,6 @@
 """Quorum queues keep things for later: dead letters until there is a way, through kill -9, and retries; and they take
 messages back from consumers that take too long."""
-from behaviours_stage import bodies, got
+from behaviours_stage import bodies, got, open_channel, publish
 from harness import equal, poll, require
 from policies import api
 
@@ -68,6 +68,27 @@ def test_dead_letters_without_a_way_outlive_kill_9(t):
             poll("the outboxes are empty", has_all)
         equal(sorted(found), sorted(wanted), "each came once")
         equal(channel.count("dying")[0], 0)
+
+
+def test_dead_letters_do_not_pass_the_limit_of_their_queue(t):
+    """All letters die at once. A quorum queue takes one message more than its limit, also from a publisher."""
+    channel = open_channel(t, t.node())
+    kept = {"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
+    for name, source, target, count_max in (("classic", {}, {}, 3), ("quorum", {}, {"x-queue-type": "quorum"}, 4), ("kept", kept, {}, 3)):
+        channel.queue(f"{name}-parked", durable=True, arguments={**target, "x-max-length": 3, "x-overflow": "reject-publish"})
+        channel.queue(f"{name}-all", durable=True)
+        channel.exchange(name, "fanout", durable=True)
+        for end in ("parked", "all"):
+            channel.bind(f"{name}-{end}", name)
+        channel.queue(name, durable=True, arguments={**source, "x-dead-letter-exchange": name})
+        publish(channel, name, *(b"%d" % number for number in range(20)), delivery_mode=2)
+        tags = [channel.get(name).delivery_tag for _ in range(20)]
+        channel.send("basic.nack", delivery_tag=tags[-1], multiple=True, requeue=False)
+        arriving = 3 if source else 20
+        poll("the letters have arrived", lambda name=name, arriving=arriving: channel.count(f"{name}-all")[0] >= arriving)
+        poll("the queue is full", lambda name=name: channel.count(f"{name}-parked")[0] >= 3)
+        count = channel.count(f"{name}-parked")[0]
+        require(count <= count_max, f"{name}: {count} dead letters in a queue of at most 3")
 
 
 def test_retries_are_counted(t):

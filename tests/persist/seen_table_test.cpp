@@ -147,4 +147,19 @@ TEST_CASE("a damaged record of what was seen is found", "[persist][seen]") {
   CHECK_FALSE(read_seen_record(std::vector<std::byte>(23), value).has_value());
 }
 
+TEST_CASE("the record of a replicated key carries its expiry from one clock to another", "[persist][seen]") {
+  const auto expiry_after_move = [](std::int64_t expires_at) {
+    const auto record = seen_as_record({exchange, {{1, 2}, expires_at, 3}}, 500);
+    const auto read = seen_in_record(record, 200).value();
+    CHECK(read.what.key == deduplication_key{1, 2});
+    CHECK(read.what.order == 3);
+    return read.what.expires_at;
+  };
+  CHECK(expiry_after_move(1000) == 1300);
+  CHECK(expiry_after_move(0) == 0);
+  CHECK(expiry_after_move(INT64_MAX) == INT64_MAX - 200);
+  CHECK(seen_as_record({exchange, {{1, 2}, 0, 3, true}}, 0).value.empty());
+  CHECK_FALSE(seen_in_record({exchange, "r" + std::string(16, 'x'), std::string(16, 'x')}, 0));
+}
+
 }  // namespace seen_table_test
