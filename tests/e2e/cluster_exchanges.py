@@ -1,5 +1,8 @@
 """Deduplicating and delayed exchanges are replicated, respect the limits of their queues, and have a bounded outbox."""
+import os
+
 from behaviours_stage import bodies, confirming, get_soon, got, open_channel, outcome, wait_for
+from cluster_backup import alone_with
 from cluster_harness import cluster
 from cluster_recover import five_with, recover, wait_in_step
 from flow import declare
@@ -197,8 +200,13 @@ def test_the_exchanges_of_a_node_that_was_alone_get_replicas(t):
     first.is_clustered = True
     group.start()
     wait_adopted(group)
+    wait_in_step(first)
     first.wipe()
+    copy = os.path.join(t.directory, "copy")
+    equal(t.posthorn("backup", second.data_dir, copy).returncode, 0)
     check_exchanges(t, second)
+    # A copy of a replica works without its cluster.
+    check_exchanges(t, alone_with(t, copy))
 
 
 def test_exchanges_get_replicas_when_the_last_node_is_upgraded(t):
