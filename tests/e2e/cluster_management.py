@@ -200,6 +200,7 @@ def test_an_alarm_anywhere_blocks_publishers_until_it_or_its_node_is_gone(t):
     mq1, mq2 = formed(t, 2, down_after=2)
     client = mq1.connect()
     channel = confirming(client.channel())
+    channel.bind(channel.queue("kept", durable=True).queue, "amq.fanout")  # Without a majority, an unroutable publish is nacked.
     for resource, end in (("memory", lambda: mq2.api("POST", "alarms/memory/clear", status=204)), ("disk", mq2.kill)):
         mq2.api("POST", f"alarms/{resource}/raise", status=204)
         poll("the other node hears of it", lambda: "raised on mq2" in mq1.posthorn("alarms", "list").stdout)
