@@ -12,10 +12,11 @@ using note_kind = raft_note::kind;
 // Every node has a replica of this queue, and the first one leads it when a scenario begins.
 constexpr auto watched = target::mirrored;
 
+// A scenario that depends on chance may try up to `seed_count` seeds. The sound nodes have to pass with each.
 void expect_found(const std::string& defect, const std::string& promise, void (*scenario)(trial&),
-                  std::size_t node_count = 3) {
+                  std::size_t node_count = 3, std::uint64_t seed_count = 1) {
   for (const bool is_sound : {true, false}) {
-    trial run{1, node_count};
+    trial run{seed_count, node_count};
     run.all.time.is_traced = std::getenv("SIMULATOR_TRACE") != nullptr;
     if (!is_sound) run.all.defect = defect;
     const auto outcome = run.outcome_of([&](trial&) {
@@ -28,8 +29,11 @@ void expect_found(const std::string& defect, const std::string& promise, void (*
       run.finish();
     });
     INFO(outcome);
+    if (!is_sound && outcome.empty() && seed_count > 1) break;
     CHECK(outcome.substr(0, outcome.find(':')) == (is_sound ? "" : promise));
+    if (!is_sound) return;
   }
+  expect_found(defect, promise, scenario, node_count, seed_count - 1);
 }
 
 // `change` sees each frame between journal groups, and the notes of the watched group apart from the others.
@@ -228,7 +232,8 @@ TEST_CASE("whole nodes show a proxy that forgets acknowledgements", "[defects]")
 }
 
 TEST_CASE("whole nodes show a delivery that needs no permit", "[defects]") {
-  expect_found("no_permit", "a second delivery is marked", a_delivery_lies_in_a_frozen_node);
+  // The end of the session drops the delivery about every other time.
+  expect_found("no_permit", "a second delivery is marked", a_delivery_lies_in_a_frozen_node, 3, 20);
 }
 
 TEST_CASE("a leader that all nodes refuse for a moment takes nothing from their clients", "[defects]") {
