@@ -320,7 +320,8 @@ TEST_CASE("a snapshot keeps the protocol, and an older version cannot read it", 
 
 TEST_CASE("a non-durable exchange lives until all nodes have stopped", "[schema]") {
   three_nodes nodes;
-  nodes.propose({.commands = {a_queue("q"), an_exchange("early", false), a_binding("early", "q")}});
+  nodes.ask(a_queue("q"), second);
+  nodes.propose({.commands = {an_exchange("early", false), a_binding("early", "q")}});
   nodes.apply(protocol_change{leasing_protocol});
   nodes.ask(an_exchange("late", false));
   const auto serve = [&](node_number node, std::vector<node_number> stopped = {}) {
