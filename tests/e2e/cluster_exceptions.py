@@ -1,9 +1,11 @@
 """Exceptions in the actors and connections of three nodes. exceptions.py has those of a node alone."""
+import time
+
 import replicas
 from cluster_harness import cluster
 from exceptions import WORK, WORK_PATH, answer_to, confirming, restart, stopped
 from harness import equal, poll
-from injection import injector, storm
+from injection import HEALTHY_AFTER, injector, storm
 
 
 def faulty_cluster(t):
@@ -21,12 +23,14 @@ def test_exceptions_under_load(t):
 
 
 def test_a_replicated_queue_takes_each_publish_once_and_stops_alone(t):
-    (mq1, mq2, mq3), (inject, _, _) = group, _ = faulty_cluster(t)
+    group, (inject, _, _) = faulty_cluster(t)
+    mq1, mq2, mq3 = group
     replicas.declare(group, "work", mq1)
     channel, sites = confirming(mq2, arguments=replicas.QUORUM), ("mailbox.accepted", "mailbox.batch_sent", "mailbox.written")
     for site in sites:
         inject.throw(site, WORK)
         equal(answer_to(channel, site), "basic.ack")
+        time.sleep(HEALTHY_AFTER)
     equal(len(inject.thrown()), 3, "exceptions")
     inject.throw("mailbox.received", WORK, 1000)
     equal(answer_to(channel, b"poison"), "basic.nack")

@@ -6,6 +6,9 @@ Each lane of the load is a publisher and a reader with a connection each. The le
 - every publish gets exactly one ack or nack, and every acknowledged one reaches the reader whole;
 - the reader of a stream gets each offset once and in order;
 - in a lane whose queue never fails, nothing is rejected, repeated, marked as redelivered or out of order.
+
+A link that fails takes with it the consumers of queues without replicas on its other side. So only the link between the first and
+the third node is made to fail, and only clients of replicated queues cross it.
 """
 import collections
 import http.client
@@ -217,12 +220,17 @@ class storm:
             targets[""] = ["outbox.arrived", "outbox.sent", "outbox.receipt"]
         self.sites = {subject: itertools.cycle(self.chance.sample(sites, len(sites))) for subject, sites in targets.items()}
         self.cookies = {node: live.browser(node).sign_in().cookie for node in self.nodes}
-        self.clients = [declarer(self, "the declarer", self.at(1)), administrator(self, "the administrator", self.at(2))]
+        self.clients = [declarer(self, "the declarer", self.at(1)), administrator(self, "the administrator", self.at(1))]
         self.repeaters = list(self.clients)
         self.declare()
         for at, each in enumerate(self.lanes):
             reader = visitor if each.name.startswith("visited") else consumer
-            self.clients += [reader(self, each, self.at(at + 1)), publisher(self, each, self.at(at))]
+            reads_at, publishes_at = at + 1, at
+            if each.is_spared and each.arguments:
+                reads_at = publishes_at = 1
+            elif not each.arguments:
+                reads_at = 2 if at % 3 == 1 else 1
+            self.clients += [reader(self, each, self.at(reads_at)), publisher(self, each, self.at(publishes_at))]
 
     def at(self, index):
         return self.nodes[index % len(self.nodes)]
@@ -285,7 +293,8 @@ class storm:
             pass
         socket.socket.close()
         if len(self.nodes) > 1:
-            inject.throw("link.frames")
+            near, far = self.chance.sample([0, 2], 2)
+            self.injectors[near].throw("link.frames", self.nodes[far].name)
 
     def one_round(self, number):
         """Each actor fails twice at most, since its request is tried again twice. Then it gets the time to count as healthy."""
