@@ -130,7 +130,7 @@ class publisher(client):
 
     def step(self):
         of = self.lane
-        if not of.is_paused and len(of.open) < 30 and len(of.acked) - len(of.received) < 60:
+        if not of.is_paused and len(of.open) < 20 and len(of.acked) - len(of.received) < 15:
             frames = b""
             for _ in range(self.chance.randint(1, 6)):
                 of.published += 1
@@ -139,7 +139,7 @@ class publisher(client):
                 frames += amqp_raw.publish_frames(of.exchange, of.name, load.make_body(0, of.published, self.chance),
                                                   {"delivery_mode": 2, "headers": headers})
             self.wire.connection.send_raw(frames)
-        self.stop.wait(self.chance.uniform(0, 0.06))  # sets the rate
+        self.stop.wait(self.chance.uniform(0, 0.15))  # sets the rate
         self.wire.receive(0)
         for method in self.wire.take(1):
             of.on_answer(method)
