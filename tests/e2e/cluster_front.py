@@ -12,7 +12,9 @@ import os
 import shutil
 import signal
 import socket
+import struct
 import subprocess
+import threading
 import time
 import urllib.parse
 
@@ -21,6 +23,7 @@ import replicas
 from cluster_harness import cluster
 from harness import closes, equal, poll, require, skip
 from machines import PATH, apart, machine, site
+from ports import free_port
 
 FRONT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/front")
 PROXY, VIRTUAL = "192.0.2.10", "192.0.2.100"
@@ -295,6 +298,40 @@ def in_front(t, proxy_type):
 
 def test_haproxy_balances_in_five_ways_names_clients_and_takes_nodes_out(t):
     in_front(t, haproxy)
+
+
+def test_haproxy_follows_a_name_to_its_new_address(t):
+    needed("haproxy")
+    node, port, addresses, asked = t.node(options=["--amqp-proxy-trusted", "127.0.0.0/8"]), free_port(), ["127.0.0.2"], []
+    names = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    names.bind(("127.0.0.1", 0))
+    t.on_exit(names.close)
+
+    def answer_queries():
+        with contextlib.suppress(OSError):
+            while True:
+                query, client = names.recvfrom(512)
+                question = query[12:query.index(0, 12) + 5]
+                is_ipv4 = question[-3] == 1
+                record = b"\xc0\x0c" + struct.pack(">HHIH", 1, 1, 1, 4) + socket.inet_aton(addresses[-1])
+                names.sendto(query[:2] + struct.pack(">5H", 0x8180, 1, is_ipv4, 0, 0) + question + record * is_ipv4, client)
+                asked.append(is_ipv4)
+    threading.Thread(target=answer_queries, daemon=True).start()
+    text = shipped("haproxy.cfg", ("parse-resolv-conf", f"nameserver test 127.0.0.1:{names.getsockname()[1]}"), ("init-addr libc,none", "init-addr none"),
+                   ("bind :5672", f"bind 127.0.0.1:{port}"), ("bind :15672", f"bind 127.0.0.1:{free_port()}"))
+    with open(os.path.join(t.directory, "haproxy.cfg"), "w", encoding="utf-8") as out:
+        out.write(text.replace(":5672", f":{node.port}"))
+    proxy = subprocess.Popen([shutil.which("haproxy", path=PATH), "-db", "-f", out.name], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    t.on_exit(lambda: (proxy.kill(), proxy.wait()))
+    poll("HAProxy has the old address", lambda: asked.count(True) >= 3)
+    addresses.append("127.0.0.1")
+
+    def is_served():
+        with contextlib.suppress(OSError, amqp_raw.gone):
+            amqp_raw.connection(port, "127.0.0.1").open().close()
+            return True
+        return False
+    poll("a client reaches the node at its new address", is_served, 30, 0.2)
 
 
 def test_nginx_balances_in_five_ways_names_clients_and_takes_nodes_out(t):

@@ -38,7 +38,8 @@ class Root:
         return done.stdout if check else done
 
     def command(self, command, user):
-        as_user = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"] if user else []
+        owner, _, group = (user or "").partition(":")
+        as_user = ["setpriv", f"--reuid={owner}", f"--regid={group or owner}", "--clear-groups"] if user else []
         return ["chroot", self.path, *as_user, *command]
 
     def install(self, folder, *names):
@@ -141,7 +142,9 @@ def test_container(root, newer):
         elif word == "RUN":
             # What apt would fetch is there since the first test.
             root.run("sh", "-c", rest.replace("apt-get update && ", ""))
-    assert os.stat(root.inner(said["VOLUME"])).st_uid != 0, "the volume is not the user's"
+    volume = os.stat(root.inner(said["VOLUME"]))
+    assert volume.st_uid != 0, "the volume is not the user's"
+    assert said["USER"] == f"{volume.st_uid}:{volume.st_gid}", "USER is not the volume's owner, in numbers"
     health = json.loads(said["HEALTHCHECK"].partition("CMD ")[2])
     with root.node(json.loads(said["ENTRYPOINT"]), said["USER"]):
         root.run(*health, user=said["USER"])
