@@ -133,4 +133,23 @@ TEST_CASE("the book of passes does not grow with all who were ever signed out", 
   CHECK(book.is_good({"early", 0, 0, book.epoch()}));
 }
 
+TEST_CASE("the list of signed-out passes is bounded, and forgets none that could still be used", "[access]") {
+  pass_book book;
+  book.begin(new_pass_key());
+  const auto is_good = [&](const char* user, std::int64_t at) { return book.is_good({user, at, at, 0}); };
+  const auto count = static_cast<std::int64_t>(pass_book::signed_out_max);
+  for (std::int64_t at = 0; at < count; ++at) book.end_one("alice", at, at);
+  CHECK(pass_book::of_text(book.text()) == book);
+  CHECK_FALSE(is_good("alice", 0));
+  CHECK(is_good("alice", count));
+  CHECK(is_good("bob", 0));
+  book.end_one("bob", 0, count);
+  CHECK_FALSE(is_good("bob", 1));
+  CHECK_FALSE(is_good("alice", 0));
+  const auto later = 3 * browser_pass::age_max.count();
+  book.end_one("carol", later, later);
+  CHECK(is_good("carol", later + 1));
+  CHECK(book.text().size() < 300);
+}
+
 }  // namespace browser_pass_test

@@ -661,4 +661,47 @@ TEST_CASE("which policy applies does not depend on the order in which they were 
   }
 }
 
+TEST_CASE("with a policy for each queue, a name is tried on a few patterns only", "[policy]") {
+  for (const auto& [before, after] :
+       {std::pair{R"(^orders\.)", "$"}, {"^orders.", "$"}, {"^(orders|bills).", "(.dead)?$"}}) {
+    policy_set policies;
+    for (int number = 1000; number < 1500; ++number) {
+      const auto name = std::to_string(number);
+      policies.set(a_policy(R"({"max-length": 1})", name, 0, "all", (before + name + after).c_str()));
+    }
+    CHECK(policies.index().candidates_for("orders.1234").size() == 1);
+    CHECK(matched(policies, subject::classic_queue, "orders.1234") == "1234");
+  }
+}
+
+TEST_CASE("the index finds the same policy as trying all patterns in order", "[policy]") {
+  const std::vector<std::string> parts{
+      "a",     "b",    "c",           "ab",    "bc",      ".",       R"(\.)",     "*",    "+",     "?",
+      "{0,2}", "{",    "|",           "^",     "$",       "(a|b)",   "(?:c)",     "(?i)", "(?#x)", "(?!a)",
+      "[ab]",  "[]a]", "[[:alpha:]]", R"(\w)", R"(\x61)", R"(\142)", R"(\Qa*\E)", "(",    ")"};
+  std::mt19937 random{1};
+  for (int round = 0; round < 200; ++round) {
+    policy_set policies;
+    while (policies.size() < 12) {
+      std::string written;
+      for (auto count = 2 + random() % 4; count > 0; --count) written += parts[random() % parts.size()];
+      if (auto names = pattern::compile(written))
+        policies.set({"p" + std::to_string(policies.size()),
+                      std::move(*names),
+                      policy_target::all,
+                      static_cast<std::int64_t>(random() % 3),
+                      {}});
+    }
+    for (int trial = 0; trial < 30; ++trial) {
+      std::string name;
+      for (auto count = random() % 6; count > 0; --count) name += "abcabcA.{*"[random() % 10];
+      auto all = policies.index().in_order(), indexed = policies.index().candidates_for(name);
+      for (auto* const list : {&all, &indexed})
+        std::erase_if(*list, [&](const policy* one) { return !one->names.matches(name); });
+      CAPTURE(round, name);
+      REQUIRE(all == indexed);
+    }
+  }
+}
+
 }  // namespace policy_test

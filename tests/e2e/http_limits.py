@@ -52,7 +52,7 @@ def test_no_part_of_a_request_is_unbounded(t):
     for begin in (b"1;", b"0\r\nA: ", b"1\r\nx\r\n0;"):
         sock = connected(t, node)
         sock.sendall(post(b"/healthz", CHUNKED) + begin + b"x" * 20000)
-        equal(status_from(sock), 431, begin)
+        equal(status_from(sock), 431, repr(begin))
     # Each piece ends one byte into the next field, so the parser consumes all that came before.
     sock = connected(t, node)
     send_in_pieces(node, sock, [b"GET /healthz HTTP/1.1\r\nHost: a\r\nX"] + [b": " + b"x" * 2000 + b"\r\nX"] * 12 + [b": x\r\n\r\n"])
@@ -122,7 +122,7 @@ def test_idle_connections_make_way(t):
         t.on_exit(client.close)
         client.request("GET", "/api/version")
         answer = client.getresponse()
-        equal(answer.status, 200, answer.read())
+        equal(answer.status, 200, answer.read().decode())
     equal(api(node).ask("GET", "/api/overview")[0], 200)
     require("too many HTTP connections" in node.log_tail(), "the log says so")
 
@@ -141,9 +141,11 @@ def test_probes_are_answered_while_all_connections_are_busy(t):
 
 def test_logins_whose_clients_have_gone_are_not_checked(t):
     node = t.node()
+    node.freeze()  # All logins reach it at once, however slow this test runs.
     for _ in range(200):
         with connected(t, node) as sock:
             sock.sendall(post(b"/api/reset", WRONG, b"Content-Length: 0\r\n"))
+    node.thaw()
 
     def statuses():
         found = re.findall(r"POST /api/reset: (\d+)", node.log_tail(1000))
@@ -163,9 +165,11 @@ def test_a_websocket_client_that_reads_no_errors_is_cut_off(t):
     node = t.node()
     live = looking(node)
     live.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    want = json.dumps({"op": "want", "id": 1, "what": "x" * 80}).encode()
+    frame = bytes([0x81, 0x80 | len(want), 0, 0, 0, 0]) + want
     try:
-        for _ in range(200000):
-            live.want("x" * 200)
+        for _ in range(1000):
+            live.socket.sendall(frame * 1000)
     except ConnectionError:
         return
     raise AssertionError("the node has queued an error for each request")
@@ -189,7 +193,7 @@ def test_the_cookie_is_secure_behind_a_proxy_that_ends_tls(t):
                                ({"Forwarded": "for=192.0.2.1;proto=https"}, True), ({"Origin": f"https://127.0.0.1:{node.http_port}"}, True)):
         page = browser(node)
         equal(page.ask("POST", "/api/session", {"user": "guest", "password": "guest"}, **headers)[0], 200)
-        equal("; Secure" in page.headers["Set-Cookie"], is_secure, headers)
+        equal("; Secure" in page.headers["Set-Cookie"], is_secure, str(headers))
         equal(page.ask("GET", "/api/session", Origin="")[0], 200)
         equal("; Secure" in page.headers["Set-Cookie"], is_secure, f"renewed after {headers}")
 

@@ -109,7 +109,7 @@ TEST_CASE("a user may do what its tags allow", "[http][routes]") {
            {"GET", "/api/policies", 401, 200, 200, 200, 200},
            {"DELETE", "/api/policies/%2F/x", 401, 401, 401, 401, 404},
            {"PUT", "/api/definitions/nowhere", 401, 401, 401, 401, 404},
-           {"GET", "/api/delayed/%2F/x", 401, 401, 401, 200, 200},
+           {"GET", "/api/delayed/%2F/x", 401, 401, 401, 401, 200},
        }) {
     CAPTURE(e.method, e.path);
     CHECK(ask_as("nobody", e.method, e.path).status == e.nobody);

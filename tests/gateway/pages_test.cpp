@@ -1,5 +1,7 @@
 #include "gateway/http/pages.hpp"
 
+#include "gateway/http/compression.hpp"
+
 #include <unistd.h>
 #include <catch2/catch_test_macros.hpp>
 
@@ -80,12 +82,22 @@ TEST_CASE("a file that is not there any more is not the first page", "[http][pag
   CHECK(pages.show(asking("/favicon.ico")).status == 404);
 }
 
-TEST_CASE("who does not take gzip gets 406", "[http][pages]") {
-  const dashboard_pages pages{assets};
-  for (const auto* accepted : {"", "identity", "br", "gzip;q=0", "gzip; q=0.000", "*;q=0", "gzipped"})
-    CHECK(pages.show(asking("/", accepted)).status == 406);
+TEST_CASE("a client that does not accept gzip gets the file unpacked", "[http][pages]") {
+  const std::string text(100'000, 'x'), packed = gzipped(text);
+  const std::array<dashboard::asset, 1> one{
+      {{"/index.html",
+        "text/html",
+        {reinterpret_cast<const unsigned char*>(packed.data()), packed.size()},
+        false}}};
+  const dashboard_pages pages{one};
+  for (const auto* accepted : {"", "identity", "br", "gzip;q=0", "gzip; q=0.000", "*;q=0", "gzipped"}) {
+    const auto got = pages.show(asking("/", accepted));
+    CHECK(got.status == 200);
+    CHECK(got.body == text);
+    CHECK(header_of(got, "Content-Encoding").empty());
+  }
   for (const auto* accepted : {"gzip", "br, gzip;q=0.5", "*", "deflate , x-gzip"})
-    CHECK(pages.show(asking("/", accepted)).status == 200);
+    CHECK(pages.show(asking("/", accepted)).body == packed);
 }
 
 TEST_CASE("every answer of a page forbids what other sites could do with it", "[http][pages]") {

@@ -51,4 +51,11 @@ TEST_CASE("a header is ASCII without what would end its text", "[readable]") {
   CHECK(header_text("a\"b\\c\r\nX: é\xff") == "a?b?c??X: ??");
 }
 
+TEST_CASE("different names give different labels", "[mailbox]") {
+  CHECK(label_text("\xff") == R"(\\xFF)");
+  CHECK(label_text(R"(\xFF)") == R"(\\x5CxFF)");
+  CHECK(label_text(R"(\x5CxFF)") == R"(\\x5Cx5CxFF)");
+  CHECK(label_text(R"(a\x41\xylophone\)") == R"(a\\x41\\xylophone\\)");
+}
+
 }  // namespace readable_text_test

@@ -38,4 +38,10 @@ TEST_CASE("a list of nothing has no titles", "[command_line]") {
   CHECK(formatted(none, "json") == "[]\n");
 }
 
+TEST_CASE("a name is never a formula in CSV, and a number stays a number", "[command_line]") {
+  const printed_list names{{"name", "priority"},
+                           {{"=1+1", -1}, {"+a", 0}, {"-a", 0}, {"@a,b", 0}, {"a=b", 0}}};
+  CHECK(formatted(names, "csv", false) == "'=1+1,-1\n'+a,0\n'-a,0\n\"'@a,b\",0\na=b,0\n");
+}
+
 }  // namespace list_formats_test
