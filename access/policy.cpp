@@ -4,11 +4,11 @@
 #include "mailbox/queue_arguments.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <chrono>
 #include <limits>
 #include <map>
-#include <mutex>
 
 namespace posthorn {
 
@@ -99,9 +99,14 @@ bool policy::applies_to(policy_subject subject, std::string_view subject_name) c
   return names.matches(subject_name);
 }
 
+// Readers of a snapshot never wait for each other: if two build the index at once, the first result stays.
 struct policy_set::lazy_index {
-  std::once_flag once;
-  std::optional<policy_index> built;
+  lazy_index() = default;
+  lazy_index(const lazy_index&) = delete;
+  lazy_index& operator=(const lazy_index&) = delete;
+  ~lazy_index() { delete built.load(); }
+
+  std::atomic<const policy_index*> built{nullptr};
 };
 
 void policy_set::set(policy value) {
@@ -119,12 +124,12 @@ bool policy_set::erase(std::string_view name) {
 const policy_index& policy_set::index() const {
   static const policy_index of_none{std::vector<const policy*>{}};
   if (index_ == nullptr) return of_none;
-  std::call_once(index_->once, [this] {
-    std::vector<const policy*> all;
-    by_name_.for_each([&](const std::string&, const auto& one) { all.push_back(one.get()); });
-    index_->built.emplace(std::move(all));
-  });
-  return *index_->built;
+  const auto* known = index_->built.load();
+  if (known != nullptr) return *known;
+  std::vector<const policy*> all;
+  by_name_.for_each([&](const std::string&, const auto& one) { all.push_back(one.get()); });
+  auto made = std::make_unique<const policy_index>(std::move(all));
+  return index_->built.compare_exchange_strong(known, made.get()) ? *made.release() : *known;
 }
 
 const policy* policy_set::match(policy_subject subject, std::string_view name) const {
