@@ -119,10 +119,13 @@ TWO_PORTS = {"POSTHORN_HTTP_METRICS_LISTEN": "none"}  # Else the node takes the 
 
 def sockets(node):
     of = f"/proc/{node.process.pid}/fd"
+    with open(f"/proc/{node.process.pid}/net/unix", encoding="utf-8", errors="replace") as table:
+        local = {f"socket:[{row.split()[6]}]" for row in table}  # The administrator's socket is not counted.
     count = 0
     for each in os.listdir(of):
         with contextlib.suppress(FileNotFoundError):  # closed meanwhile
-            count += os.readlink(f"{of}/{each}").startswith("socket:")
+            target = os.readlink(f"{of}/{each}")
+            count += target.startswith("socket:") and target not in local
     return count - (0 if node.home is node else 2 * len(node.all) - 1)  # A member listens for the others, and has two connections with each.
 
 
