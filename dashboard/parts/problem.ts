@@ -59,6 +59,11 @@ export function tell(problem: Problem): ToldProblem {
   const inCluster = { detail: printable(problem.reason), href: '/cluster', look: 'See the cluster', restart: null };
   if (problem.code === 'no_majority') return { ...inCluster, title: 'The cluster has no majority' };
   if (problem.code === 'node_down') return { ...inCluster, title: `${shortened(problem.path ?? '', 40)} is down` };
+  if (problem.code === 'forgotten') return { ...inCluster, title: 'This node serves no client' };
+  if (problem.code === 'standby_promoted') return { ...inCluster, title: 'A standby was promoted' };
+  if (problem.code === 'clock_skew') {
+    return { ...inCluster, title: `The clock of ${shortened(problem.path ?? '', 40)} differs` };
+  }
   const groups = counted(problem.count ?? 1, 'group');
   if (problem.code === 'no_leader') return { ...inCluster, title: `No leader for ${groups}` };
   if (problem.code === 'few_replicas') return { ...inCluster, title: `Replicas are missing in ${groups}` };
