@@ -197,6 +197,8 @@ private:
       publish p{m.from, m.number, std::nullopt};
       if (!port_.delays || delay_of(m.message->properties()) == 0) {
         const auto to = targets_of(m.message);
+        // The exchange may have been recovered under another id, and then nothing may be confirmed here.
+        if (records_ && to.ports.empty() && !is_in_snapshot()) break;
         const auto least = least_capacity(to, now);
         if (least == capacity::outbox_busy) break;
         if (seen_ && !is_new(*m.message, p, now)) continue;
