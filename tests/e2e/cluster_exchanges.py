@@ -229,6 +229,8 @@ def test_exchanges_get_replicas_when_the_last_node_is_upgraded(t):
 
 
 def test_an_exchange_is_recovered_from_one_replica(t):
+    if t.rounds(1) == 1:
+        raise skip("needs five nodes, and runs with --rounds 2")
     group, (survivor, *lost), (other, _) = five_with(t, {"orders": QUORUM})
     channel = open_channel(t, group[0])
     declare_once(channel, "orders")

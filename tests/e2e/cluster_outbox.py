@@ -185,7 +185,7 @@ def outbox_problems(node):
 
 
 def test_what_waits_for_a_queue_follows_it_to_a_replaced_node(t):
-    """One sender sees the replacement happen. The other is down meanwhile, and learns of it by comparing."""
+    """In the long form, one of the senders is down during the replacement, and learns of it by comparing."""
     one, two, three = group = cluster(t, down_after=2, environment={"POSTHORN_CLUSTER_SPREAD": "false"})
     sources = [("classic", one, {}), ("quorum", one, QUORUM), ("absent", two, {})]
     for name, home, kind in sources:
@@ -208,11 +208,12 @@ def test_what_waits_for_a_queue_follows_it_to_a_replaced_node(t):
     ends = [f"from-{name}" for name in ("classic", "quorum", "absent", "delayed")]
     listed = {(queue, 20, False) for queue in ends} | {("full", 19, True)}
     poll("the outboxes are problems", lambda: outbox_problems(one) == listed, WITHIN)
-    # Two more nodes keep the majority while the second sender is down.
-    for _ in range(2):
-        group.add().start(WITHIN)
-    poll("five nodes vote", lambda: sum(each["votes"] for each in one.api("GET", "cluster")["nodes"]) == 5, WITHIN)
-    two.kill()
+    if t.rounds(1) > 1:
+        # Two more nodes keep the majority while the second sender is down.
+        for _ in range(2):
+            group.add().start(WITHIN)
+        poll("five nodes vote", lambda: sum(each["votes"] for each in one.api("GET", "cluster")["nodes"]) == 5, WITHIN)
+        two.kill()
     three.start(WITHIN)
     group.start()
     channel = open_channel(t, one)
