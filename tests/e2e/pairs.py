@@ -14,7 +14,7 @@ from harness import equal, poll, require
 LEFT_OUT = {
     "they make clusters of their own": ["cluster_"],
     "they are about the settings, the start or the output of one process": [
-        "settings.", "commands.", "operating.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
+        "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
         "monitoring.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
@@ -23,7 +23,7 @@ LEFT_OUT = {
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
     "their node is a part of an example's program": ["bank.", "examples."],
-    "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "every_route.", "tls."],
+    "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls."],
 }
 OWN_PORTS = ("--amqps", "--https", "--metrics")  # Only one process can listen there.
 

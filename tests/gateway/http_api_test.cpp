@@ -50,7 +50,7 @@ public:
     return node;
   }
   void check_login(std::string user, std::string password, bool remote_is_loopback,
-                   std::function<void(login)> answer, login_origin) const override {
+                   std::function<void(login)> answer, posthorn::login_origin) const override {
     if (user != "guest" || password != "guest") return answer(login::refused);
     answer(remote_is_loopback ? login::accepted : login::loopback_only);
   }
