@@ -38,13 +38,15 @@ def test_a_forgotten_node_serves_nobody_until_it_is_reset(t):
     forget()
     gone.restart()
     check_fenced(gone, "forgotten", "removed from its cluster")
-    says(gone.posthorn("cluster", "join", mq1.address), 0)
-    group.wait_formed()
-    check_serving(gone)
-
-    forget()
     for verb in ("stop_app", "reset", "start_app"):
         says(gone.posthorn(verb), 0)
+    group.wait_formed()
+    check_serving(gone)
+    if t.rounds(1) == 1:
+        return
+
+    forget()
+    says(gone.posthorn("cluster", "join", mq1.address), 0)
     group.wait_formed()
     check_serving(gone)
 

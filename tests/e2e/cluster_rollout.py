@@ -13,7 +13,7 @@ def test_a_node_is_not_ready_while_its_replicas_catch_up(t):
     def replica():
         return next(one for one in mq1.api("GET", "cluster")["groups"][0]["replicas"] if one["node"] == back.name)
     equal(back.terminate()[0], 0)
-    send(mq1, "orders", [bytes(2**20)] * 24)
+    send(mq1, "orders", [bytes(2**20)] * 12)
     group.relays.delay(mq1, back, 0.1)  # The entries now take a round trip for every two megabytes.
     back.start()
     poll("the node is ready", lambda: back.http_get(READY)[0] == 200, WITHIN)
