@@ -117,6 +117,12 @@ bool group_holders::take_doubt(const connection_actor& of) {
   return std::exchange(found->second.is_in_doubt, false);
 }
 
+void group_holders::put_in_doubt(mailbox_id queue, const connection_actor& told) {
+  for (const auto& [id, one] : holders_) {
+    if (one.queue->id == queue && one.as.from != told) clients_.at(one.as.from.id()).is_in_doubt = true;
+  }
+}
+
 // --- from mailboxes -----------------------------------------------------------------------------------------------
 
 void group_holders::on_reply(const call_message& request, const reply& told, std::uint64_t rank) {

@@ -35,6 +35,8 @@ public:
   void release(const port_ptr& to, release_holders message);
   // True: a final answer that the client has given since the last call may not count.
   [[nodiscard]] bool take_doubt(const connection_actor& of);
+  // The mailbox has forgotten who held its messages. This puts the answers of its clients in doubt, except those of `told`.
+  void put_in_doubt(mailbox_id queue, const connection_actor& told);
 
   // --- from mailboxes ---
   void on_reply(const call_message& request, const reply& told, std::uint64_t rank);

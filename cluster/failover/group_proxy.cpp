@@ -183,8 +183,23 @@ void group_proxy::on_news(traffic& come) {
     } else if (const auto* cancelled = std::get_if<consumer_cancelled>(&news.what)) {
       holders_.on(*cancelled);
     } else {
+      share_doubt(std::get<reply>(news.what));
       on_reply(std::move(std::get<reply>(news.what)), news.rank);
     }
+  }
+}
+
+// A queue that was rebuilt after a failure rejects one commit from each node, since it cannot tell a node's clients apart.
+void group_proxy::share_doubt(const reply& told) {
+  const auto* no = std::get_if<refusal>(&told.what);
+  if (no == nullptr || no->why != refusal::kind::resource_error) return;
+  const auto rejected = requests_.find(told.token);
+  if (rejected == requests_.end() || !std::holds_alternative<await_erased>(rejected->second.what)) return;
+  const auto queue = rejected->second.to->id;
+  holders_.put_in_doubt(queue, rejected->second.client);
+  for (auto& [token, request] : requests_) {
+    if (request.to->id == queue && std::holds_alternative<await_erased>(request.what))
+      request.is_in_doubt = true;
   }
 }
 

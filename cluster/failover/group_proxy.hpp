@@ -59,6 +59,7 @@ private:
 
   void on_seating(seating told);
   void on_news(traffic& come);
+  void share_doubt(const reply& told);
   void on_settled(const std::vector<settlement>& all);
   void on_reply(reply told, std::uint64_t rank = 0);
   void detach();

@@ -4,7 +4,7 @@ import time
 import replicas
 from cluster_harness import cluster
 from exceptions import WORK, WORK_PATH, answer_to, confirming, restart, stopped
-from harness import equal, poll
+from harness import closes, equal, poll
 from injection import HEALTHY_AFTER, injector, storm
 
 
@@ -43,3 +43,19 @@ def test_a_replicated_queue_takes_each_publish_once_and_stops_alone(t):
     restart(mq1, WORK_PATH)
     reader = mq3.connect().channel()
     equal([reader.get("work", no_ack=True).body.decode() for _ in range(5)], [*sites, "after the poison", ""])
+
+
+def test_no_client_of_a_replicated_queue_commits_an_acknowledgement_that_a_failure_has_undone(t):
+    group, (inject, _, _) = faulty_cluster(t)
+    mq1, mq2, _ = group
+    replicas.declare(group, "work", mq1)
+    channel, workers = confirming(mq2, arguments=replicas.QUORUM), [mq2.connect().channel() for _ in range(2)]
+    for worker in workers:
+        equal(answer_to(channel, b"held"), "basic.ack")
+        worker.call("tx.select")
+        worker.send("basic.ack", delivery_tag=worker.get("work").delivery_tag)
+    inject.throw("mailbox.accepted", WORK)
+    equal(answer_to(channel, b"fails"), "basic.ack")
+    for worker in workers:
+        with closes(406, "PRECONDITION_FAILED - partial tx completion"):
+            worker.call("tx.commit")
