@@ -52,14 +52,17 @@ void replaced_outboxes::start_move(queue_port& proxy) {
   moving_.push_back(proxy.shared_from_this());
 }
 
-bool replaced_outboxes::is_over(std::chrono::milliseconds now) {
+bool replaced_outboxes::is_over() {
   std::erase_if(moving_, [](const auto& port) { return port->retires == queue_port::retirement::over; });
+  return moving_.empty();
+}
+
+bool replaced_outboxes::has_just_stalled(std::chrono::milliseconds now) {
+  constexpr std::chrono::seconds stall_time{5};
   std::uint64_t count = 0;
   for (const auto& port : moving_) count += port->outbox.count;
   if (std::exchange(waiting_count_, count) != count || !progress_at_) progress_at_ = now;
-  // A full disk ends by itself, and the step could not be written before that anyway.
-  if (!moving_.empty() && moving_.front()->origin->node.disk_low) progress_at_ = now;
-  return moving_.empty() || now - *progress_at_ >= idle_time_max;
+  return now - *progress_at_ >= stall_time && !std::exchange(has_stalled_, true);
 }
 
 }  // namespace posthorn::cluster

@@ -20,15 +20,14 @@ namespace posthorn::cluster {
 
 class replaced_outboxes {
 public:
-  // The schema must not wait for ever for an outbox that has failed.
-  static constexpr std::chrono::seconds idle_time_max{30};
-
   // Starts the move for each mailbox of `where` that `changes` remove and that has a successor in `truth`.
   replaced_outboxes(const schema& truth, const topology& where,
                     const std::vector<follow_topology::decided>& changes);
 
-  // Returns true if all messages are moved, or if no outbox has made progress for `idle_time_max`.
-  [[nodiscard]] bool is_over(std::chrono::milliseconds now);
+  // Returns true if all messages are moved. An outbox that has failed holds the follower up until it is restarted.
+  [[nodiscard]] bool is_over();
+  // Returns true once, when no outbox has made progress for a few seconds.
+  [[nodiscard]] bool has_just_stalled(std::chrono::milliseconds now);
   // Returns the outboxes that have not finished.
   [[nodiscard]] const std::vector<std::shared_ptr<queue_port>>& left() const noexcept { return moving_; }
 
@@ -38,6 +37,7 @@ private:
   std::vector<std::shared_ptr<queue_port>> moving_;
   std::uint64_t waiting_count_ = 0;
   std::optional<std::chrono::milliseconds> progress_at_;
+  bool has_stalled_ = false;
 };
 
 }  // namespace posthorn::cluster

@@ -180,12 +180,17 @@ bool schema_follower::are_outboxes_saved(const vhost_step& next, std::chrono::mi
   const auto port = with_.running.find_vhost(next.vhost);
   if (!port) return true;
   if (!replaced_) replaced_.emplace(with_.truth, *port->snapshot(), next.changes);
-  if (!replaced_->is_over(now)) return false;
-  for (const auto& failed : replaced_->left())
-    with_.log(severity::warning, "the outbox for " + failed->described +
-                                     " has failed, and its messages are lost with that node");
-  replaced_.reset();
-  return true;
+  if (replaced_->is_over()) {
+    replaced_.reset();
+    return true;
+  }
+  if (replaced_->has_just_stalled(now))
+    with_.log(severity::warning,
+              "changes of the cluster's metadata wait until the outbox for " +
+                  replaced_->left().front()->described +
+                  " has saved its messages: `posthorn status` shows whether it has stopped or "
+                  "the disk is full");
+  return false;
 }
 
 void schema_follower::hand_over(vhost_step& next, std::function<void()> when_followed) {
