@@ -108,6 +108,10 @@ found_home home_of_path(const call& asked, const std::string& path) {
   if (parts.size() == 3 && parts[0] == "actors")
     return asked.node.cluster->home_of_actor(parts[1] + '/' + parts[2]);
   if (parts.size() != 4 || parts[0] != "vhosts") return std::nullopt;
+  // This node's outbox for another node's queue has the path of that queue.
+  for (const auto& one : asked.node.broker.list_actor_problems()) {
+    if (one.code == "given_up" && one.path == path) return std::nullopt;
+  }
   return (parts[2] == "queues" ? home_of_queue : home_of_exchange)(asked, parts[1], parts[3]);
 }
 

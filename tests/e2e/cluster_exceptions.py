@@ -2,8 +2,11 @@
 import time
 
 import replicas
+from behaviours_stage import get_soon
 from cluster_harness import cluster
+from directories import logged
 from exceptions import WORK, WORK_PATH, answer_to, confirming, restart, stopped
+from flow import declare
 from harness import closes, equal, poll
 from injection import HEALTHY_AFTER, injector, storm
 
@@ -59,3 +62,26 @@ def test_no_client_of_a_replicated_queue_commits_an_acknowledgement_that_a_failu
     for worker in workers:
         with closes(406, "PRECONDITION_FAILED - partial tx completion"):
             worker.call("tx.commit")
+
+
+def test_a_stopped_outbox_keeps_its_messages_when_the_receiver_is_replaced(t):
+    group, (inject, _, _) = faulty_cluster(t)
+    mq1, _, mq3 = group
+    declare("target", mq3, mq1)
+    expiring = {"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"}
+    channel, sent = confirming(mq1, arguments=expiring), []
+    mq3.wipe()
+    inject.throw("outbox.arrived", "", 1000)
+
+    def send_until_stopped():
+        sent.append(b"%d" % len(sent))
+        equal(answer_to(channel, sent[-1]), "basic.ack")
+        return stopped(mq1)
+    (path,) = poll("the outbox has stopped", send_until_stopped, replicas.WITHIN)
+    inject.clear()
+    mq3.spawn()
+    logged(mq1, "wait until the outbox for", replicas.WITHIN)
+    restart(mq1, path)
+    mq3.wait_ready(replicas.WITHIN)
+    reader = mq3.connect().channel()
+    equal([get_soon(reader, "target", timeout=replicas.WITHIN).body for _ in sent], sent)
