@@ -30,6 +30,7 @@ import time
 from crowded_node import add_options, crowded, processor_time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
+import subjects  # pylint: disable=unused-import  # It puts the subfolders on the import path.
 import live  # noqa: E402: the WebSocket of the end-to-end tests
 
 ASKED = ["overview", "nodes", "queues?page=1&page_size=100&sort=messages&sort_reverse=true", "exchanges", "connections?page=1",

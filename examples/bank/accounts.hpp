@@ -14,7 +14,7 @@ namespace bank_example {
 using account_turn = posthorn::turn<bank::Account>;
 
 #ifdef BANK_FAULTS
-// Wrong on purpose, see tests/e2e/bank.py.
+// Wrong on purpose, see tests/e2e/interop/bank.py.
 inline bool split_turn = false;  // the debit and the deposit are messages of a client, one after the other
 #else
 inline constexpr bool split_turn = false;

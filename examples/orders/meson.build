@@ -7,6 +7,6 @@ orders_example_deps = [posthorn_api_dep, cli11_dep, caf_dep, boost_dep,
   declare_dependency(link_with: orders_example_schema, sources: orders_example_capnp[1],
     include_directories: include_directories('.', is_system: true))]
 executable('orders', 'orders.cpp', dependencies: orders_example_deps, build_by_default: get_option('tests'))
-# The same with defects on demand, for tests/e2e/examples.py: proof that its books can be wrong, and that it says so.
+# The same with defects on demand, for tests/e2e/interop/examples.py: proof that its books can be wrong, and that it says so.
 executable('orders_with_faults', 'orders.cpp', dependencies: orders_example_deps, cpp_args: '-DORDERS_FAULTS',
   override_options: 'optimization=0', build_by_default: get_option('tests'))

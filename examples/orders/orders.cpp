@@ -27,7 +27,7 @@ using namespace std::chrono_literals;
 using order_turn = posthorn::turn<Order>;
 
 #ifdef ORDERS_FAULTS
-bool ship_twice = false;  // wrong on purpose, see tests/e2e/examples.py
+bool ship_twice = false;  // wrong on purpose, see tests/e2e/interop/examples.py
 #else
 constexpr bool ship_twice = false;
 #endif

@@ -1,4 +1,4 @@
-// Two nodes of a cluster in one process, as programs use them. tests/e2e/cluster_actors.py has what needs processes.
+// Two nodes of a cluster in one process, as programs use them. tests/e2e/cluster/replication/cluster_actors.py has what needs processes.
 #include "bank.capnp.h"
 #include "cluster/actors/actor_session.hpp"
 #include "posthorn/node.hpp"

@@ -7,6 +7,7 @@ name: test_queue_limit_19. A behaviour without a test needs a line that gives th
 usage: behaviours.py [--self-test] [ROOT]
 """
 import ast
+import glob
 import os
 import re
 import sys
@@ -53,10 +54,9 @@ def check(root):
             elif not VERDICT.match(verdict):
                 faults.append(f"{PAGE}:{line}: behaviour {number} is neither `same` nor `different: …` nor `not here: …`")
             seen.setdefault(number, (line, verdict))
-    for name in sorted(os.listdir(os.path.join(root, TESTS))):
-        if name.endswith(".py"):
-            with open(os.path.join(root, TESTS, name), encoding="utf-8") as file:
-                tested.update(tested_by(file.read()))
+    for path in glob.glob(os.path.join(glob.escape(root), TESTS, "**", "*.py"), recursive=True):
+        with open(path, encoding="utf-8") as file:
+            tested.update(tested_by(file.read()))
     for number in NUMBERS:
         if number not in seen:
             faults.append(f"{PAGE}: behaviour {number} has no line")

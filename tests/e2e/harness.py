@@ -11,6 +11,7 @@ import time
 import traceback
 
 import amqp_raw
+import subjects  # pylint: disable=unused-import  # It puts the subfolders on the import path.
 from ports import free_port
 
 READY_WITHIN = 20.0

@@ -21,16 +21,11 @@ sys.dont_write_bytecode = True  # an installed tree stays as it was
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import harness  # noqa: E402
 import pairs  # noqa: E402
+import subjects  # noqa: E402
 import trios  # noqa: E402
 
-TOPICS = ["settings", "commands", "management", "observing", "monitoring", "clients", "client_languages", "protocol", "transport", "tls", "http_clients", "http_limits", "live", "following", "closes", "lingering_close",
-          "repair", "exchange_types", "behaviours_declaration",
-          "behaviours_publishing", "behaviours_consuming", "behaviours_expiry_and_limits", "behaviours_lifecycle", "access",
-          "policies", "problems", "quotas", "definitions", "lifecycle", "pressure", "badinput", "transactions", "streams", "delayed", "quorum_timing",
-          "deliveries", "crash", "fire", "exceptions", "bank", "examples", "powercut", "clocks", "faults", "disk", "start", "unread", "many_queues", "stored", "backup",
-          "connection_exceptions", "memory", "every_route", "operating", "rabbitmq_tools", "differential"]
 HERE = os.path.dirname(os.path.abspath(__file__))
-TOPICS += sorted(name[:-3] for name in os.listdir(HERE) if name.startswith("cluster_") and name.endswith(".py"))
+TOPICS = list(subjects.MODULES)
 # With --jobs, tests that begin so still have the machine to themselves: they load it, and judge what it gets done.
 ALONE = ("client_languages.", "pressure.", "transactions.", "streams.", "crash.", "fire.", "bank.", "examples.", "powercut.", "faults.",
          "disk.", "backup.", "memory.", "cluster_cuts.", "cluster_memory.", "cluster_rounds.")

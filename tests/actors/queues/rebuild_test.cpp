@@ -1,4 +1,4 @@
-// The node's own code throws in the middle of the messages of durable actors. tests/e2e/exceptions.py has the other mailboxes.
+// The node's own code throws in the middle of the messages of durable actors. tests/e2e/resilience/exceptions.py has the other mailboxes.
 #include "actors/runtime/fault_injection.hpp"
 #include "bank.capnp.h"
 #include "posthorn/testing.hpp"

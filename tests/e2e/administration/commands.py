@@ -16,8 +16,9 @@ import time
 import tomllib
 
 from harness import closes, equal, free_port, poll, require, skip
+from subjects import ROOT
 
-DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs")
+DOCS = os.path.join(ROOT, "docs")
 
 
 def url_of(node):

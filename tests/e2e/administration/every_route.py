@@ -5,14 +5,14 @@ The lines are read from the table itself, so that a new route is tried without a
 import base64
 import collections
 import http.client
-import pathlib
 import re
 from urllib.parse import quote
 
 from harness import equal, require
 from management import door
+from subjects import ROOT
 
-TABLE = pathlib.Path(__file__).resolve().parents[2] / "gateway/http/routes.cpp"
+TABLE = ROOT / "gateway/http/routes.cpp"
 route = collections.namedtuple("route", "method pattern who body")
 
 # This list does not come from the table: whoever opens a route to all has to say so here, too.

@@ -12,8 +12,7 @@ import urllib.request
 
 from harness import equal, poll, require, skip
 from management import door
-
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from subjects import ROOT
 
 
 def test_the_audit_log_is_written_at_every_level(t):

@@ -1,12 +1,13 @@
-"""What RabbitMQ has answered, and what is answered here: ../differential/ in the course of the other tests."""
+"""What RabbitMQ has answered, and what is answered here: tests/differential/ in the course of the other tests."""
 import os
 import shlex
 import subprocess
 import sys
 
 from harness import require, skip
+from subjects import ROOT
 
-HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "differential")
+HERE = os.path.join(ROOT, "tests", "differential")
 SEQUENCES_MIN = 2000
 
 
@@ -50,7 +51,7 @@ def test_the_comparison_can_fail(t):
 
 
 def management(t, program, *arguments):
-    """One of the programs in ../differential/management, on a node that nobody has used; returns the number before its last line."""
+    """One of the programs in tests/differential/management, on a node that nobody has used; returns the number before its last line."""
     node = own_node(t)
     if t.suite.options.replicated and program != "round_trip.py":
         raise skip("the recording is that of a node alone, and only its differences to a pair are listed")

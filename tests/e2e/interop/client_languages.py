@@ -18,7 +18,7 @@ from harness import equal, free_port, poll, require, skip
 from policies import api
 from transport import authority, tls_options
 
-HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients")
+HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs")
 JARS = [f"/usr/share/java/{name}.jar" for name in ("amqp-client", "slf4j-api", "slf4j-nop")]
 SMALL_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]  # which starts in half the time
 GO_PATH = "/usr/share/gocode"

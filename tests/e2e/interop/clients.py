@@ -1,13 +1,13 @@
 """Clients that we did not write, unchanged: amqp-tools and pika."""
 import functools
 import os
-import pathlib
 import subprocess
 import sys
 
 import pika
 
 from harness import equal, require
+from subjects import ROOT
 
 
 def tool(node, name, *arguments, stdin=None, by="url"):
@@ -92,7 +92,7 @@ def test_pika_durable_confirmed_acknowledged(t):
 
 
 def test_the_example_in_python(t):
-    program = pathlib.Path(__file__).parents[2] / "examples" / "python" / "durable_queue.py"
+    program = ROOT / "examples" / "python" / "durable_queue.py"
     done = subprocess.run([sys.executable, program, f"amqp://guest:guest@127.0.0.1:{t.shared_node().port}/"],
                           capture_output=True, text=True, timeout=30, check=False)
     equal((done.returncode, done.stdout.splitlines()),

@@ -7,8 +7,7 @@ import sys
 import time
 
 from harness import equal, poll, require, skip
-
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from subjects import ROOT
 
 
 def program(t, example, name=None):

@@ -13,8 +13,9 @@ import urllib.request
 
 from harness import equal, free_port, poll, require, skip
 from management import door
+from subjects import ROOT
 
-DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "monitoring")
+DEPLOY = os.path.join(ROOT, "deploy", "monitoring")
 CONFIGURATION = """
 global: {{scrape_interval: 1s}}
 scrape_configs:

@@ -1,4 +1,4 @@
-"""Clocks that are set, and machines that sleep: a layer under the node moves its clocks. See ../clockshift/clockshift.cpp."""
+"""Clocks that are set, and machines that sleep: a layer under the node moves its clocks. See tests/clockshift/clockshift.cpp."""
 import mmap
 import os
 import struct

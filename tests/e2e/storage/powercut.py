@@ -1,4 +1,4 @@
-"""Power cuts: a layer under the store throws away what was not synced. See ../powercut/powercut.cpp."""
+"""Power cuts: a layer under the store throws away what was not synced. See tests/powercut/powercut.cpp."""
 import os
 import random
 import subprocess

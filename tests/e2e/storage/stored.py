@@ -1,4 +1,4 @@
-"""Stores of every format that was ever released open whole. ../stores/make.py says how they were made."""
+"""Stores of every format that was ever released open whole. tests/stores/make.py says how they were made."""
 import glob
 import json
 import os
@@ -7,8 +7,9 @@ import sys
 import tarfile
 
 from harness import equal, require, skip
+from subjects import ROOT
 
-STORES = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "stores")
+STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import content  # noqa: E402
 

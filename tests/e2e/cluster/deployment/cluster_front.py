@@ -24,8 +24,9 @@ from cluster_harness import cluster
 from harness import closes, equal, poll, require, skip
 from machines import PATH, apart, machine, site
 from ports import free_port
+from subjects import ROOT
 
-FRONT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/front")
+FRONT = os.path.join(ROOT, "deploy/front")
 PROXY, VIRTUAL = "192.0.2.10", "192.0.2.100"
 SOURCES = [f"192.0.2.{number}" for number in range(110, 140)]
 LOGIN = {"user": "anna", "password": "a secret"}

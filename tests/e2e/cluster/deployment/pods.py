@@ -19,9 +19,9 @@ import urllib.parse
 
 from directories import host, lan, listens, program, with_only, write
 from harness import equal, poll, require
+from subjects import ROOT
 from transport import authority
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 SPACE = "shop"
 ACCOUNT = "/run/secrets/kubernetes.io/serviceaccount"
 CONTAINER_FIELDS = {"name", "image", "command", "args", "env", "ports", "readinessProbe", "livenessProbe", "lifecycle", "resources",

@@ -7,8 +7,9 @@ import client_languages
 import replicas
 from cluster_harness import cluster
 from harness import equal, poll
+from subjects import ROOT
 
-SAMPLES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../examples/failover")
+SAMPLES = os.path.join(ROOT, "examples/failover")
 PROGRAMS = {client_languages.python: "steady.py", client_languages.node_js: "steady.js"}
 
 

@@ -3,7 +3,7 @@ import com.rabbitmq.client.Delivery;
 import com.rabbitmq.client.MessageProperties;
 import java.util.concurrent.LinkedBlockingQueue;
 
-/** usage: Steady QUEUE   (see ../cluster_failover.py) */
+/** usage: Steady QUEUE   (see tests/e2e/cluster/replication/cluster_failover.py) */
 class Steady {
   static final int HELD = 5;
 

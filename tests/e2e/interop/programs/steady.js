@@ -1,4 +1,4 @@
-// usage: steady.js QUEUE   (see ../cluster_failover.py)
+// usage: steady.js QUEUE   (see tests/e2e/cluster/replication/cluster_failover.py)
 'use strict';
 
 const amqp = require('amqplib');

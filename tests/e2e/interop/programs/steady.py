@@ -1,4 +1,4 @@
-"""usage: steady.py QUEUE   (see ../cluster_failover.py)"""
+"""usage: steady.py QUEUE   (see tests/e2e/cluster/replication/cluster_failover.py)"""
 import os
 import sys
 
