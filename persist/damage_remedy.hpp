@@ -1,4 +1,4 @@
-// What an operator, and the next start, do about a damaged store.
+// These functions tell an operator, and the next start, how to deal with a damaged store.
 //
 // Threads   any.
 #pragma once

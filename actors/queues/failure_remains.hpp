@@ -1,4 +1,4 @@
-// What is saved from the logic of a mailbox after a handler has thrown (rebuild.hpp). Only the bookkeeping about clients is
+// A rebuild (rebuild.hpp) saves this state from a mailbox whose handler has thrown. Only the bookkeeping about clients is
 // saved, which changes in single steps. The messages and their states are not: those come from the store.
 //
 // A handler clears `from` in a request or a batch of publishes as soon as it has answered or recorded it. So the message at
