@@ -123,7 +123,7 @@ void add_bin(const message_bin& bin, metric_lines& lines) {
 void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_registry& actors,
                    std::int64_t now, metric_lines& lines) {
   mailbox_totals all;
-  std::uint64_t queues = 0, exchanges = 0, bindings = 0, in_exchanges = 0, awake = 0;
+  std::uint64_t queues = 0, exchanges = 0, bindings = 0, in_exchanges = 0, blocked = 0, awake = 0;
   for (const auto& vhost : vhosts) {
     const auto snapshot = vhost->snapshot();
     queues += snapshot->queue_count();
@@ -132,6 +132,7 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
     snapshot->for_each_exchange([&](const exchange_state& exchange) {
       if (!exchange.delays || !exchange.own_mailbox) return;
       in_exchanges += working_port { *exchange.own_mailbox } -> ready.load(std::memory_order_relaxed);
+      blocked += working_port { *exchange.own_mailbox } -> dead_waiting.load(std::memory_order_relaxed);
     });
     snapshot->for_each_queue([&](const queue_ptr& queue) {
       // A queue counts at its home only, so that the nodes of a cluster add up.
@@ -153,6 +154,8 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
   lines.gauge("posthorn_bindings", "Bindings.", bindings);
   lines.gauge("posthorn_exchange_messages_delayed", "Messages that wait in exchanges for their time.",
               in_exchanges);
+  lines.gauge("posthorn_exchange_messages_blocked", "Due messages that wait in exchanges for a full queue.",
+              blocked);
   lines.gauge("posthorn_consumers", "Consumers.", all.consumers);
   lines.gauge("posthorn_messages_ready", "Messages that wait for a consumer.", all.ready);
   lines.gauge("posthorn_oldest_message_seconds",

@@ -198,6 +198,7 @@ struct arrived {
   std::vector<loaded_message> stored;
   std::vector<arrival> unstored;
   std::shared_ptr<void> claim{};  // on room in the queue: see `claim_room` in queue_port.hpp
+  bool is_admitted = false;  // The sender has checked the limits, so the queue rejects none of `unstored`.
 };
 // The rules in the queue's port have changed.
 struct change_rules {};

@@ -253,14 +253,77 @@ std::vector<delayed_messages::due_message> delayed_messages::take_due(std::int64
   return taken;
 }
 
+std::optional<delayed_id> delayed_messages::first_due(std::int64_t now) const noexcept {
+  if (ids_.empty() || ids_.front().due > now) return std::nullopt;
+  return ids_.front();
+}
+
+bool delayed_messages::remove(const delayed_id& id) {
+  const auto remove_from = [&id](delayed_ids& ids) {
+    if (ids.empty() || id < ids.front()) return false;
+    if (id != ids.front()) return ids.erase(id);
+    ids.pop_front();
+    return true;
+  };
+  if (remove_from(ids_)) return true;
+  for (auto line = blocked_.begin(); line != blocked_.end(); ++line) {
+    if (!remove_from(line->second)) continue;
+    if (line->second.empty()) blocked_.erase(line);
+    --blocked_count_;
+    return true;
+  }
+  return false;
+}
+
+void delayed_messages::take(const delayed_id& id, effects& out) {
+  const bool was_here = remove(id);
+  expects(was_here, "only a waiting message is taken");
+  feed_.withdraw(id.at, true, out);
+}
+
+void delayed_messages::block(const delayed_id& id, mailbox_id queue) {
+  const bool was_here = remove(id);
+  expects(was_here, "only a waiting message is blocked");
+  blocked_[queue].insert(id);
+  ++blocked_count_;
+}
+
+std::optional<delayed_id> delayed_messages::first_blocked_by(mailbox_id queue) const noexcept {
+  const auto line = blocked_.find(queue);
+  if (line == blocked_.end()) return std::nullopt;
+  return line->second.front();
+}
+
+std::vector<delayed_id> delayed_messages::list(const delayed_id& from, std::size_t count_max) const {
+  auto out = ids_.list(from, count_max);
+  for (const auto& [queue, ids] : blocked_) {
+    const auto more = ids.list(from, count_max);
+    const auto middle = out.insert(out.end(), more.begin(), more.end());
+    std::inplace_merge(out.begin(), middle, out.end());
+    out.resize(std::min(out.size(), count_max));
+  }
+  return out;
+}
+
+std::size_t delayed_messages::footprint() const noexcept {
+  auto bytes = ids_.footprint();
+  for (const auto& [queue, ids] : blocked_) bytes += ids.footprint();
+  return bytes;
+}
+
 bool delayed_messages::cancel(const delayed_id& id, effects& out) {
-  if (!ids_.erase(id)) return false;
+  if (!remove(id)) return false;
   feed_.withdraw(id.at, false, out);
   return true;
 }
 
 std::size_t delayed_messages::purge(std::size_t count_max, effects& out) {
   std::vector<sequence> purged;
+  while (!blocked_.empty() && purged.size() < count_max) {
+    const auto id = blocked_.begin()->second.front();
+    (void)remove(id);
+    purged.push_back(id.at);
+  }
   for (; !ids_.empty() && purged.size() < count_max; ids_.pop_front()) purged.push_back(ids_.front().at);
   std::sort(purged.begin(), purged.end());  // so that neighbours are erased as one range
   for (const auto at : purged) feed_.withdraw(at, false, out);

@@ -11,6 +11,8 @@
 //   take_due  when `next_due` has come: what is to be routed now. The owner reads those that are only in the store, makes
 //             `released` of each, routes that, and has the copies written with the next batch, which `moves` and erases them
 //             here. So each goes on exactly once, whatever ends in between.
+//   block     sets a due message aside while its queue is full. `next_due` skips it, and `take` removes it later. Only
+//             memory records this: after a restart the message is due again.
 //
 // On disk   are the messages, under the exchange's own mailbox id and their sequences; where others have the time at which
 //           they expire (journal_append::expires_at) stands the time at which they are due. Whatever its delivery mode, a
@@ -22,6 +24,7 @@
 //
 // Invariants (the tests name them):
 //   D1  A message is due at its time, never earlier, and in the order of these times; those of one time in order of arrival.
+//       A blocked message keeps this order among those that wait for the same queue.
 //   D2  It comes out once: due, cancelled, or purged.
 //   I2 I4 I5 I7, as for a mailbox.
 //
@@ -38,6 +41,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -133,15 +137,23 @@ public:
   // `moves`.
   [[nodiscard]] std::vector<due_message> take_due(std::int64_t now, std::size_t count_max, effects& out);
 
+  // Returns the earliest message that is due and not blocked, or nullopt if there is none.
+  [[nodiscard]] std::optional<delayed_id> first_due(std::int64_t now) const noexcept;
+  // Removes a due or blocked message, as `take_due` does. The caller has read its envelope.
+  void take(const delayed_id& id, effects& out);
+  // The message waits for capacity in this queue from now on, even if another queue blocked it before.
+  void block(const delayed_id& id, mailbox_id queue);
+  // Returns the earliest message that waits for this queue, or nullopt if there is none.
+  [[nodiscard]] std::optional<delayed_id> first_blocked_by(mailbox_id queue) const noexcept;
+  [[nodiscard]] std::size_t blocked_count() const noexcept { return blocked_count_; }
+
   // False: it does not wait here (any more).
   bool cancel(const delayed_id& id, effects& out);
   // Forgets up to so many, the next ones first, and says how many they were; 0: none is left. What comes in the meantime
   // goes, too.
   std::size_t purge(std::size_t count_max, effects& out);
   // Lists messages in the order in which they are due, from this one on.
-  [[nodiscard]] std::vector<delayed_id> list(const delayed_id& from, std::size_t count_max) const {
-    return ids_.list(from, count_max);
-  }
+  [[nodiscard]] std::vector<delayed_id> list(const delayed_id& from, std::size_t count_max) const;
 
   // These do what those of a mailbox do.
   void demand_batch() noexcept { feed_.demand_move(); }
@@ -158,14 +170,19 @@ public:
   [[nodiscard]] bool has_unsent_erasures() const noexcept { return feed_.has_unsent_erasures(); }
   // The envelope of a message that waits. Null: the store has it.
   [[nodiscard]] envelope_ptr find_unstored(sequence at) const noexcept { return feed_.find_unstored(at); }
-  [[nodiscard]] std::size_t count() const noexcept { return ids_.size(); }
-  [[nodiscard]] std::size_t footprint() const noexcept { return ids_.footprint(); }
+  [[nodiscard]] std::size_t count() const noexcept { return ids_.size() + blocked_count_; }
+  [[nodiscard]] std::size_t footprint() const noexcept;
 
 private:
+  // Returns false if the message is neither waiting nor blocked.
+  bool remove(const delayed_id& id);
+
   // fixed after construction
   bool survives_;
 
-  delayed_ids ids_;
+  delayed_ids ids_;                            // without the blocked messages
+  std::map<mailbox_id, delayed_ids> blocked_;  // by the queue that they wait for; no entry is empty
+  std::size_t blocked_count_ = 0;
   sequence next_{1};
   journal_feed feed_;
 };

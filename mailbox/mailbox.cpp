@@ -149,11 +149,11 @@ bool mailbox::has_unsent() const noexcept {
 
 // --- messages come ----------------------------------------------------------------------------------------------
 
-void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t now) {
+void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t now, bool is_admitted) {
   for (auto& m : messages) {
     if (book_ != nullptr) {
       if (book_->kept && is_there(m, out)) continue;
-      if (refuses(*m.message, out, now)) {
+      if (!is_admitted && refuses(*m.message, out, now)) {
         refuse(m, out);
         continue;
       }

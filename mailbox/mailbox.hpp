@@ -108,8 +108,8 @@ public:
   void replicate(bool may_end_node);
 
   // Takes the messages in order, or refuses them; hands out nothing yet (see `dispatch`), unless it could not take
-  // another one otherwise.
-  void publish(std::span<arrival> messages, effects& out, std::int64_t now = 0);
+  // another one otherwise. The length and size limits reject no message if `is_admitted`.
+  void publish(std::span<arrival> messages, effects& out, std::int64_t now = 0, bool is_admitted = false);
 
   // The next messages get this sequence and those behind it: the ones before it were given to senders who store their
   // messages themselves.

@@ -114,7 +114,7 @@ void mailbox_actor::handle(arrived& message) {
   fault_site("mailbox.arrived", port_.described);
   node_.faults.delay_count();
   const auto now = node_.now();
-  if (!message.unstored.empty()) publish(message.unstored, now);
+  if (!message.unstored.empty()) publish(message.unstored, now, message.is_admitted);
   note_arrivals(now);
   if (message.claim) {
     // Senders add the claim to the length, so the messages must count twice only for an instant.
@@ -125,13 +125,13 @@ void mailbox_actor::handle(arrived& message) {
 }
 
 // Their sequences are taken from the port, where others reserve theirs.
-void mailbox_actor::publish(std::vector<arrival>& messages, std::int64_t now) {
+void mailbox_actor::publish(std::vector<arrival>& messages, std::int64_t now, bool is_admitted) {
   const auto last = port_.last_sequence.fetch_add(messages.size(), std::memory_order_relaxed);
   box_.skip_to({last + 1});
   limits_.take_room(messages.size());
   const auto settled = static_cast<std::ptrdiff_t>(fx().settlements.size());
   note_arrivals(now);
-  box_.publish(messages, fx(), now);
+  box_.publish(messages, fx(), now, is_admitted);
   if (!box_.waits_for_memory() || records_) [[likely]]
     return;
   // What need not survive is settled at once, but its publishers may not outrun the store when memory is full.

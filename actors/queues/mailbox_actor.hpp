@@ -163,7 +163,7 @@ private:
     bool is_patient = false;
   };
 
-  void publish(std::vector<arrival>& messages, std::int64_t now);
+  void publish(std::vector<arrival>& messages, std::int64_t now, bool is_admitted = false);
   void note_arrivals(std::int64_t now) {
     arrivals_.note({port_.last_sequence.load(std::memory_order_relaxed)}, now);
   }

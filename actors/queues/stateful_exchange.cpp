@@ -25,6 +25,7 @@
 #include <deque>
 #include <iterator>
 #include <limits>
+#include <map>
 #include <unordered_map>
 #include <utility>
 
@@ -49,6 +50,8 @@ constexpr std::uint64_t go_on_tick = 2, poll_tick = 3, first_due_tick = 4;
 constexpr std::chrono::milliseconds exchange_poll_interval{10};
 // A confirm waits up to this many milliseconds for outboxes to deliver. The messages are safe before that.
 constexpr std::int64_t delivery_wait_max = 2000;
+// The exchange checks at least this often, in milliseconds, whether a full queue has capacity again.
+constexpr std::int64_t blocked_retry_delay_max = 250;
 
 // The same as for a queue: see port_factory.cpp.
 const child_spec exchange_actor_rules{.name = "",
@@ -156,6 +159,20 @@ private:
     std::vector<publish> publishes;
     std::vector<std::weak_ptr<void>> watches;
     std::int64_t until = 0;
+  };
+
+  // The due messages that one handler has read so far.
+  struct due_budget {
+    std::size_t count = 0, size = 0;
+    [[nodiscard]] bool is_spent() const noexcept { return count >= due_count_max || size >= due_size_max; }
+  };
+
+  // A full queue that due messages wait for, and the last attempt to release the first of them.
+  struct blocker {
+    std::weak_ptr<queue_port> queue;
+    std::weak_ptr<const topology> routed_by;
+    delayed_id first{};
+    std::uint64_t size = 0;  // of its body
   };
 
   // Nobody asks these of an exchange.
@@ -281,7 +298,8 @@ private:
     return least;
   }
 
-  // A due message is confirmed already and cannot be rejected, so it waits in an outbox for a queue with a limit.
+  // A due message is confirmed already and cannot be rejected. That of a replicated exchange therefore waits
+  // in an outbox for a queue with a limit. In all other cases the caller has checked the queue's capacity.
   void send_on(envelope_ptr message, const destinations& to, bool is_due, std::int64_t now) {
     if (!to.histories.empty()) outgoing_.note_passage(origin_.vhost.lock(), to.histories, message);
     node_.mark_fan_out(message, to.ports.size());
@@ -293,6 +311,7 @@ private:
                                 ? outgoing_.add_through_outbox(from, *port, message, now)
                                 : outgoing_.add(from, *port, message, now);
       if (is_added && (is_limited || node_.others != nullptr)) outgoing_.claim_capacity(*message);
+      if (is_added && is_limited) outgoing_.parcels.back().messages.is_admitted = true;
     }
     if (to.ports.empty()) node_.counters.unroutable->inc();
     waiting_.demand_batch();
@@ -343,30 +362,83 @@ private:
       next_look_ = now + exchange_poll_interval.count();
       return;
     }
-    std::size_t count = 0, size = 0;
-    while (count < due_count_max && size < due_size_max) {
-      auto taken = waiting_.take_due(now, 1, fx_);
-      if (taken.empty()) return;
-      auto& due = taken.front();
-      if (!due.message) due.message = load(due.id.at);
-      ++count;
-      size += due.message->bytes().size();
-      auto next = released(*due.message);
-      if (!next) {
-        node_.log(node_context::severity::warning,
-                  "a message of " + port_.described + " was dropped: " + next.error().text);
-        continue;
-      }
-      (*next)->set_trace_mark(due.message->trace_mark());
-      const auto to = targets_of(*next);
-      if (!to.without_kind.empty() && !std::exchange(has_told_of_kind_, true)) {
-        node_.log(
-            node_context::severity::warning,
-            "messages of " + port_.described + " for actor '" + to.without_kind +
-                "' are dropped, because this program lacks its kind: add the kind, or unbind the actor");
-      }
-      send_on(*next, to, true, now);
+    for (due_budget budget; !budget.is_spent();) {
+      const auto id = waiting_.first_due(now);
+      if (!id) return;
+      release(*id, budget, now);
     }
+  }
+
+  // Sends a due message on, or blocks it if one of its queues is full.
+  void release(const delayed_id& id, due_budget& budget, std::int64_t now) {
+    auto message = waiting_.find_unstored(id.at);
+    if (!message) message = load(id.at);
+    ++budget.count;
+    budget.size += message->bytes().size();
+    auto next = released(*message);
+    if (!next) {
+      waiting_.take(id, fx_);
+      node_.log(node_context::severity::warning,
+                "a message of " + port_.described + " was dropped: " + next.error().text);
+      return;
+    }
+    (*next)->set_trace_mark(message->trace_mark());
+    const auto to = targets_of(*next);
+    const auto size = (*next)->body().size();
+    if (const auto full = blocker_of(id, to, size)) {
+      waiting_.block(id, full->id);
+      if (waiting_.first_blocked_by(full->id) == id) blockers_[full->id] = {full, to.where, id, size};
+      return;
+    }
+    waiting_.take(id, fx_);
+    if (!to.without_kind.empty() && !std::exchange(has_told_of_kind_, true)) {
+      node_.log(node_context::severity::warning,
+                "messages of " + port_.described + " for actor '" + to.without_kind +
+                    "' are dropped, because this program lacks its kind: add the kind, or unbind the actor");
+    }
+    send_on(*next, to, true, now);
+  }
+
+  // Returns a target that is full or that an earlier message waits for, or null if the message can go on.
+  // A replicated exchange blocks nothing, because its messages wait in outboxes.
+  [[nodiscard]] std::shared_ptr<queue_port> blocker_of(const delayed_id& id, const destinations& to,
+                                                       std::uint64_t size) const {
+    if (records_) return nullptr;
+    for (const auto& port : to.ports) {
+      auto queue = port_within(origin_.journal, *port);
+      if (!queue) continue;
+      const auto first = waiting_.first_blocked_by(queue->id);
+      if ((first && *first < id) || !has_capacity_for(*queue, size)) return queue;
+    }
+    return nullptr;
+  }
+
+  // Returns true, without reading the store, if a new attempt would block the queue's first message again.
+  [[nodiscard]] bool stays_blocked(const blocker& known, const delayed_id& first) const {
+    const auto queue = known.queue.lock();
+    const auto vhost = origin_.vhost.lock();
+    return queue && vhost && known.first == first && known.routed_by.lock() == vhost->snapshot() &&
+           !has_capacity_for(*queue, known.size);
+  }
+
+  // Queues do not report that they have capacity again, so the exchange polls: often while messages flow,
+  // and rarely while none does.
+  void retry_blocked(std::int64_t now) {
+    if (blockers_.empty() || is_retiring() || now < retry_at_) return;
+    const auto count_before = waiting_.count();
+    due_budget budget;
+    for (auto entry = blockers_.begin(); entry != blockers_.end();) {
+      auto first = waiting_.first_blocked_by(entry->first);
+      while (first && !budget.is_spent() && !stays_blocked(entry->second, *first)) {
+        release(*first, budget, now);
+        const auto tried = std::exchange(first, waiting_.first_blocked_by(entry->first));
+        if (first == tried) break;
+      }
+      entry = first ? std::next(entry) : blockers_.erase(entry);
+    }
+    const bool flows = waiting_.count() < count_before || budget.is_spent();
+    retry_delay_ = flows ? 1 : std::min(2 * retry_delay_, blocked_retry_delay_max);
+    retry_at_ = now + retry_delay_;
   }
 
   envelope_ptr load(sequence at) {
@@ -691,6 +763,7 @@ private:
         answer_publishers();
         if (records_->wants_batch()) waiting_.demand_batch();
       }
+      retry_blocked(now);
       take_due(now);
       if (seen_) note_seen();
       fault_site("mailbox.dispatched", port_.described);
@@ -721,7 +794,8 @@ private:
   // Messages that fall due while a batch is written go on when it is done.
   void arm(std::int64_t now) {
     if (!clearing_.empty() && !std::exchange(is_going_on_, true)) self_->send(self_, tick{go_on_tick});
-    const auto due = waiting_.next_due();
+    auto due = waiting_.next_due();
+    if (!blockers_.empty() && !is_retiring()) due = std::min(due.value_or(retry_at_), retry_at_);
     if (!due || !writer_.is_free()) return;
     const auto next = std::min(std::max({*due, now, next_look_}), now + look_delay);
     if (armed_for_ != 0 && armed_for_ <= next) return;
@@ -731,6 +805,7 @@ private:
 
   void publish_counts() {
     port_.ready.store(waiting_.count(), std::memory_order_relaxed);
+    port_.dead_waiting.store(waiting_.blocked_count(), std::memory_order_relaxed);
     port_.resident.store(waiting_.footprint(), std::memory_order_relaxed);
   }
 
@@ -749,6 +824,8 @@ private:
   bool is_on_disk_ = false;  // what is remembered
 
   delayed_messages waiting_;
+  std::map<mailbox_id, blocker> blockers_;  // has an entry for each queue that blocks messages of `waiting_`
+  std::int64_t retry_at_ = 0, retry_delay_ = 1;  // for blocked messages, in milliseconds
   batch_writer writer_;
   std::optional<seen_messages> seen_;     // none: it remembers nothing
   std::unique_ptr<led_records> records_;  // null unless the exchange is replicated

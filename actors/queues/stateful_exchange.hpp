@@ -22,6 +22,9 @@
 // messages, its publisher is told so, nobody has the message, and it may be sent again. Messages that the node itself sends on
 // (dead letters, and those of actors) pass without a look.
 //
+// A due message for a full reject-publish queue stays in the exchange until all of its queues have capacity.
+// The port's `dead_waiting` counts these messages. Messages for other queues go on meanwhile.
+//
 // In a cluster the exchange is replicated like a quorum queue: this actor runs behind a led port, and the
 // remembered keys are records of its mailbox. Messages for other groups go into outboxes. Publishes wait while
 // an outbox is at its limit, and are rejected if it has stalled (target_capacity.hpp). A confirm waits a moment

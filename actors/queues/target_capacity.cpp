@@ -68,6 +68,17 @@ bool is_full_with_coming(const queue_port& queue) {
   return reaches_limit(queue, load);
 }
 
+bool has_capacity_for(const queue_port& queue, std::uint64_t size) {
+  if (!rejects_overflow(queue)) return true;
+  if (queue.content == queue_port::content_state::unread) return false;  // Its length is not known yet.
+  mailbox_load load{queue.coming, queue.coming_size};  // This includes `claim_all_room`, for the same reason.
+  load.count += queue.ready + queue.delayed + queue.dead_waiting;
+  load.size += queue.ready_size;
+  const auto rules = queue.rules();
+  if (rules->length_max && load.count >= *rules->length_max) return false;
+  return !rules->size_max || load.count == 0 || load.size + size <= *rules->size_max;
+}
+
 capacity capacity_of_outbox(const journal& from, queue_port& to, std::int64_t now) {
   const auto outbox = outbox_between_ports(from, to);
   return outbox ? capacity_by_own_limits(*outbox, now) : capacity::free;

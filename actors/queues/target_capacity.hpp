@@ -27,6 +27,10 @@ inline constexpr std::uint64_t outbox_count_max = 10'000, outbox_size_max = std:
 // Like `queue_port::is_full`, but also counts the messages that are on their way to the queue.
 [[nodiscard]] bool is_full_with_coming(const queue_port& queue);
 
+// Returns true if one more message with a body of `size` bytes keeps the queue within its limits. An empty
+// queue takes a message that alone exceeds its size limit, because that message would wait for ever.
+[[nodiscard]] bool has_capacity_for(const queue_port& queue, std::uint64_t size);
+
 enum class capacity : std::uint8_t {
   free,
   outbox_busy,     // The outbox is at its limit, but its messages flow.

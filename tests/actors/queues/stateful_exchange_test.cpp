@@ -252,6 +252,40 @@ TEST_CASE("a delayed message goes on when its time has come, in the order of the
   CHECK(c.exchange_port("later")->ready == 0);
 }
 
+TEST_CASE("due messages wait in the exchange for a full queue, and hold up no other", "[delayed]") {
+  raw_test_node node{{}};
+  customer c{node};
+  c.delays_for_q();
+  c.queue("narrow", table_of({{"x-max-length", field_value::of_int(1)},
+                              {"x-overflow", field_value::of_string("reject-publish")}}));
+  c.bound("later", "narrow", "n");
+  for (const auto* body : {"1", "2", "3"}) c.publish("later", "n", body, delayed_by(1000));
+  c.publish("later", "k", "other", delayed_by(2000));
+  node.run();
+  node.advance(5s);
+  CHECK(c.bodies("q") == strings{"other"});
+  CHECK(c.exchange_port("later")->dead_waiting == 2);
+  const auto listed = c.list("later").value();
+  REQUIRE(listed.size() == 2);
+  strings expected{"1", "2", "3"};
+  SECTION("all arrive in order") {}
+  SECTION("one is cancelled") {
+    CHECK(c.cancel("later", {listed[0].id}).value() == 1);
+    expected = {"1", "3"};
+  }
+  SECTION("all are cancelled") {
+    CHECK(c.cancel("later", {}).value() == 2);
+    expected = {"1"};
+  }
+  for (const auto& body : expected) {
+    CHECK(c.bodies("narrow") == strings{body});
+    node.advance(1s);
+  }
+  CHECK(c.bodies("narrow").empty());
+  CHECK(c.exchange_port("later")->ready == 0);
+  CHECK(c.exchange_port("later")->dead_waiting == 0);
+}
+
 TEST_CASE("delayed messages are routed by the bindings of then", "[delayed]") {
   raw_test_node node{{}};
   customer c{node};

@@ -97,6 +97,43 @@ def test_all_types_behind_a_delay(t):
     poll("the copy came, too", lambda: channel.count(queue)[0] == 1 and channel.count(copied)[0] == 1)
 
 
+def poll_blocked(node, count):
+    line = f"posthorn_exchange_messages_blocked {count}"
+    poll(f"{count} due messages are blocked", lambda: line in node.home.http_get("/metrics")[1].splitlines())
+
+
+def test_due_messages_wait_for_a_full_queue(t):
+    node = t.node()
+    limits = {"length": {"x-max-length": 2}, "bytes": {"x-max-length-bytes": 25}, "gone": {"x-max-length": 2}}
+    sent = [b"message %02d" % n for n in range(8)]
+    with node.connect() as connection:
+        channel = connection.channel()
+        exchange, wide = later(t, channel)
+        channel.call("confirm.select")
+        for queue, limit in limits.items():
+            channel.queue(queue, durable=True, arguments={"x-overflow": "reject-publish", **limit})
+            channel.bind(queue, exchange, queue)
+            for n, body in enumerate(sent):
+                channel.publish(exchange, queue, body, delivery_mode=2 if n < 4 else 1, headers={"x-delay": 50})
+        channel.publish(exchange, "k", "other", delivery_mode=2, headers={"x-delay": 100})
+        channel.confirm()
+        poll("another queue gets its message", lambda: channel.count(wide)[0] == 1)
+        poll_blocked(node, 18)
+        equal(len(waiting(t, node, exchange)), 18, "blocked messages are listed")
+        node.kill()
+    node.start()
+    poll_blocked(node, 18)
+    with node.connect() as connection:
+        channel = connection.channel()
+        channel.call("queue.delete", queue="gone")
+        poll_blocked(node, 12)
+        for queue in ("length", "bytes"):
+            for n, body in enumerate(sent):
+                poll(f"{queue} is filled to its limit", lambda q=queue, left=len(sent) - n: channel.count(q)[0] == min(2, left))
+                equal(channel.get(queue, no_ack=True).body, body, "in order, also those of delivery mode 1")
+        poll_blocked(node, 0)
+
+
 def test_list_and_cancel(t):
     node = t.node()
     with node.connect() as connection:
