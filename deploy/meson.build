@@ -98,7 +98,6 @@ if is_variable('actors_dep')
     'caf_bundled': caf_bundled ? 'TRUE' : 'FALSE',
     'version': meson.project_version(),
     'major': meson.project_version().split('.')[0],
-    'minor': meson.project_version().split('.')[1],
   }
   foreach name : ['posthorn-config.cmake', 'posthorn-config-version.cmake']
     configure_file(input: meson.project_source_root() / 'cmake' / name + '.in', output: name,

@@ -76,6 +76,9 @@ CMAKE
     cmake -DPACKAGE_FIND_VERSION="$asked" -DWANTED="$wanted" -DFILE="$version" -P "$work/version.cmake" || return 1
   done <<<"$of yes
 $major.$minor yes
+0.1 yes
+0.1.0 yes
+0.2 yes
 $major.$minor.$((patch + 1)) no
 $major.$((minor + 1)) no
 $((major + 1)).0 no"
