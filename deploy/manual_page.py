@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 SUMMARIES = {
-    "posthorn": "looks after a Posthorn node, checks a store, loads a broker",
+    "posthorn": "manage a Posthorn node or cluster, check a store, or benchmark a broker",
     "posthornd": "one node of the Posthorn message broker",
     "posthorn.toml": "settings of a Posthorn node",
 }
@@ -30,7 +30,7 @@ def usage_of(program: pathlib.Path, *words: str) -> str:
     """The help of a command and of all commands below it, as Markdown."""
     option = "--help-all" if program.name == "posthornd" else "--help"
     shown = subprocess.run([program, *words, option], capture_output=True, encoding="utf-8", check=True).stdout
-    lists = "".join(re.findall(r"^(?:Used most|More|Subcommands):\n((?:  .*\n)+)", shown, re.MULTILINE | re.IGNORECASE))
+    lists = "".join(re.findall(r"^(?:Common commands|More|Subcommands):\n((?:  .*\n)+)", shown, re.MULTILINE | re.IGNORECASE))
     below = [usage_of(program, *words, word) for names in re.findall(r"^  ([a-z][a-z,-]*) ", lists, re.MULTILINE)
              for word in names.split(",")]
     return f"\n## {' '.join((program.name, *words))}\n\n```\n{shown.strip()}\n```\n" + "".join(below)

@@ -134,7 +134,9 @@ std::unique_ptr<admin_socket> open_admin_socket(boost::asio::io_context& io, adm
                                                 node_log& log) {
   auto opened = admin_socket::open(io, std::move(with));
   if (opened) return std::move(*opened);
-  log.write(log_level::warning, "the command line needs a user until the next start: " + opened.error().text);
+  log.write(log_level::warning,
+            "the local admin socket is unavailable, so commands need --user until the next start: " +
+                opened.error().text);
   return nullptr;
 }
 

@@ -62,10 +62,10 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
     https = address_to_use("https", *chosen.http_tls_listen, doors.management.tls_endpoints().front().port());
   }
   if (const auto certificate = doors.amqp.certificate()) {
-    log.write(log_level::info, "the node speaks TLS",
+    log.write(log_level::info, "TLS is enabled",
               {{"certificate", certificate->first},
-               {"amqps", amqps.empty() ? "on the port of AMQP" : amqps},
-               {"https", https.empty() ? "on the port of HTTP" : https}});
+               {"amqps", amqps.empty() ? "on the AMQP port" : amqps},
+               {"https", https.empty() ? "on the HTTP port" : https}});
   }
   if (chosen.format == log_format::text) {
     if (chosen.amqp_tls_listen) amqps += exposure_of(*chosen.amqp_tls_listen);
@@ -76,10 +76,10 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
               << " in a browser; /healthz, /metrics and /api for programs\n"
               << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')
               << (doors.cluster.empty() ? std::string{}
-                                        : "  Nodes  " + doors.cluster + " for the others of its cluster\n")
+                                        : "  Nodes  " + doors.cluster + " for the other cluster nodes\n")
               << "  Data   " << std::filesystem::absolute(chosen.node_data_dir).lexically_normal().string()
               << "\n  Config "
-              << (chosen.settings_file.empty() ? "built in; `posthorn init` writes a file to change it"
+              << (chosen.settings_file.empty() ? "defaults; `posthorn init` writes a configuration file"
                                                : chosen.settings_file)
               << '\n'
               << std::flush;

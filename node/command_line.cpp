@@ -89,10 +89,10 @@ constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list", 
 
 // Commands that belong together share a line, so that --help fits a screen.
 constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
-    {"vhosts,limits", "Virtual hosts; how many connections and queues"},
-    {"restore,verify,compact", "A store without its node: bring back, check, shrink"},
-    {"exchanges,bindings", "Exchanges, and where they lead to"},
-    {"health,alarms", "Whether the node serves; why publishers wait"}};
+    {"vhosts,limits", "Manage virtual hosts; set limits and quotas"},
+    {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
+    {"exchanges,bindings", "Manage exchanges and bindings"},
+    {"health,alarms", "Check node health; show memory and disk alarms"}};
 
 // Commands come before options: a reader looks for what can be done, then for how.
 class commands_first : public CLI::Formatter {
@@ -136,7 +136,7 @@ result<void> find_password(const CLI::App& app, command_context& context, const 
     if (!read) return read.error();
     context.access.password = std::move(*read);
   } else if (context.access.user != "guest" && &context.out == &std::cout && has_somebody_to_ask()) {
-    auto typed = ask_for_password("Password of " + context.access.user + ": ");
+    auto typed = ask_for_password("Password for " + context.access.user + ": ");
     if (!typed) return typed.error();
     context.access.password = std::move(*typed);
   }
@@ -183,7 +183,7 @@ exit_code run_parsed(CLI::App& app, command_context& context, const std::string&
   if (!needs_user && asked != "health") {
     for (const char* option : {"--node", "--timeout", "--data-dir"}) {
       if (app.count(option) == 0) continue;
-      context.err << "posthorn: " << asked << " takes no " << option << " here; see `posthorn " << asked
+      context.err << "posthorn: " << asked << " does not accept " << option << "; see `posthorn " << asked
                   << " --help`\n";
       return exit_code::wrong_usage;
     }
@@ -215,20 +215,20 @@ void accept_literals(CLI::App& root) {
 }
 
 void add_options(CLI::App& app, command_context& context, std::string& password_file) {
-  app.add_option("--url", context.access.url, "The node's address; --ca FILE vouches for https")
+  app.add_option("--url", context.access.url, "Management URL; for https, add --ca FILE")
       ->envname("POSTHORN_URL")
       ->option_text("URL");
-  app.add_option("--user", context.access.user, "Who asks; none needed if --data-dir DIR is readable")
+  app.add_option("--user", context.access.user, "User name; not needed if --data-dir DIR is readable")
       ->envname("POSTHORN_USER")
       ->option_text("NAME");
   app.add_option("--password", context.access.password)->group("");  // named with --password-file
-  app.add_option("--password-file", password_file, "Or POSTHORN_PASSWORD; others see --password WORD")
+  app.add_option("--password-file", password_file, "Or POSTHORN_PASSWORD; --password WORD shows in ps")
       ->option_text("FILE");
-  app.add_option("--ca", context.access.ca, "Who vouches for the node, for https")
+  app.add_option("--ca", context.access.ca, "CA certificate that verifies the node, for https")
       ->envname("POSTHORN_CA")
       ->option_text("FILE")
       ->group("");  // named with --url
-  app.add_option("--certificate", context.access.certificate, "Shown to the node, with --key FILE")
+  app.add_option("--certificate", context.access.certificate, "Client certificate for https, with --key FILE")
       ->envname("POSTHORN_CERTIFICATE")
       ->option_text("FILE");
   app.add_option("--key", context.access.key, "Of --certificate")
@@ -240,7 +240,7 @@ void add_options(CLI::App& app, command_context& context, std::string& password_
   node->group("");
   timeout->group("");
   app.add_flag(std::string{end_of_options})->group("");
-  app.add_flag("--json", context.is_json, "Machine-readable output; -q: orders print nothing");
+  app.add_flag("--json", context.is_json, "Machine-readable output; -q: no success messages");
   app.add_flag("-q,--quiet", context.is_quiet)->group("");  // named with --json
 }
 
@@ -278,14 +278,14 @@ void add_commands(CLI::App& app, command_context& context) {
     if (command->get_group().empty()) continue;  // those who know them need not be told
     const bool is_first =
         std::find(most_used.begin(), most_used.end(), command->get_name()) != most_used.end();
-    command->group(is_first ? "Used most" : "More");
+    command->group(is_first ? "Common commands" : "More");
   }
 }
 
 int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostream& err,
                 std::string* why_not) {
-  CLI::App app{"Looks after a Posthorn node, checks a store, loads a broker.", "posthorn"};
-  app.set_help_flag("-h,--help", "This text; --version prints the version");
+  CLI::App app{"Manage a Posthorn node or cluster, check a store, or benchmark a broker.", "posthorn"};
+  app.set_help_flag("-h,--help", "Show this help; --version prints the version");
   app.set_version_flag("--version", "posthorn " + std::string{product_version})->group("");
   app.formatter(std::make_shared<commands_first>());
   app.get_formatter()->column_width(27);
@@ -314,7 +314,7 @@ int run_command(std::vector<std::string> arguments, std::ostream& out, std::ostr
     const auto advice = std::find_if(words.begin(), words.end(),
                                      [](const std::string& word) { return !advice_about(word).empty(); });
     if (advice != words.end() && app.get_subcommands().empty()) {
-      err << "posthorn: there is no " << *advice << " here: " << advice_about(*advice) << '\n';
+      err << "posthorn: " << *advice << " is not supported: " << advice_about(*advice) << '\n';
       return to_int(exit_code::wrong_usage);
     }
     err << without_literal_marks(usage_error(app, failure));

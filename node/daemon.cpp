@@ -22,7 +22,7 @@ std::string execute_anew(const char* const* argv) {
   std::error_code ignored;
   for (const auto& program : {std::filesystem::read_symlink(link, ignored), link})
     ::execv(program.c_str(), const_cast<char* const*>(argv));
-  return "cannot execute itself anew: " + std::generic_category().message(errno) + "; start it again";
+  return "cannot restart itself: " + std::generic_category().message(errno) + "; start it again";
 }
 
 }  // namespace

@@ -46,8 +46,7 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
     std::string text = failure.what();
     std::replace(text.begin(), text.end(), '\n', ' ');
     const auto slip = slip_of_copying(arguments);
-    return refused(text + "; `posthornd --help-all` shows what is possible" +
-                   (slip.empty() ? "" : "; " + slip));
+    return refused(text + "; `posthornd --help-all` lists all options" + (slip.empty() ? "" : "; " + slip));
   }
   using action = daemon_options::action;
   out.what = wants_help      ? action::help
@@ -107,9 +106,9 @@ std::string daemon_help(bool is_whole) {
     if (option.size() < 32) option.append(32 - option.size(), ' ');
     out += "  " + option + ' ' + std::string{help} + '\n';
   };
-  line("--config FILE", "settings in TOML (or POSTHORN_CONFIG)");
-  line("--print-config", "print the settings and their origins");
-  line("--version, --help, --help-all", "print that, and end; all: every setting");
+  line("--config FILE", "TOML configuration file (or POSTHORN_CONFIG)");
+  line("--print-config", "print each setting and its source");
+  line("--version, --help, --help-all", "print and exit; --help-all: every setting");
   for (const auto& row : setting_table()) {
     const bool is_rare =
         std::find(rare_settings.begin(), rare_settings.end(), row.name()) != rare_settings.end();
@@ -120,7 +119,7 @@ std::string daemon_help(bool is_whole) {
     if (shows_default) help += " (" + std::string{row.default_text} + ')';
     line(std::string{row.flag} + ' ' + std::string{row.placeholder}, help);
   }
-  out += "Each setting also as variable POSTHORN_<TABLE>_<KEY>: docs/configuration.md\n";
+  out += "Environment variables: POSTHORN_<TABLE>_<KEY>. See docs/configuration.md\n";
   return out;
 }
 

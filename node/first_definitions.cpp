@@ -58,7 +58,7 @@ result<std::vector<std::filesystem::path>> files_of_definitions(const std::files
     if (path.extension() == ".json") {
       out.push_back(path);
     } else {
-      log.write(log_level::warning, "access.definitions: only files *.json are read",
+      log.write(log_level::warning, "access.definitions: only *.json files are read",
                 {{"ignored", path.string()}});
     }
   }
@@ -96,7 +96,7 @@ result<void> first_definitions::load(http::administration& node, node_log& log) 
         [&](auto answer) { http::import_file(node, *octets, std::nullopt, std::move(answer)); });
     // A member that ended for lack of a majority would be missing from that majority.
     if (!taken && !is_first_ && settings_.cluster_listen && taken.error().code != errc::refused) {
-      log.write(log_level::warning, "access.definitions is left out at this start: " + taken.error().text);
+      log.write(log_level::warning, "access.definitions is skipped at this start: " + taken.error().text);
       return {};
     }
     if (!taken)

@@ -39,12 +39,11 @@ std::optional<std::string> foreign_store(const std::filesystem::path& directory)
     const auto file = directory / name;
     struct stat there {};
     if (::stat(file.c_str(), &there) != 0 || ::access(file.c_str(), R_OK | W_OK) == 0) continue;
-    if (errno == EROFS)
-      return "the store in " + directory.string() + " is on a file system that is read-only";
+    if (errno == EROFS) return "the store in " + directory.string() + " is on a read-only file system";
     const auto self = name_of_user(::geteuid());
     return "the store in " + directory.string() + " belongs to " + name_of_user(there.st_uid) + ", and " +
-           self + " may not read and write it: `chown -R " + self + ' ' + directory.string() +
-           "` gives it away, or start the node as its owner";
+           self + " cannot read and write it: run `chown -R " + self + ' ' + directory.string() +
+           "`, or start the node as the store's owner";
   }
   return std::nullopt;
 }

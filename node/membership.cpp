@@ -57,7 +57,7 @@ std::string delaying_exchanges_of(const broker& running, bool has_heir) {
 }
 
 error change_under_way() {
-  return overloaded("the node is joining, leaving or stopping already: ask again in a moment");
+  return overloaded("the node is already joining, leaving or stopping: try again in a moment");
 }
 
 std::string cannot_join(const std::string& address) {
@@ -80,13 +80,14 @@ result<void> check_probed(const std::string& address, const result<cluster::node
     return error{
         found.error().code,
         cannot + found.error().text +
-            (is_deaf ? "; that node has to run, with this port in --cluster and the same secret" : "")};
+            (is_deaf ? "; check that the node is running, with this port in --cluster and the same secret"
+                     : "")};
   }
   if (found->name == own_name)
-    return refused(cannot + "it is called " + in_quotes(found->name) +
-                   ", too: give this node another --node-name");
+    return refused(cannot + "that node is also named " + in_quotes(found->name) +
+                   ": give this node a different --node-name");
   if (found->cluster == cluster::cluster_id{})
-    return overloaded(cannot + "it still waits for its own cluster: ask again when it is ready");
+    return overloaded(cannot + "that node is still waiting for its own cluster: try again when it is ready");
   return {};
 }
 
@@ -108,7 +109,7 @@ result<void> node_membership::settle_store() {
     if (!former) return former.error();
     if (*former) {
       log_.write(log_level::warning,
-                 "the node goes on with another store; delete the former one when nobody needs it",
+                 "the node now uses a new store; delete the former store when you no longer need it",
                  {{"former", (*former)->string()}});
     }
     auto read = read_cluster_choice(directory_);
@@ -129,22 +130,20 @@ bool node_membership::gives_up_joining(const std::string& why) {
   const auto cannot = "the node cannot join " + choice_->joins + ": " + why + "; ";
   if (choice_->was_empty) {
     const auto emptied = put_store_aside(directory_, std::nullopt);
-    log_.write(log_level::error, cannot + (emptied ? "it starts as a new one" : emptied.error().text));
+    log_.write(log_level::error, cannot + (emptied ? "it starts as a new node" : emptied.error().text));
     if (emptied) choice_.reset();
     return emptied.has_value();
   }
   const auto decided = decide_store_return(directory_);
-  log_.write(log_level::error,
-             cannot + (decided ? "it goes back to the store that it had" : decided.error().text));
+  log_.write(log_level::error, cannot + (decided ? "it returns to its former store" : decided.error().text));
   return decided.has_value();
 }
 
 result<void> node_membership::prepare(broker_settings& wanted) {
   if (is_forgotten()) {
-    log_.write(
-        log_level::warning,
-        "the node was forgotten by its cluster and serves no client: `posthorn cluster join HOST:PORT` makes "
-        "it a member again, and `posthorn cluster leave` lets it serve alone");
+    log_.write(log_level::warning,
+               "the node was removed from its cluster and serves no clients: run `posthorn cluster join "
+               "HOST:PORT` to rejoin, or `posthorn cluster leave` to run standalone");
     return {};
   }
   if (!cluster_) return {};
@@ -152,9 +151,8 @@ result<void> node_membership::prepare(broker_settings& wanted) {
   if (auto checked = cluster::check_discovery(cluster_->discovery); !checked) return checked;
   if (choice_ && choice_->joins.empty()) {
     log_.write(log_level::warning,
-               "the node has left its cluster and runs alone, whatever its settings say: `posthorn cluster "
-               "join HOST:PORT` "
-               "makes it a member again");
+               "the node has left its cluster and runs standalone, regardless of its settings: run `posthorn "
+               "cluster join HOST:PORT` to rejoin");
     return {};
   }
   if (choice_ && choice_->joins != cluster_choice::by_discovery) cluster_->nodes = {choice_->joins};
@@ -175,10 +173,10 @@ void node_membership::reload_certificates() {
   if (part_ == nullptr || cluster_->certificate.empty() || is_changing()) return;
   if (const auto loaded = part_->reload_certificates(); !loaded) {
     return log_.write(log_level::error,
-                      "SIGHUP: the cluster certificate in use stays: " + loaded.error().text);
+                      "SIGHUP: keeping the current cluster certificate: " + loaded.error().text);
   }
-  keep_event(broker_->context(), "settings", "cluster.certificate", "read again");
-  log_.write(log_level::info, "SIGHUP: new links between nodes use the cluster certificate as it is now");
+  keep_event(broker_->context(), "settings", "cluster.certificate", "reloaded");
+  log_.write(log_level::info, "SIGHUP: cluster certificate reloaded; new links between nodes use it");
 }
 
 std::string node_membership::address() const {
@@ -228,12 +226,10 @@ result<void> node_membership::may_join() const {
   // A standby has nothing that its cluster needs.
   if (is_standby()) return {};
   if (part_ != nullptr && part_->group().members()->members.size() > 1)
-    return refused(
-        "this node is in a cluster with others: `posthorn cluster leave` takes it out of that one");
+    return refused("this node is already in a cluster with other nodes: run `posthorn cluster leave` first");
   if (const auto own = residents_of(*broker_, /*has_heir=*/false, /*durable_only=*/false); !own.empty()) {
-    return refused(
-        "this node has " + own +
-        ", and a node joins with an empty store: delete what it has, or let the other nodes join this one");
+    return refused("this node has " + own +
+                   ", but a node must be empty to join: delete them, or let the other nodes join this one");
   }
   return {};
 }
@@ -251,13 +247,13 @@ void node_membership::join(const std::string& address, outcome answer) {
 void node_membership::on_probed(const std::string& address, const result<cluster::node_identity>& found) {
   if (found && part_ != nullptr && found->cluster == part_->group().members()->cluster)
     return refuse(refused(cannot_join(address) +
-                          (is_standby() ? "this node is a standby of that cluster already"
+                          (is_standby() ? "this node is already a standby of that cluster"
                                         : "that is this node itself; name a node of the other cluster")));
   if (const auto fits = check_probed(address, found, broker_->node_name()); !fits)
     return refuse(fits.error());
   // Clients and other nodes went on meanwhile.
   if (const auto allowed = may_join(); !allowed) return refuse(allowed.error());
-  log_.write(log_level::info, "the node stops, to join the cluster of " + address);
+  log_.write(log_level::info, "the node is stopping to join the cluster of " + address);
   change_to({address});
 }
 
@@ -267,21 +263,21 @@ void node_membership::leave(bool is_forced, outcome answer) {
     asked_ = std::move(answer);
     return change_to({});
   }
-  if (part_ == nullptr) return answer(refused("this node is alone: there is no cluster to leave"));
+  if (part_ == nullptr) return answer(refused("this node is standalone: there is no cluster to leave"));
   const bool has_heir = this->has_heir();
   if (const auto own = residents_of(*broker_, has_heir, /*durable_only=*/true); !is_forced && !own.empty()) {
-    return answer(refused(
-        "this node has " + own +
-        ", which would be gone with all messages: delete what it has, or leave with --force (?force=true)"));
+    return answer(
+        refused("this node has " + own +
+                ", which would be lost with all messages: delete them, or leave with --force (?force=true)"));
   }
   if (const auto own = delaying_exchanges_of(*broker_, has_heir); !is_forced && !own.empty()) {
     return answer(refused("only this node has the delayed messages of " + own +
                           ": wait for them, cancel them, or leave with --force (?force=true)"));
   }
   if (!is_forced && part_->outbox_count() != 0) {
-    return answer(refused(
-        "messages wait on this node for other nodes, and would be gone: start those nodes, or leave with "
-        "--force (?force=true)"));
+    return answer(
+        refused("this node has messages waiting for other nodes, which would be lost: start those nodes, or "
+                "leave with --force (?force=true)"));
   }
   asked_ = std::move(answer);
   part_->network().post([this, has_heir] {
@@ -308,7 +304,7 @@ void node_membership::remove_self() {
 void node_membership::on_removed() {
   if (is_removed_.exchange(true)) return;
   log_.write(log_level::warning,
-             "the node is no member of its cluster any more, and goes on with another store");
+             "the node is no longer a member of its cluster, and continues with a new store");
   later_([this] { change_to(choice_after_removal()); });
 }
 

@@ -35,7 +35,7 @@ std::optional<std::string> password_fault(std::string_view text) {
   while (!text.empty()) {
     const auto character = take_character(text);
     if (character == '\n' || character == '\r') return "it has more than one line";
-    if (character < 0x20 || (character >= 0x7F && character < 0xA0)) return "it has control characters in it";
+    if (character < 0x20 || (character >= 0x7F && character < 0xA0)) return "it contains control characters";
     if (character == replacement_character) return "it is not UTF-8: save the file as UTF-8";
   }
   return std::nullopt;

@@ -59,22 +59,22 @@ constexpr std::string_view replicas_advice =
 constexpr auto rows = std::to_array<known_key>({
     {"listeners.tcp", "amqp.listen", how::address},
     {"listeners.tcp.*", "amqp.listen", how::address,
-     "a node has one address for AMQP, and the first is taken"},
+     "a node has one AMQP listener; the first address is used"},
     {"listeners.ssl", "amqp.tls_listen", how::address},
     {"listeners.ssl.*", "amqp.tls_listen", how::address,
-     "a node has one address for AMQPS, and the first is taken"},
-    {"num_acceptors.*", "", {}, "the node chooses its threads: see threads.io"},
-    {"tcp_listen_options.*", "", {}, "the node sets up its sockets by itself"},
+     "a node has one AMQPS listener; the first address is used"},
+    {"num_acceptors.*", "", {}, "the thread count is automatic: see threads.io"},
+    {"tcp_listen_options.*", "", {}, "socket options are not configurable"},
     {"heartbeat", "amqp.heartbeat"},
     {"channel_max", "amqp.channel_max", how::number},
     {"channel_max_per_node", "", {}, "channels are limited per connection (amqp.channel_max) and per user"},
     {"consumer_max_per_channel", "amqp.consumer_max", how::number},
     {"connection_max", "amqp.connection_max", how::number},
     {"frame_max", "amqp.frame_max", how::number},
-    {"initial_frame_max", "", {}, "the node chooses it"},
+    {"initial_frame_max", "", {}, "it is not configurable"},
     {"max_message_size", "amqp.message_size_max", how::size},
     {"handshake_timeout", "amqp.handshake_timeout", how::milliseconds},
-    {"ssl_handshake_timeout", "", {}, "amqp.handshake_timeout is for TLS, too"},
+    {"ssl_handshake_timeout", "", {}, "amqp.handshake_timeout also covers the TLS handshake"},
     {"consumer_timeout", "amqp.consumer_timeout", how::milliseconds},
     {"default_user", "access.default_user"},
     {"default_pass", "access.default_password"},
@@ -86,36 +86,38 @@ constexpr auto rows = std::to_array<known_key>({
      "",
      {},
      "the first user is an administrator: change it with `posthorn users tags`"},
-    {"default_users.*", "", {}, "there is one first user: add others with `posthorn users add`"},
+    {"default_users.*", "", {}, "only one default user is supported: add others with `posthorn users add`"},
     {"default_queue_type",
      "",
      {},
-     "a virtual host has it: `posthorn update_vhost_metadata NAME --default-queue-type TYPE`"},
+     "set it per virtual host: `posthorn update_vhost_metadata NAME --default-queue-type TYPE`"},
     {"default_limits.*", "", {}, "set them with `posthorn limits set`"},
     {"default_policies.*", "", {}, "set them with `posthorn policies set`"},
-    {"loopback_users.guest", "", how::is_default,
-     "guest may come in from the node's own machine only: add a user of your own"},
-    {"loopback_users", "", {}, "guest may come in from the node's own machine only: add a user of your own"},
-    {"loopback_users.*", "", {}, "of all users, only guest has to come from the node's own machine"},
+    {"loopback_users.guest", "", how::is_default, "guest can log in only from localhost: add your own user"},
+    {"loopback_users", "", {}, "guest can log in only from localhost: add your own user"},
+    {"loopback_users.*", "", {}, "only guest is restricted to localhost"},
     {"load_definitions", "access.definitions"},
     {"management.load_definitions", "access.definitions"},
     {"definitions.local.path", "access.definitions"},
     {"definitions.import_backend", "", how::is_default,
      "definitions are read from a local file or folder only"},
-    {"definitions.skip_if_unchanged", "", {}, "access.definitions_at says when the file is read"},
+    {"definitions.skip_if_unchanged", "", {}, "access.definitions_at sets when the file is read"},
     {"definitions.*", "", {}, "definitions are read from a local file or folder only"},
     {"disk_free_limit.absolute", "store.disk_free_min", how::size},
     {"disk_free_limit.relative",
      "",
      {},
-     "it is a multiple of the machine's memory: write the size itself as store.disk_free_min"},
+     "relative limits are not supported: set store.disk_free_min to a size"},
     {"disk_free_limit", "store.disk_free_min", how::size},
     {"vm_memory_high_watermark", "memory.high_watermark", how::part},
     {"vm_memory_high_watermark.relative", "memory.high_watermark", how::part},
     {"vm_memory_high_watermark.absolute", "memory.high_watermark", how::size},
-    {"vm_memory_high_watermark_paging_ratio", "", {}, "bodies beyond memory.messages_max wait in the store"},
-    {"vm_memory_calculation_strategy", "", {}, "the node counts what is its own"},
-    {"total_memory_available_override_value", "", {}, "write memory.high_watermark as a size"},
+    {"vm_memory_high_watermark_paging_ratio",
+     "",
+     {},
+     "message bodies beyond memory.messages_max are kept only on disk"},
+    {"vm_memory_calculation_strategy", "", {}, "the node measures its own memory use"},
+    {"total_memory_available_override_value", "", {}, "set memory.high_watermark to a size"},
     {"ssl_options.certfile", "tls.certificate"},
     {"ssl_options.keyfile", "tls.key"},
     {"ssl_options.cacertfile", "tls.ca"},
@@ -124,31 +126,31 @@ constexpr auto rows = std::to_array<known_key>({
     {"ssl_options.password",
      "",
      {},
-     "the key has no passphrase here: `openssl pkey -in KEY -out NEW` takes it off"},
-    {"ssl_options.versions.*", "", {}, "the node speaks TLS 1.2 and 1.3"},
-    {"ssl_options.*", "", {}, "the node chooses it; docs/transport.md names the cipher suites"},
+     "encrypted keys are not supported: remove the passphrase with `openssl pkey -in KEY -out NEW`"},
+    {"ssl_options.versions.*", "", {}, "the node supports TLS 1.2 and 1.3"},
+    {"ssl_options.*", "", {}, "it is not configurable; docs/transport.md lists the cipher suites"},
     {"ssl_cert_login_from", "tls.login_from", how::login},
     {"ssl_cert_login_san_type", "tls.login_from", how::san_type},
-    {"ssl_cert_login_san_index", "", {}, "the first name of its kind is taken"},
+    {"ssl_cert_login_san_index", "", {}, "the first name of the chosen type is used"},
     {"proxy_protocol", "amqp.proxy_trusted", how::proxy,
-     "say which proxies are trusted: amqp.proxy_trusted = \"10.0.0.0/8\""},
+     "list the trusted proxies: amqp.proxy_trusted = \"10.0.0.0/8\""},
     {"management.path_prefix", "http.path_prefix"},
     {"management.tcp.port", "http.listen", how::http_port},
     {"management.tcp.ip", "http.listen", how::http_ip},
     {"management.listener.port", "http.listen", how::http_port},
     {"management.listener.ip", "http.listen", how::http_ip},
-    {"management.listener.ssl", "", how::is_default, "with tls.certificate, http.listen takes HTTPS as well"},
+    {"management.listener.ssl", "", how::is_default, "with tls.certificate, http.listen also accepts HTTPS"},
     {"management.ssl.port", "http.tls_listen", how::address},
-    {"management.ssl.ip", "", {}, "http.tls_listen has it before the port"},
-    {"management.ssl.*", "", {}, "tls.certificate and what is beside it are for HTTPS, too"},
-    {"management.listener.ssl_opts.*", "", {}, "tls.certificate and what is beside it are for HTTPS, too"},
+    {"management.ssl.ip", "", {}, "write the address before the port in http.tls_listen"},
+    {"management.ssl.*", "", {}, "the settings in [tls] also apply to HTTPS"},
+    {"management.listener.ssl_opts.*", "", {}, "the settings in [tls] also apply to HTTPS"},
     {"management.cors.allow_origins.*", "http.allow_origins", how::site},
     {"management.http.max_body_size", "http.definitions_size_max", how::size},
     {"management.*", "", {}, "the management API has no such setting"},
     {"management_agent.*", "", {}, "the management API has no such setting"},
     {"prometheus.tcp.port", "http.metrics_listen", how::metrics_port},
     {"prometheus.tcp.ip", "http.metrics_listen", how::metrics_ip},
-    {"prometheus.return_per_object_metrics", "", {}, "/metrics/per-object has the series of each queue"},
+    {"prometheus.return_per_object_metrics", "", {}, "/metrics/per-object serves the per-queue series"},
     {"prometheus.ssl.*", "", {}, "with tls.certificate, http.listen serves /metrics over HTTPS, too"},
     {"prometheus.*", "", {}, "metrics have one setting, their address: http.metrics_listen"},
     {"log.console.level", "log.level", how::level},
@@ -157,18 +159,21 @@ constexpr auto rows = std::to_array<known_key>({
     {"log.console.formatter", "log.format", how::format},
     {"log.file.formatter", "log.format", how::format},
     {"log.console", "", how::is_default, "the log goes to standard error"},
-    {"log.*", "", {}, "the log goes to standard error, where the service manager keeps it"},
-    {"cluster_name", "", {}, "the store keeps it: posthorn set_cluster_name NAME"},
+    {"log.*", "", {}, "the log goes to standard error, where the service manager collects it"},
+    {"cluster_name", "", {}, "the name is kept in the store: run posthorn set_cluster_name NAME"},
     {"cluster_formation.classic_config.*", "cluster.nodes", how::formation},
     {"cluster_formation.*", "cluster.discovery", how::formation},
-    {"cluster_partition_handling*", "", {}, "a minority always refuses changes, and serves its own queues"},
+    {"cluster_partition_handling*",
+     "",
+     {},
+     "a minority always rejects changes, and keeps serving its own queues"},
     {"cluster_*", "", {}, "see the table [cluster]"},
-    {"distribution.*", "", {}, "cluster.listen says where other nodes connect"},
-    {"net_ticktime", "", {}, "cluster.down_after says when a node counts as down"},
-    {"peer_discovery*", "", {}, "cluster.nodes or cluster.discovery says how nodes find each other"},
-    {"auth_mechanisms.*", "", {}, "the node takes PLAIN, AMQPLAIN and, with certificates, EXTERNAL"},
-    {"auth_backends.*", "", {}, "users are the node's own"},
-    {"auth_*", "", {}, "users are the node's own"},
+    {"distribution.*", "", {}, "cluster.listen sets the address that other nodes connect to"},
+    {"net_ticktime", "", {}, "cluster.down_after sets when a node is considered down"},
+    {"peer_discovery*", "", {}, "cluster.nodes or cluster.discovery sets how nodes find each other"},
+    {"auth_mechanisms.*", "", {}, "the node supports PLAIN, AMQPLAIN and, with certificates, EXTERNAL"},
+    {"auth_backends.*", "", {}, "only the internal user database is supported"},
+    {"auth_*", "", {}, "only the internal user database is supported"},
     {"password_hashing_module", "access.password_hash", how::hashing,
      "new passwords are hashed with Argon2id, or with SHA-256 if access.password_hash says so"},
     {"queue_master_locator", "", {}, locator_advice},
@@ -178,19 +183,19 @@ constexpr auto rows = std::to_array<known_key>({
     {"quorum_queue.continuous_membership_reconciliation.*",
      "",
      {},
-     "the cluster moves replicas by itself: see cluster.spread"},
+     "the cluster moves replicas automatically: see cluster.spread"},
     {"quorum_queue.*", "", {}, "quorum queues have no such setting"},
-    {"raft.*", "", {}, "consensus has no settings"},
-    {"classic_queue.*", "", {}, "classic queues have one way to be stored"},
+    {"raft.*", "", {}, "Raft has no settings"},
+    {"classic_queue.*", "", {}, "classic queues have only one storage format"},
     {"stream.*", "", {}, "streams are read and written over AMQP"},
-    {"mqtt.*", "", {}, "the node speaks AMQP 0-9-1 only"},
-    {"stomp.*", "", {}, "the node speaks AMQP 0-9-1 only"},
-    {"web_*", "", {}, "the node speaks AMQP 0-9-1 only"},
-    {"amqp1_0.*", "", {}, "the node speaks AMQP 0-9-1 only"},
-    {"shovel.*", "", {}, "there are no shovels"},
-    {"federation.*", "", {}, "there is no federation"},
-    {"collect_statistics*", "", {}, "the node counts all the time"},
-    {"reverse_dns_lookups", "", {}, "the node shows addresses"},
+    {"mqtt.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"stomp.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"web_*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"amqp1_0.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"shovel.*", "", {}, "shovels are not supported"},
+    {"federation.*", "", {}, "federation is not supported"},
+    {"collect_statistics*", "", {}, "statistics are always collected"},
+    {"reverse_dns_lookups", "", {}, "the node shows IP addresses, not host names"},
 });
 
 const known_key* row_of(std::string_view key) {
@@ -275,9 +280,9 @@ public:
   explicit importer(imported_config& out) : out_{out} {}
 
   void take(const config_line& line) {
-    if (line.is_broken) return leave(line, "this is no line of KEY = VALUE");
+    if (line.is_broken) return leave(line, "expected KEY = VALUE");
     const auto* const r = row_of(line.key);
-    if (r == nullptr) return leave(line, "nothing here is known by that name");
+    if (r == nullptr) return leave(line, "unknown setting");
     if (auto why = fault_of(line, *r); !why.empty()) leave(line, std::move(why));
   }
 
@@ -289,7 +294,7 @@ public:
     }
     if (taken_.contains("cluster.nodes") || taken_.contains("cluster.discovery"))
       set("cluster.listen", "*:25672",
-          "add secret_file: it takes the place of Erlang's cookie, and may be that file");
+          "add secret_file: it replaces the Erlang cookie, and can be the same file");
     out_.rest.insert(out_.rest.end(), made.rest.begin(), made.rest.end());
     std::sort(out_.rest.begin(), out_.rest.end(),
               [](const auto& a, const auto& b) { return a.line < b.line; });
@@ -345,14 +350,15 @@ private:
 
   std::string fault_of(const config_line& line, const known_key& r) {
     const auto& value = line.value;
-    const auto unlike = [&] { return "the value " + value + " is not understood"; };
+    const auto unlike = [&] { return "the value " + value + " is not valid"; };
     const auto take = [&](const std::string& ours) { return set(r.ours, ours, line.key); };
     const bool is_unlimited =
         value == "infinity" || value == "unlimited" || value == "undefined" || truth_of(value) == false;
     switch (r.way) {
       case how::as_it_is:
         if (r.ours.empty()) return std::string{r.why};
-        if (value.starts_with("encrypted:")) return "it is encrypted: write the value itself";
+        if (value.starts_with("encrypted:"))
+          return "encrypted values are not supported: write the plain value";
         if (r.ours == "access.definitions") set("access.definitions_at", "each_start", line.key);
         if (r.ours == "access.default_password") out_.has_password = true;
         return take(value);
@@ -398,7 +404,7 @@ private:
         if (value == "subject_alternative_name") return take("san_dns");
         return take(value);
       case how::san_type:
-        if (value == "other_name") return "of alternative names, dns, email and uri are read";
+        if (value == "other_name") return "only the alternative name types dns, email and uri are supported";
         return take("san_" + value);
       case how::level:
         if (value == "critical" || value == "none") return take("error");
@@ -429,7 +435,7 @@ private:
   std::string without_listener(const known_key& r, const config_line& line) {
     if (r.ours != "amqp.listen") return {};
     if (auto why = set(r.ours, "127.0.0.1:5672", line.key); !why.empty()) return why;
-    return "a node always has a port for AMQP: it is written for this machine only";
+    return "the AMQP listener cannot be disabled: it is bound to localhost instead";
   }
 
   imported_config& out_;
@@ -446,8 +452,8 @@ result<imported_config> import_rabbitmq_config(std::string_view bytes) {
   if (!text) return text.error();
   if (is_erlang_terms(*text)) {
     return refused(
-        "it is in the older format of Erlang terms (rabbitmq.config, advanced.config), which is not read: "
-        "write its settings as KEY = VALUE, as rabbitmq.conf has them, or see docs/configuration.md");
+        "the Erlang term format (rabbitmq.config, advanced.config) is not supported: write the settings as "
+        "KEY = VALUE, as in rabbitmq.conf, or see docs/configuration.md");
   }
   imported_config out;
   importer work{out};

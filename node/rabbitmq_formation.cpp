@@ -26,10 +26,10 @@ public:
     }
     for (const auto& one : keys_) {
       const bool is_cleanup = one.key.find(".node_cleanup.") != std::string::npos;
-      out_.rest.push_back({one.line, one.key,
-                           is_cleanup
-                               ? "cluster.forget_after says when a node that has gone is forgotten"
-                               : "cluster.nodes and cluster.discovery need no more: docs/discovery.md"});
+      out_.rest.push_back(
+          {one.line, one.key,
+           is_cleanup ? "cluster.forget_after sets when a lost node is removed"
+                      : "not needed with cluster.nodes or cluster.discovery: see docs/discovery.md"});
     }
     return std::move(out_);
   }
@@ -73,7 +73,7 @@ private:
       return "kubernetes:" + value_of("k8s.service_name", "rabbitmq");
     if (kind == "etcd") return etcd_source();
     if (kind != "dns")
-      return refused("nodes are found by a list, DNS, etcd or Kubernetes: docs/discovery.md");
+      return refused("only discovery by a list, DNS, etcd or Kubernetes is supported: see docs/discovery.md");
     const auto name = take("dns.hostname");
     if (!name) return refused("it needs cluster_formation.dns.hostname");
     return "dns:" + name->value;
@@ -89,8 +89,9 @@ private:
     if (servers.empty()) return refused("it needs cluster_formation.etcd.endpoints.1");
     if (const auto user = take("etcd.username")) servers.insert(servers.find("://") + 3, user->value + '@');
     if (const auto password = take("etcd.password"))
-      out_.rest.push_back({password->line, password->key,
-                           "put the password into a file, and name that in cluster.discovery_password_file"});
+      out_.rest.push_back(
+          {password->line, password->key,
+           "put the password in a file, and set cluster.discovery_password_file to its path"});
     // RabbitMQ's own keys stay apart, since its cluster may still run.
     return "etcd:" + servers + "/posthorn/" + value_of("etcd.key_prefix", "rabbitmq") + '/' +
            value_of("etcd.cluster_name", "default");

@@ -180,8 +180,8 @@ private:
     if (!at) return exit_code::ok;
     if (wanted == amqp091::tls_settings{}) {
       return fail(exit_code::bad_config,
-                  "there is a port for HTTPS, but no certificate: set tls.certificate and tls.key to their "
-                  "files, or leave out http.tls_listen");
+                  "an HTTPS port is set without a certificate: set tls.certificate and tls.key, or remove "
+                  "http.tls_listen");
     }
     if (const auto listening = http_->listen_for_tls(at->host, at->port); !listening) {
       return fail(exit_code_of_port(listening.error()),
@@ -206,7 +206,7 @@ private:
                   listening.error().text + "; choose another with --metrics");
     } else {
       log_.write(log_level::info,
-                 "port " + std::to_string(usual_port) + " is not free: metrics are at http.listen only");
+                 "port " + std::to_string(usual_port) + " is in use: metrics are served only at http.listen");
     }
     return exit_code::ok;
   }
@@ -233,7 +233,7 @@ private:
       const bool joins =
           membership_.part() != nullptr && membership_.part()->group().members()->self != node_number{};
       if (found && !found->name.empty() && !joins)
-        log_.write(log_level::info, "the node is new, and makes its first user", {{"user", found->name}});
+        log_.write(log_level::info, "new node: creating the first user", {{"user", found->name}});
       return found;
     };
     const auto began = std::chrono::steady_clock::now();
@@ -254,7 +254,7 @@ private:
                 {"milliseconds", std::to_string(took.count())}});
     if (const auto unread = broker_->unread_queue_count(); unread != 0) {
       log_.write(log_level::info,
-                 "the queues are read while the node serves, and those that clients want first",
+                 "loading queues in the background; queues that clients use are loaded first",
                  {{"queues", std::to_string(unread)}});
     }
     if (auto* const part = membership_.part()) peers_.attach(*broker_, *part);
@@ -293,8 +293,8 @@ private:
     }
     if (wanted.tls_port && wanted.tls == amqp091::tls_settings{}) {
       return fail(exit_code::bad_config,
-                  "there is a port for AMQP with TLS, but no certificate: set tls.certificate and tls.key to "
-                  "their files, or leave out amqp.tls_listen");
+                  "an AMQPS port is set without a certificate: set tls.certificate and tls.key, or remove "
+                  "amqp.tls_listen");
     }
     auto listening = amqp091::server::listen(*broker_, wanted);
     if (!listening) return fail(exit_code_of_port(listening.error()), listening.error().text);
@@ -356,7 +356,7 @@ private:
   void on_stop_signal(int signal) {
     const std::string name = signal == SIGINT ? "SIGINT" : "SIGTERM";
     if (is_signalled_.exchange(true)) {
-      log_.write(log_level::warning, name + " again: the node ends at once");
+      log_.write(log_level::warning, name + " again: exiting immediately");
       std::_Exit(128 + signal);
     }
     log_.write(log_level::info, name + ": the node stops");
@@ -380,7 +380,8 @@ private:
     deadline_.expires_after(stop_time);
     deadline_.async_wait([this](boost::system::error_code aborted) {
       if (aborted) return;
-      log_.write(log_level::error, "the node could not stop in time, and ends; what was confirmed is safe");
+      log_.write(log_level::error,
+                 "the node did not stop in time and is exiting; confirmed messages are safe");
       std::_Exit(to_int(exit_code::internal));
     });
     stop_asked_.set_value();
@@ -394,7 +395,7 @@ private:
     const auto read = read_again_();
     if (!read) {
       log_.write(log_level::error, "SIGHUP: nothing was changed: " + read.error().text);
-      keep_settings_event("node", "the settings were read again and refused: the log says why");
+      keep_settings_event("node", "reloading the settings failed: see the log");
       return;
     }
     bool has_change = false;
@@ -407,10 +408,10 @@ private:
     if (read->values.level != settings_.level) {
       settings_.level = read->values.level;
       log_.set_level(settings_.level);
-      log_.write(log_level::info, "SIGHUP: the log level is changed",
+      log_.write(log_level::info, "SIGHUP: log level changed",
                  {{"now", std::string{to_string(settings_.level)}}});
     }
-    if (!has_change) log_.write(log_level::info, "SIGHUP: the settings are as they were");
+    if (!has_change) log_.write(log_level::info, "SIGHUP: no settings changed");
     reload_certificates(read->values);
     if (!is_starting_ && !is_stopping_) membership_.reload_certificates();
   }
@@ -422,27 +423,27 @@ private:
     if (wanted == amqp091::tls_settings{}) {
       if (amqp_->certificate()) {
         log_.write(log_level::warning,
-                   "SIGHUP: the certificate in use stays: to be without TLS needs a restart");
+                   "SIGHUP: keeping the current certificate: disabling TLS needs a restart");
       }
       return;
     }
     if (const auto loaded = amqp_->reload_tls(wanted); !loaded) {
-      log_.write(log_level::error, "SIGHUP: the certificate in use stays: " + loaded.error().text);
+      log_.write(log_level::error, "SIGHUP: keeping the current certificate: " + loaded.error().text);
       return;
     }
-    keep_settings_event("tls.certificate", "read again: " + amqp_->certificate()->first);
+    keep_settings_event("tls.certificate", "reloaded: " + amqp_->certificate()->first);
     http_->use_tls(amqp_->tls());
     settings_.tls_certificate = now.tls_certificate;
     settings_.tls_key = now.tls_key;
     settings_.tls_ca = now.tls_ca;
     settings_.tls_verify = now.tls_verify;
     settings_.tls_login_from = now.tls_login_from;
-    log_.write(log_level::info, "SIGHUP: new connections get the certificate as it is now",
+    log_.write(log_level::info, "SIGHUP: certificate reloaded; new connections use it",
                {{"certificate", amqp_->certificate()->first}});
   }
 
   exit_code stop() {
-    tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=starting anew");
+    tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=restarting");
     close_http();
     const auto has_changed = membership_.record_change();
     if (has_changed) standing_ = membership_.standing_if_stopped();

@@ -20,7 +20,7 @@ result<void> notify_service(std::string_view state, notification how) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (name.size() >= sizeof address.sun_path || (name[0] != '/' && name[0] != '@')) {
-    return refused("NOTIFY_SOCKET=" + std::string{name} + " names no socket");
+    return refused("NOTIFY_SOCKET=" + std::string{name} + " is not a socket address");
   }
   std::memcpy(address.sun_path, name.data(), name.size());
   if (name[0] == '@') address.sun_path[0] = '\0';  // in the abstract name space
@@ -33,7 +33,7 @@ result<void> notify_service(std::string_view state, notification how) {
   const int code = errno;
   if (fd >= 0) ::close(fd);
   if (sent < 0) {
-    return error{errc::unreachable, "cannot tell the service manager at " + std::string{name} + ": " +
+    return error{errc::unreachable, "cannot notify the service manager at " + std::string{name} + ": " +
                                         std::generic_category().message(code)};
   }
   return {};

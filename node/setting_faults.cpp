@@ -31,10 +31,11 @@ bool ends_with_key(std::string_view name, std::string_view key) {
 
 std::string unknown_key(std::string_view name) {
   std::string text = "unknown key " + std::string{name};
-  if (name.ends_with("cluster_name")) return text + ": the store keeps it: posthorn set_cluster_name NAME";
+  if (name.ends_with("cluster_name"))
+    return text + ": the name is kept in the store: run posthorn set_cluster_name NAME";
   if (name.starts_with("cluster_formation")) return text + ": cluster.nodes lists the nodes of a cluster";
   if (const auto ours = name_for_rabbitmq_key(name); !ours.empty()) {
-    return text + ": what RabbitMQ calls so is " + std::string{ours} + " here";
+    return text + ": this RabbitMQ setting is called " + std::string{ours} + " here";
   }
   if (auto near = nearest_setting(name, [](const setting& row) { return row.name(); })) {
     return text + ": did you mean " + *near + "?";
@@ -44,7 +45,7 @@ std::string unknown_key(std::string_view name) {
   for (const auto& row : setting_table()) {
     if (ends_with_key(name, row.key) || last == row.key) return text + ": did you mean " + row.name() + "?";
   }
-  return text + ": `posthornd --print-config` shows all there are";
+  return text + ": `posthornd --print-config` lists all settings";
 }
 
 std::string bad_value(const setting& row, std::string_view name, const found_value& found) {

@@ -514,32 +514,32 @@ std::string setting::expected() const {
           const auto shown = [](std::uint64_t ms) {
             return duration_text(std::chrono::milliseconds{static_cast<std::int64_t>(ms)});
           };
-          return R"(a time with its unit, such as "10 s" or "2 h", from )" + shown(row.min) + " to " +
+          return R"(a duration with a unit, such as "10 s" or "2 h", from )" + shown(row.min) + " to " +
                  shown(row.max);
         } else if constexpr (std::is_same_v<type, byte_size>) {
-          return R"(a size in bytes, or with its unit, such as "16 MiB" or "2 GB", from )" +
+          return R"(a size in bytes, or with a unit, such as "16 MiB" or "2 GB", from )" +
                  size_text(row.min) + " to " + size_text(row.max);
         } else if constexpr (std::is_same_v<type, std::optional<byte_size>>) {
-          return R"("auto", or a size in bytes, or with its unit, such as "16 MiB" or "2 GB", from )" +
+          return R"("auto", or a size in bytes, or with a unit, such as "16 MiB" or "2 GB", from )" +
                  size_text(row.min) + " to " + size_text(row.max);
         } else if constexpr (std::is_same_v<type, std::optional<listen_address>>) {
           return R"("none", or HOST:PORT, such as "*:5671")";
         } else if constexpr (std::is_same_v<type, metrics_address>) {
           return R"("auto", "none", or HOST:PORT, such as "*:15692")";
         } else if constexpr (std::is_same_v<type, address_list>) {
-          return R"("none", or HOST:PORT with commas between them, such as "mq1:25672, mq2:25672")";
+          return R"("none", or a comma-separated list of HOST:PORT, such as "mq1:25672, mq2:25672")";
         } else if constexpr (std::is_same_v<type, discovery_source>) {
           return R"("none", "dns:NAME", "srv:NAME", "etcd:URL/PREFIX" or "kubernetes:SERVICE")";
         } else if constexpr (std::is_same_v<type, bool>) {
           return "true or false";
         } else if constexpr (std::is_same_v<type, site_list>) {
-          return R"("none", "*", or sites with commas between them, such as "https://ops.example.org")";
+          return R"("none", "*", or a comma-separated list of origins, such as "https://ops.example.org")";
         } else if constexpr (std::is_same_v<type, std::optional<std::filesystem::path>>) {
           return R"("none", or a path)";
         } else if constexpr (std::is_same_v<type, network_list>) {
-          return R"("none", or addresses and networks with commas between them, such as "10.0.0.0/8, ::1")";
+          return R"("none", or a comma-separated list of addresses and networks, such as "10.0.0.0/8, ::1")";
         } else if constexpr (std::is_same_v<type, memory_limit>) {
-          return R"("off", a part of the memory there is, such as 0.6, or a size such as "2 GB", from )" +
+          return R"("off", a fraction of the available memory, such as 0.6, or a size such as "2 GB", from )" +
                  size_text(row.min) + " to " + size_text(row.max);
         } else if constexpr (std::is_same_v<type, certificate_check>) {
           return names_of(certificate_checks);
@@ -554,9 +554,9 @@ std::string setting::expected() const {
         } else if constexpr (std::is_same_v<type, password_hashing>) {
           return names_of(password_hashings);
         } else if constexpr (std::is_same_v<type, object_name>) {
-          return "a name of 1 to 255 octets without control characters";
+          return "a name of 1 to 255 bytes without control characters";
         } else if constexpr (std::is_same_v<type, std::optional<hidden_text>>) {
-          return "a password, which is not empty and has no control characters";
+          return "a non-empty password without control characters";
         } else if constexpr (std::is_same_v<type, log_level>) {
           return names_of(log_levels);
         } else {

@@ -27,7 +27,7 @@ std::optional<std::string> take_path(std::filesystem::path& path, const std::str
   if (text.empty() || std::filesystem::exists(path, ignored)) return std::nullopt;
   while (text.ends_with('\r') || text.ends_with('\n')) text.pop_back();
   if (text == "~" || text.starts_with("~/")) {
-    if (home.empty()) return "there is no home directory that ~ could stand for: write the whole path";
+    if (home.empty()) return "cannot expand ~ because there is no home directory: write the full path";
     text.replace(0, 1, home);
   }
   path = text;
@@ -58,7 +58,7 @@ void settle_first_user(effective_settings& effective, setting_faults& wrong) {
   if (values.access_default_password && values.access_default_password_file) {
     const auto text = said_in("access.default_password"), file = said_in("access.default_password_file");
     if (text == file) {
-      wrong.add("access.default_password and access.default_password_file are both given: leave one out");
+      wrong.add("access.default_password and access.default_password_file are both set: remove one");
     } else if (text > file) {
       values.access_default_password_file.reset();
     } else {
@@ -68,7 +68,7 @@ void settle_first_user(effective_settings& effective, setting_faults& wrong) {
   if (values.access_default_user.text != "guest" && !values.access_default_password &&
       !values.access_default_password_file) {
     wrong.add(
-        "access.default_user needs a password: set access.default_password_file to the file that holds it");
+        "access.default_user needs a password: set access.default_password_file to a file that contains it");
   }
 }
 
@@ -77,19 +77,18 @@ void check_cluster(const settings& values, setting_faults& wrong) {
   const bool discovers = !values.cluster_discovery.text.empty();
   if (discovers && !values.cluster_listen)
     wrong.add(
-        "cluster.discovery needs cluster.listen: say with --cluster '*:25672' where other nodes connect to "
-        "this one");
+        "cluster.discovery needs cluster.listen: set the address that other nodes connect to, such as "
+        "--cluster '*:25672'");
   if (discovers && !values.cluster_nodes.empty())
-    wrong.add("cluster.nodes and cluster.discovery are both given: leave one out");
+    wrong.add("cluster.nodes and cluster.discovery are both set: remove one");
   if (discovers && values.cluster_standby)
-    wrong.add("a standby names nodes of the main site in cluster.nodes: leave cluster.discovery out");
+    wrong.add("a standby lists the main site's nodes in cluster.nodes: remove cluster.discovery");
   if (!discovers && values.cluster_forget_after.count() != 0)
     wrong.add(
-        "cluster.forget_after needs cluster.discovery, which tells a node that is gone from one that is "
-        "down");
+        "cluster.forget_after needs cluster.discovery to distinguish a removed node from one that is down");
   if (!values.cluster_listen && (!values.cluster_nodes.empty() || values.cluster_advertise)) {
     wrong.add(std::string{values.cluster_advertise ? "cluster.advertise" : "cluster.nodes"} +
-              " needs cluster.listen: say with --cluster HOST:PORT where other nodes connect to this one");
+              " needs cluster.listen: set the address that other nodes connect to with --cluster HOST:PORT");
   } else if (values.cluster_standby && !values.cluster_listen) {
     wrong.add("cluster.standby needs cluster.listen, and nodes of the main site in cluster.nodes");
   }
@@ -130,8 +129,8 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   for (std::size_t i = 0; i < setting_table().size(); ++i) {
     const auto& from = effective.origins[i];
     if (from.kind != origin_kind::rabbitmq) continue;
-    effective.values.hints.push_back(from.where + " is taken as " + setting_table()[i].name() +
-                                     "; its own variable is " + setting_table()[i].variable());
+    effective.values.hints.push_back(from.where + " is used as " + setting_table()[i].name() +
+                                     "; Posthorn's own variable is " + setting_table()[i].variable());
   }
   if (wrong.any()) return std::move(wrong).as_error();
   return effective;
@@ -223,7 +222,7 @@ std::string print_config(const effective_settings& effective) {
     const auto* const hidden = std::get_if<std::optional<hidden_text> settings::*>(&row.member);
     if (hidden != nullptr) {
       if (effective.values.*(*hidden))
-        out += "# " + std::string{row.key} + " is given in " + from.where + ", and not shown\n";
+        out += "# " + std::string{row.key} + " is set in " + from.where + ", and not shown\n";
       continue;
     }
     out += padded(std::string{row.key} + " = " + shown_value(row, effective.values), 40) + "  # " +
@@ -242,7 +241,7 @@ std::string setting_reference() {
         row.flag.empty() ? "none" : '`' + std::string{row.flag} + ' ' + std::string{row.placeholder} + '`';
     out += "| `" + row.name() + "` | `" + shown_value(row, host_independent.values) + "` | " + flag + " | `" +
            row.variable() + "` | " + std::string{row.help} + "; " + row.expected() +
-           (row.live ? "; read again on SIGHUP" : "") + " |\n";
+           (row.live ? "; reloaded on SIGHUP" : "") + " |\n";
   }
   return out;
 }

@@ -113,20 +113,20 @@ std::string syntax_fault(std::string_view text, const toml::parse_error& failure
   text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t")));
   const auto equals = text.find('=');
   if (text.starts_with('[') && text.find(']') == std::string_view::npos)
-    return "the name of a table stands between [ and ]";
+    return "a table name must be enclosed in [ and ]";
   if (text.starts_with('[')) return std::string{failure.description()};
-  if (equals == std::string_view::npos) return "a line is KEY = VALUE, or begins with # if it is a comment";
+  if (equals == std::string_view::npos) return "expected KEY = VALUE, or a comment that starts with #";
   const auto key = text.substr(0, text.find_last_not_of(" \t", equals - 1) + 1);
   auto value = text.substr(equals + 1);
   value.remove_prefix(std::min(value.size(), value.find_first_not_of(" \t")));
-  if (value.empty() || value.starts_with('#')) return "there is no value behind " + std::string{key} + " =";
+  if (value.empty() || value.starts_with('#')) return "missing value after " + std::string{key} + " =";
   if (value.starts_with('"') && value.find('"', 1) == std::string_view::npos)
-    return "the text behind " + std::string{key} + " = has no closing quote";
+    return "the string after " + std::string{key} + " = has no closing quote";
   const auto word = value.substr(0, value.find_first_of(" \t#\""));
   const bool is_text = std::isalpha(static_cast<unsigned char>(value.front())) != 0 ||
                        word.find_first_of("/*:") != std::string_view::npos;
   if (is_text && word != "true" && word != "false")
-    return "text stands in quotes: " + std::string{key} + " = \"" + std::string{word} + '"';
+    return "strings must be quoted: " + std::string{key} + " = \"" + std::string{word} + '"';
   return std::string{failure.description()};
 }
 
@@ -138,8 +138,8 @@ void apply_file(std::string_view file_text, std::string_view file_name, effectiv
   if (!text) return wrong.add(std::string{file_name} + ": " + text.error().text);
   if (is_rabbitmq_config(*text)) {
     return wrong.add(std::string{file_name} +
-                     ": this is a configuration of RabbitMQ: `posthorn import-config " +
-                     std::string{file_name} + "` writes one for posthornd");
+                     ": this is a RabbitMQ configuration file: `posthorn import-config " +
+                     std::string{file_name} + "` converts it for posthornd");
   }
   // The library tells of a syntax error by an exception, and is asked only here.
   const auto plain = with_plain_gaps(*text);
@@ -148,7 +148,7 @@ void apply_file(std::string_view file_text, std::string_view file_name, effectiv
     apply_parsed(parsed, file_name, effective, wrong);
   } catch (const toml::parse_error& failure) {
     wrong.add(std::string{file_name} + ':' + std::to_string(failure.source().begin.line) +
-              ": not TOML: " + syntax_fault(plain, failure));
+              ": invalid TOML: " + syntax_fault(plain, failure));
   }
 }
 

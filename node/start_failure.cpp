@@ -33,14 +33,13 @@ std::optional<start_failure> prepare_data_directory(const std::filesystem::path&
     return start_failure{is_forbidden ? exit_code::no_permission
                          : is_full    ? exit_code::no_room
                                       : exit_code::cannot_create,
-                         "cannot make the data directory " + directory.string() + ": " + failure.message() +
+                         "cannot create the data directory " + directory.string() + ": " + failure.message() +
                              "; choose another with --data-dir"};
   }
   if (::access(directory.c_str(), R_OK | W_OK | X_OK) != 0) {
-    return start_failure{exit_code::no_permission,
-                         "the data directory " + directory.string() +
-                             " may not be read and written by this user: change its owner, or "
-                             "choose another with --data-dir"};
+    return start_failure{exit_code::no_permission, "the data directory " + directory.string() +
+                                                       " is not readable and writable by this user: change "
+                                                       "its owner, or choose another with --data-dir"};
   }
   if (const auto whose = foreign_store(directory)) return start_failure{exit_code::no_permission, *whose};
   return std::nullopt;

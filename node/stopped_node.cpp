@@ -65,18 +65,18 @@ public:
 
   std::optional<int> run() {
     if (const auto listening = door_.listen(outside_); !listening) {
-      log_.write(log_level::error,
-                 "the stopped node cannot keep its management port, and ends: " + listening.error().text);
+      log_.write(log_level::error, "the stopped node cannot keep its management port open, and is exiting: " +
+                                       listening.error().text);
       door_.close();
       return to_int(exit_code::unavailable);
     }
     wait_for_signal();
     std::thread outside{[this] { outside_.run(); }};
-    log_.write(log_level::info, "only the management port answers, until start_app");
+    log_.write(log_level::info, "only the management port is open until start_app");
     tell_service(log_, "READY=1\nSTATUS=stopped by stop_app");
     const auto stays = boost::asio::make_work_guard(orders_);
     orders_.run();
-    tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=starting anew");
+    tell_service(log_, is_signalled_ ? "STOPPING=1\nSTATUS=stopping" : "RELOADING=1\nSTATUS=restarting");
     door_.close();
     outside_.stop();
     outside.join();
@@ -93,9 +93,9 @@ private:
     signals_.async_wait([this](boost::system::error_code aborted, int signal) {
       if (aborted) return;
       wait_for_signal();
-      if (signal == SIGHUP) return log_.write(log_level::info, "SIGHUP: start_app reads the settings again");
-      log_.write(log_level::info,
-                 std::string{signal == SIGINT ? "SIGINT" : "SIGTERM"} + ": the program ends");
+      if (signal == SIGHUP)
+        return log_.write(log_level::info, "SIGHUP ignored: start_app reloads the settings");
+      log_.write(log_level::info, std::string{signal == SIGINT ? "SIGINT" : "SIGTERM"} + ": exiting");
       is_signalled_ = true;
       // An order may take long, and the next start completes or forgets it as after a crash.
       if (is_busy_.exchange(true)) std::_Exit(to_int(exit_code::ok));
@@ -105,7 +105,8 @@ private:
 
   void take(stopped_order order, http::responder answer) {
     if (is_busy_.exchange(true))
-      return answer(http::error_response(503, "the node carries out another order: ask again in a moment"));
+      return answer(
+          http::error_response(503, "the node is busy with another command: try again in a moment"));
     boost::asio::post(orders_, [this, order = std::move(order), answer = std::move(answer)] {
       const auto done = carry_out(order);
       const bool starts = done && order.what == stopped_order::verb::start;
@@ -125,9 +126,9 @@ private:
   // A start that fails ends the program, so what can be seen beforehand is refused here.
   outcome prepare_start() {
     if (const auto read = read_again_(); !read)
-      return refused("the node would not start with its settings as they are now: " + read.error().text);
+      return refused("the node cannot start with its current settings: " + read.error().text);
     if (const auto lock = directory_lock::take(settings_.node_data_dir); !lock) return lock.error();
-    log_.write(log_level::info, "start_app: the node starts anew");
+    log_.write(log_level::info, "start_app: the node is restarting");
     boost::json::object out;
     out["joins"] = joins_.empty() ? boost::json::value{} : boost::json::value(http::text_of(joins_));
     return out;
@@ -149,7 +150,7 @@ private:
                             {"still_listed", standing_.shared_cluster.has_value()},
                             {"lost", http::text_of(standing_.residents)}};
     if (*former)
-      log_.write(log_level::warning, "the node is reset; delete its former store when nobody needs it",
+      log_.write(log_level::warning, "the node is reset; delete the former store when you no longer need it",
                  {{"former", (*former)->string()}});
     standing_ = {};
     joins_.clear();
@@ -165,12 +166,11 @@ private:
     if (const auto fits = check_probed(address, found, settings_.node_name); !fits) return fits.error();
     if (found->cluster == standing_.shared_cluster)
       return boost::json::object{{"former_store", nullptr}, {"member", true}};
-    if (standing_.shared_cluster)
-      return refused("this node is in another cluster: reset takes it out of that one");
+    if (standing_.shared_cluster) return refused("this node is in another cluster: run reset first");
     if (!standing_.residents.empty()) {
-      return refused("this node has " + standing_.residents +
-                     ", and a node joins with an empty store: give reset first, or let the other nodes join "
-                     "this one");
+      return refused(
+          "this node has " + standing_.residents +
+          ", but a node must be empty to join: run reset first, or let the other nodes join this one");
     }
     const auto former = put_store_aside(settings_.node_data_dir, cluster_choice{address, is_empty_});
     if (!former) return former.error();

@@ -122,7 +122,7 @@ result<std::optional<cluster_choice>> read_cluster_choice(const fs::path& direct
   out.is_forgotten = verb == "forgotten" && out.joins.empty();
   if (!out.ends_standby && !out.is_forgotten && verb != (out.joins.empty() ? "alone" : "join"))
     return refused(file.string() +
-                   R"( has to say "alone" or "join HOST:PORT"; without it, cluster.nodes counts)");
+                   R"( must contain "alone" or "join HOST:PORT"; without this file, cluster.nodes applies)");
   return std::optional{out};
 }
 

@@ -60,10 +60,10 @@ std::string slip_of_copying(std::span<const std::string> arguments) {
     std::string_view rest = argument;
     for (bool is_first = true; !rest.empty(); is_first = false) {
       const auto character = take_character(rest);
-      const char* const what = is_first && is_odd_hyphen(character) ? "begins with a dash: type -"
+      const char* const what = is_first && is_odd_hyphen(character) ? "starts with a typographic dash: type -"
                                : is_odd_quote(character)            ? "has typographic quotes: type ' or \""
                                : is_odd_space(character) || is_invisible(character)
-                                   ? "has a no-break or invisible space in it: type a plain one"
+                                   ? "contains a no-break or invisible space: type a plain space"
                                    : nullptr;
       if (what != nullptr) return "'" + argument + "' " + what;
     }

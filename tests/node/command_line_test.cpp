@@ -199,7 +199,7 @@ TEST_CASE("every help is that of its command and fits a screen", "[command_line]
         }
       }
       if (!line.starts_with(' '))
-        is_command = line == "Subcommands:" || line == "Used most:" || line == "More:";
+        is_command = line == "Subcommands:" || line == "Common commands:" || line == "More:";
     }
   };
   check(check, {});

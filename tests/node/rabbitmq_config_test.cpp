@@ -118,7 +118,7 @@ TEST_CASE("True is true, and a word that is neither true nor false is named", "[
   const std::string key = "ssl_options.fail_if_no_peer_cert";
   const auto text = "ssl_options.verify = verify_peer\n" + key;
   CHECK(import_rabbitmq_config(text + " = True").value().toml.find("required") != std::string::npos);
-  CHECK(why_not(text + " = yes", key) == "the value yes is not understood");
+  CHECK(why_not(text + " = yes", key) == "the value yes is not valid");
 }
 
 TEST_CASE("units are RabbitMQ's", "[rabbitmq_config]") {
@@ -156,7 +156,7 @@ TEST_CASE("the older format of Erlang terms is recognised", "[rabbitmq_config]")
   const auto refused =
       import_rabbitmq_config("%% -*- mode: erlang -*-\n[\n {rabbit, [{tcp_listeners, [5672]}]}\n].\n");
   REQUIRE(refused.has_error());
-  CHECK(refused.error().text.find("Erlang terms") != std::string::npos);
+  CHECK(refused.error().text.find("Erlang term format") != std::string::npos);
 }
 
 TEST_CASE("a configuration of RabbitMQ is known from one of ours", "[rabbitmq_config]") {
@@ -167,10 +167,11 @@ TEST_CASE("a configuration of RabbitMQ is known from one of ours", "[rabbitmq_co
   CHECK_FALSE(is_rabbitmq_config(""));
   const auto loaded = load_settings(setting_sources{}, "listeners.tcp.default = 5672\n", "rabbitmq.conf");
   REQUIRE(loaded.has_error());
-  CHECK(loaded.error().text ==
-        "rabbitmq.conf: this is a configuration of RabbitMQ: `posthorn import-config rabbitmq.conf` writes "
-        "one for "
-        "posthornd");
+  CHECK(
+      loaded.error().text ==
+      "rabbitmq.conf: this is a RabbitMQ configuration file: `posthorn import-config rabbitmq.conf` converts "
+      "it for "
+      "posthornd");
 }
 
 }  // namespace rabbitmq_config_test

@@ -155,12 +155,12 @@ TEST_CASE("an unknown key is an error that suggests the known one", "[settings]"
   CHECK(error_of_file("data_dir = \"/x\"") ==
         "posthorn.toml:1: unknown key data_dir: did you mean node.data_dir?");
   CHECK(error_of_file("[broker]\nspeed = 5\n") ==
-        "posthorn.toml:2: unknown key broker.speed: `posthornd --print-config` shows all there are");
+        "posthorn.toml:2: unknown key broker.speed: `posthornd --print-config` lists all settings");
   CHECK(error_of_file("[broker]\n") ==
-        "posthorn.toml:1: unknown key broker: `posthornd --print-config` shows all there are");
+        "posthorn.toml:1: unknown key broker: `posthornd --print-config` lists all settings");
   CHECK(error_of_file("vm_memory_high_watermark.relative = 5").find("did you mean") == std::string::npos);
   CHECK(error_of_file("disk_free_limit.absolute = \"2GB\"") ==
-        "posthorn.toml:1: unknown key disk_free_limit.absolute: what RabbitMQ calls so is "
+        "posthorn.toml:1: unknown key disk_free_limit.absolute: this RabbitMQ setting is called "
         "store.disk_free_min here");
   CHECK(error_of_environment("POSTHORN_AMQP_HEARTBEET", "5") ==
         "environment: unknown variable POSTHORN_AMQP_HEARTBEET: did you mean POSTHORN_AMQP_HEARTBEAT?");
@@ -176,21 +176,21 @@ TEST_CASE("all that is wrong is told at once, in the file's order", "[settings]"
 
 TEST_CASE("a file that is not TOML is named with its line", "[settings]") {
   for (const auto& [slip, said] : std::initializer_list<std::pair<std::string, std::string>>{
-           {"level =", "there is no value behind level ="},
-           {"level = # debug", "there is no value behind level ="},
-           {"level = info", "text stands in quotes: level = \"info\""},
-           {"level = info  # or debug", "text stands in quotes: level = \"info\""},
-           {"level = info\"", "text stands in quotes: level = \"info\""},
-           {"  level = \"info", "the text behind level = has no closing quote"},
-           {"level \"info\"", "a line is KEY = VALUE, or begins with # if it is a comment"},
-           {"level = 127.0.0.1:5672", "text stands in quotes: level = \"127.0.0.1:5672\""},
-           {"[store", "the name of a table stands between [ and ]"}}) {
-    CHECK(error_of_file("[log]\n" + slip + '\n') == "posthorn.toml:2: not TOML: " + said);
+           {"level =", "missing value after level ="},
+           {"level = # debug", "missing value after level ="},
+           {"level = info", "strings must be quoted: level = \"info\""},
+           {"level = info  # or debug", "strings must be quoted: level = \"info\""},
+           {"level = info\"", "strings must be quoted: level = \"info\""},
+           {"  level = \"info", "the string after level = has no closing quote"},
+           {"level \"info\"", "expected KEY = VALUE, or a comment that starts with #"},
+           {"level = 127.0.0.1:5672", "strings must be quoted: level = \"127.0.0.1:5672\""},
+           {"[store", "a table name must be enclosed in [ and ]"}}) {
+    CHECK(error_of_file("[log]\n" + slip + '\n') == "posthorn.toml:2: invalid TOML: " + said);
   }
   CHECK(error_of_file("[amqp]\nheartbeat = 5\nheartbeat = 5\n").find("heartbeat") != std::string::npos);
-  CHECK(error_of_file("[log]\nlevel = {]\n").starts_with("posthorn.toml:2: not TOML: "));
+  CHECK(error_of_file("[log]\nlevel = {]\n").starts_with("posthorn.toml:2: invalid TOML: "));
   CHECK(error_of_file("[log]\nlevel = \"info\"\nlevel = \"info\"\n")
-            .starts_with("posthorn.toml:3: not TOML: "));
+            .starts_with("posthorn.toml:3: invalid TOML: "));
 }
 
 TEST_CASE("the variables that Kubernetes sets for a service called posthorn are no settings", "[settings]") {
@@ -279,9 +279,8 @@ TEST_CASE("trusted proxies are networks", "[settings]") {
   const auto some = from_file("amqp.proxy_trusted = \"10.0.0.0/8, ::1\"").amqp_proxy_trusted;
   CHECK(amqp091::to_string(some.networks) == "10.0.0.0/8, ::1");
   CHECK(error_of_file("amqp.proxy_trusted = \"proxy.example\"") ==
-        "posthorn.toml:1: amqp.proxy_trusted = \"proxy.example\": expected \"none\", or addresses and "
-        "networks with "
-        "commas between them, such as \"10.0.0.0/8, ::1\"");
+        "posthorn.toml:1: amqp.proxy_trusted = \"proxy.example\": expected \"none\", or a comma-separated "
+        "list of addresses and networks, such as \"10.0.0.0/8, ::1\"");
 }
 
 TEST_CASE("TLS is left out, or has its files and its port", "[settings]") {
@@ -299,7 +298,8 @@ TEST_CASE("TLS is left out, or has its files and its port", "[settings]") {
   CHECK(error_of_file("tls.verify = \"maybe\"") ==
         "posthorn.toml:1: tls.verify = \"maybe\": expected \"none\", \"peer\" or \"required\"");
   CHECK(error_of_file("ssl_options.certfile = \"/a\"") ==
-        "posthorn.toml:1: unknown key ssl_options.certfile: what RabbitMQ calls so is tls.certificate here");
+        "posthorn.toml:1: unknown key ssl_options.certfile: this RabbitMQ setting is called tls.certificate "
+        "here");
 }
 
 TEST_CASE("a no-break space in a value or between values is a plain one", "[settings]") {
@@ -359,7 +359,7 @@ TEST_CASE("a first user needs a password, which is never shown", "[settings]") {
   CHECK(load_settings(sources).error().text.find("ret") == std::string::npos);
   sources.environment["POSTHORN_ACCESS_DEFAULT_PASSWORD"] = "s3cret";
   sources.environment["POSTHORN_ACCESS_DEFAULT_PASSWORD_FILE"] = "/run/secrets/carol";
-  CHECK(load_settings(sources).error().text.find("leave one out") != std::string::npos);
+  CHECK(load_settings(sources).error().text.find("remove one") != std::string::npos);
 }
 
 TEST_CASE("the variables of RabbitMQ's image name the first user, and ours count more", "[settings]") {

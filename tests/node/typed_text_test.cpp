@@ -46,7 +46,7 @@ TEST_CASE("words are separated by commas or spaces", "[typed_text]") {
 
 TEST_CASE("an argument that a web page has changed is told", "[typed_text]") {
   CHECK(slip_of_copying(std::vector{"users"s, "list"s, "Köln"s}).empty());
-  CHECK(slip_of_copying(std::vector{"–-json"s}).find("begins with a dash") != std::string::npos);
+  CHECK(slip_of_copying(std::vector{"–-json"s}).find("starts with a typographic dash") != std::string::npos);
   CHECK(slip_of_copying(std::vector{"users\xC2\xA0list"s}).find("no-break") != std::string::npos);
   CHECK(slip_of_copying(std::vector{"“.*”"s}).find("quotes") != std::string::npos);
 }

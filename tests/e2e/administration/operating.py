@@ -205,7 +205,7 @@ def test_settings_of_a_cluster_are_answered_with_what_to_do(t):
     file = pathlib.Path(t.directory, "posthorn.toml")
     file.write_text('[cluster]\ncluster_name = "shop"\nnodes = "a, b"\n', encoding="utf-8")
     done = subprocess.run([t.suite.posthornd, "--config", file, "--print-config"], capture_output=True, text=True, check=False)
-    require(done.returncode == 78 and "set_cluster_name" in done.stderr and "HOST:PORT with commas" in done.stderr, done.stderr)
+    require(done.returncode == 78 and "set_cluster_name" in done.stderr and "list of HOST:PORT" in done.stderr, done.stderr)
 
 
 # Each program prints what its shell makes of $TYPED and a tab. Only an interactive zsh completes, so that it gets a terminal.

@@ -106,7 +106,7 @@ def test_who_writes_on_after_a_close_of_ours_is_not_reset(t):
 def test_who_writes_on_over_tls_hears_close_ok(t):
     root = authority(t.directory)
     node = t.node(options=tls_options(root.issue("node")))
-    logged(node, "the node speaks TLS")
+    logged(node, "TLS is enabled")
     for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
         writes_on_after_its_close(over(tls_socket(node.port, client_context(root, only=version))).open())
 

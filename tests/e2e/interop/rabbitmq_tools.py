@@ -57,7 +57,7 @@ def test_a_command_for_another_node_is_refused(t):
     api.ask("GET", "queues/%2F/orders")
     for name in ("rabbit", "rabbit@localhost", "rabbit@mq1", "rabbit@mq1.example.org", "rabbit@" + socket.gethostname()):
         typed(t, node, f"rabbitmqctl -n {name} list_queues", 0, "orders")
-    says(t.posthorn("-n", "rabbit@mq1", "verify", node.data_dir), 2, "takes no --node")
+    says(t.posthorn("-n", "rabbit@mq1", "verify", node.data_dir), 2, "does not accept --node")
     api.ask("DELETE", "users/guest", status=204)
     typed(t, node, "rabbitmq-diagnostics -n rabbit@mq1 ping", 0, "ok")
     typed(t, node, "rabbitmq-diagnostics -n rabbit@staging ping", 69, "and not")

@@ -195,7 +195,7 @@ def test_https_gets_new_certificates(t):
     with open(own[0], "w", encoding="ascii") as out:
         out.write("not a certificate\n")
     node.process.send_signal(signal.SIGHUP)
-    logged(node, "the certificate in use stays: the certificate")
+    logged(node, "keeping the current certificate: the certificate")
     equal(shown(node.http_port), "second", "a broken file changes nothing")
 
 
@@ -211,7 +211,7 @@ def test_https_without_a_certificate(t):
     bad = t.node("bad", start=False, options=["--https", "127.0.0.1:0"]).spawn()
     poll("the node ends", bad.exited)
     equal(bad.process.returncode, 78)
-    require("there is a port for HTTPS, but no certificate: set tls.certificate" in bad.log_tail(3), bad.log_tail(3))
+    require("an HTTPS port is set without a certificate: set tls.certificate" in bad.log_tail(3), bad.log_tail(3))
 
 
 def test_the_command_line_speaks_https(t):

@@ -151,7 +151,7 @@ def test_tls_on_both_ports(t):
     root = authority(t.directory)
     port = free_port()
     node = t.node(options=tls_options(root.issue("node"), "none", None, "--amqps", f"127.0.0.1:{port}"))
-    logged(node, "the node speaks TLS")
+    logged(node, "TLS is enabled")
     for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
         for at in (port, node.port):
             round_trip(t, through_pika(at, client_context(root, only=version)))
@@ -328,7 +328,7 @@ def test_certificates_are_reloaded(t):
     with open(own[0], "w", encoding="ascii") as out:
         out.write("not a certificate\n")
     node.process.send_signal(signal.SIGHUP)
-    logged(node, "the certificate in use stays: the certificate")
+    logged(node, "keeping the current certificate: the certificate")
     equal(shown(), "second", "a broken file changes nothing")
     root.issue("third")
     os.replace(root.path("third", "pem"), own[0])
@@ -351,7 +351,7 @@ def test_mistakes_of_tls_settings_are_named(t):
             (["--tls-certificate", certificate, "--tls-key", root.key], ["does not belong to the certificate"]),
             (["--tls-certificate", certificate, "--tls-key", secret], ["passphrase"]),
             (["--tls-certificate", certificate, "--tls-key", key, "--tls-verify", "peer"], ["tls.ca"]),
-            (["--amqps", "127.0.0.1:0"], ["no certificate", "tls.certificate"])):
+            (["--amqps", "127.0.0.1:0"], ["without a certificate", "tls.certificate"])):
         node = t.node("bad", start=False, options=options).spawn()
         poll("the node ends", node.exited)
         require(node.process.returncode in (69, 78), f"exit {node.process.returncode}")

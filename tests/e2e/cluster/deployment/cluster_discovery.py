@@ -263,7 +263,7 @@ def test_only_a_majority_forgets_and_who_was_forgotten_joins_anew(t):
     equal(members(first), ["mq1", "mq2", "mq3"])
     second.start()
     poll("mq3 is forgotten", lambda: members(first) == ["mq1", "mq2"], 30)
-    logged(third.spawn(), "is no member of its cluster any more")
+    logged(third.spawn(), "is no longer a member of its cluster")
     wait_replicated(group)
     after = group.wait_formed(group)
     equal((after["id"], [each["number"] for each in after["nodes"]]), (before["id"], [each["number"] for each in before["nodes"][:2]] + [3]))
@@ -301,7 +301,7 @@ def test_wrong_settings_say_what_to_do(t):
                           (["etcd:http://carol@127.0.0.1:1/mq", "--cluster-discovery-password-file", "/dev/null"], "cannot read a password"),
                           (["kubernetes:a/b/c"], "write kubernetes:SERVICE"),
                           (["kubernetes:mq"], "this is no pod"), (["dns:localhost", "--cluster", "none"], "needs cluster.listen"),
-                          (["dns:localhost", "--cluster-nodes", "127.0.0.1:1"], "leave one out"),
+                          (["dns:localhost", "--cluster-nodes", "127.0.0.1:1"], "remove one"),
                           (["none", "--cluster-forget-after", "1s"], "needs cluster.discovery"),
                           (["etcd:https://127.0.0.1:1/mq", "--cluster-discovery-ca", node.secret_file], "cannot read the certificate of an authority")):
         done = subprocess.run(node.command() + ["--cluster-discovery", *options], capture_output=True, text=True, timeout=30, check=False, env={})

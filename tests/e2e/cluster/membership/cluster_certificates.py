@@ -52,7 +52,7 @@ def test_cluster_certificates_are_reported_and_read_again(t):
     with open(f"{mq1.directory}/key.pem", "w", encoding="ascii") as key:
         key.write("broken")
     mq1.process.send_signal(signal.SIGHUP)
-    logs(mq1, "the cluster certificate in use stays")
+    logs(mq1, "keeping the current cluster certificate")
     mq3.restart()
     group.wait_formed()
 

@@ -28,10 +28,10 @@ def test_a_forgotten_node_serves_nobody_until_it_is_reset(t):
     def forget():
         gone.terminate()
         mq1.wait_down(gone)
-        starts = gone.log().count("was forgotten by its cluster")
+        starts = gone.log().count("was removed from its cluster and serves")
         says(mq1.posthorn("cluster", "forget", gone.name), 0)
         gone.spawn()
-        poll("it hears of it", lambda: gone.log().count("was forgotten by its cluster") > starts, WITHIN)
+        poll("it hears of it", lambda: gone.log().count("was removed from its cluster and serves") > starts, WITHIN)
         gone.wait_ready()
         check_fenced(gone, "forgotten", "removed from its cluster")
 

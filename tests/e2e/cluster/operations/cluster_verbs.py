@@ -116,7 +116,7 @@ def test_a_stopped_node_serves_nobody_and_starts_with_all_that_it_had(t):
     logs(node, "order of user 'watcher' from 127.0.0.1: POST /api/app/reset: 401")
     says(node.posthorn("verify", node.data_dir), 0)
     node.process.send_signal(signal.SIGHUP)
-    logs(node, "start_app reads the settings again")
+    logs(node, "start_app reloads the settings")
     says(node.posthorn("start_app"), 0, "mq1 runs")
     equal((node.connect().channel().count("orders")[0], former_stores(node)), (5, []))
     says(node.posthorn("-q", "stop_app"), 0)
@@ -189,7 +189,7 @@ def test_join_cluster_says_what_to_do(t):
     declare("mine", twin)
     typed(t, twin, "rabbitmqctl stop_app")
     for node, words in ((f"rabbit@127.0.0.1:{free_port()}", "with this port in --cluster"), (foreign[0].address, "another secret"),
-                        ("rabbit@", "HOST:PORT"), (group[1].address, "--node-name"), (group[0].address, "give reset first")):
+                        ("rabbit@", "HOST:PORT"), (group[1].address, "--node-name"), (group[0].address, "run reset first")):
         typed(t, twin, f"rabbitmqctl join_cluster {node}", 70, words)
     typed(t, twin, "rabbitmqctl join_cluster", 64, "NODE")
     typed(t, twin, "rabbitmqctl join_cluster --ram --disc rabbit@127.0.0.1", 64, "--ram")
@@ -199,7 +199,7 @@ def test_join_cluster_says_what_to_do(t):
     equal((names(twin, "queues"), names(twin, "cluster")), ([], ["mq2"]))
     typed(t, group[1], f"rabbitmqctl stop_app; rabbitmqctl join_cluster {twin.address}", 70, "--node-name")
     typed(t, group[1], "rabbitmqctl start_app")
-    typed(t, group[0], f"rabbitmqctl stop_app; rabbitmqctl join_cluster {twin.address}", 70, "in another cluster: reset")
+    typed(t, group[0], f"rabbitmqctl stop_app; rabbitmqctl join_cluster {twin.address}", 70, "in another cluster: run reset")
 
 
 def test_a_lead_is_transferred_and_nodes_are_awaited(t):

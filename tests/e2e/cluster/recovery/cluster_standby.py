@@ -210,7 +210,7 @@ def test_a_planned_switch_and_the_way_back_lose_nothing(t):
     poll("the old site hears of it", lambda: "standby_promoted" in [each["code"] for each in home.api("GET", "problems")], WITHIN)
     home.api("GET", "health/checks/ready-to-serve-clients", status=503)
     far.restart()
-    require("take that setting out" in far.log(), "the log says what to change")
+    require("remove the setting" in far.log(), "the log says what to change")
     equal([each["name"] for each in far.api("GET", "cluster")["nodes"]], ["far1"])
     send(far, "orders", numbers(20, 300))
 
@@ -428,7 +428,7 @@ def test_a_standby_never_founds_or_replaces_and_can_be_taken_out(t):
     require("give this standby another --node-name" in complaint_of(far), far.log())
     far.name = "far1"
     start_following(far, other)
-    require("standby of that cluster already" in far.posthorn("cluster", "join", home.address).stderr, "a standby joins twice")
+    require("already a standby of that cluster" in far.posthorn("cluster", "join", home.address).stderr, "a standby joins twice")
     equal(far.posthorn("cluster", "leave").returncode, 0)
     require("alone" in refusal(far), "a node alone")
     other.terminate()
