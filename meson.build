@@ -1,9 +1,9 @@
-# Posthorn's build. The folders are entered from the lowest floor up, so that a lower floor cannot name a
+# Posthorn's build. The folders are entered from the lowest layer up, so that a lower layer cannot name a
 # higher one: it does not exist yet.
 #
 # A folder's meson.build defines `<folder>_dep`, and uses from here
 #
-#   root_inc        every #include is written from the root of the tree: "mailbox/envelope.hpp"
+#   root_inc        every #include is written from the root of the tree: "mailbox/message/envelope.hpp"
 #   capnp_cpp       the command of a custom_target that compiles a schema, see below
 #   warnings_off    override_options for generated code
 #   core_pch, json_pch, caf_pch, broker_pch, command_pch
@@ -48,7 +48,7 @@ if newer_gcc
     '-Wno-error=restrict', '-Wno-error=maybe-uninitialized', '-Wno-error=dangling-reference', language: 'cpp')
 endif
 root_inc = include_directories('.')
-# For what includes gateway/version.hpp.
+# For what includes base/version.hpp.
 version_args = ['-DPOSTHORN_VERSION="' + meson.project_version() + '"']
 warnings_off = ['warning_level=0', 'werror=false']
 
@@ -109,14 +109,11 @@ capnp_dep = dependency('capnp', include_type: 'system')
 capnp_json_dep = dependency('capnp-json', include_type: 'system')
 xxhash_dep = dependency('libxxhash').partial_dependency(includes: true, compile_args: true).as_system('system')
 
-if fs.exists('mailbox/meson.build')
-  subdir('mailbox')
-endif
+subdir('base')
+subdir('mailbox')
 
 if fuzz
-  if fs.exists('gateway/amqp091/meson.build')
-    subdir('gateway/amqp091')
-  endif
+  subdir('gateway/amqp091')
   subdir('tests/fuzz')
   subdir_done()
 endif
@@ -171,15 +168,12 @@ if caf_bundled
     ])
 endif
 
-# From the lowest floor up. A folder without a build file has nothing to build yet. A project that has this one as a subproject wants
-# the library alone.
+# The layers, from the bottom up. A project that has this one as a subproject wants the library alone.
 is_product = not meson.is_subproject()
-floors = ['access', 'persist', 'actors', 'cluster', 'gateway/net', 'gateway/amqp091', 'dashboard', 'gateway/http', 'gateway', 'posthorn']
-floors += is_product ? ['node', 'deploy', 'bench', 'examples'] : ['deploy']
-foreach folder : floors
-  if fs.exists(folder / 'meson.build')
-    subdir(folder)
-  endif
+layers = ['access', 'persist', 'actors', 'net', 'broker', 'cluster', 'dashboard', 'gateway', 'client', 'management', 'posthorn']
+layers += is_product ? ['node', 'cli', 'deploy', 'bench', 'examples'] : ['deploy']
+foreach layer : layers
+  subdir(layer)
 endforeach
 
 if get_option('tests') and not meson.is_subproject()

@@ -1,9 +1,9 @@
 #include "access/access_registry.hpp"
 
 #include "access/access_record.hpp"
-#include "access/definitions_entry.hpp"
-#include "access/json_text.hpp"
-#include "mailbox/readable_text.hpp"
+#include "access/definitions/definitions_entry.hpp"
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <boost/json/object.hpp>
 #include <boost/json/string.hpp>

@@ -1,6 +1,6 @@
 // The access registry of a node: its users and virtual hosts, with their permissions, limits and policies.
 //
-// A plain value that is cheap to copy. Its owner (actors/access_registry.hpp) applies commands to a copy, makes the
+// A plain value that is cheap to copy. Its owner (broker/access_registry.hpp) applies commands to a copy, makes the
 // records that they touched durable, and publishes the copy as the new snapshot; if they cannot be made
 // durable, it drops the copy, and nothing has happened.
 //
@@ -10,7 +10,7 @@
 //   of the node        global parameters, the book of browsers' passes, and what was kept unread   "g"
 //   of a journal group its founders and kinds (access/group_record.hpp)    "j" and its id
 //
-// The text of the first three is RabbitMQ's file of definitions (access/definitions.hpp), reduced to what it holds.
+// The text of the first three is RabbitMQ's file of definitions (access/definitions/definitions.hpp), reduced to what it holds.
 //
 // Errors    `refused`: wrong, and why; `unreachable`: there is no such user, virtual host, …; `overloaded`: a
 //           virtual host of that name is just being deleted.
@@ -18,12 +18,12 @@
 #pragma once
 
 #include "access/browser_pass.hpp"
-#include "access/definitions.hpp"
+#include "access/definitions/definitions.hpp"
+#include "access/definitions/unread_definitions.hpp"
 #include "access/policy.hpp"
-#include "access/unread_definitions.hpp"
 #include "access/user_accounts.hpp"
-#include "mailbox/ids.hpp"
-#include "mailbox/persistent_map.hpp"
+#include "base/persistent_map.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
@@ -121,7 +121,7 @@ struct import_definitions {
   bool is_alone = false;
 };
 // Keeps parts of files of definitions that mean nothing here, so that exports give them back
-// (access/unread_definitions.hpp).
+// (access/definitions/unread_definitions.hpp).
 struct keep_unread {
   boost::json::object what;
 };

@@ -1,10 +1,10 @@
 // How the access registry becomes definitions, for an export and for the records in the store, and comes back from them.
 #include "access/access_record.hpp"
 #include "access/access_registry.hpp"
-#include "access/definitions_entry.hpp"
+#include "access/definitions/definitions_entry.hpp"
 #include "access/group_record.hpp"
-#include "access/json_text.hpp"
-#include "mailbox/readable_text.hpp"
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <boost/json/object.hpp>
 #include <boost/json/string.hpp>

@@ -1,6 +1,6 @@
 #include "access/browser_pass.hpp"
 
-#include "access/json_text.hpp"
+#include "base/json_text.hpp"
 
 #include <sodium.h>
 #include <boost/json/array.hpp>

@@ -8,7 +8,7 @@
 // Threads   plain values.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <chrono>
 #include <cstddef>

@@ -2,7 +2,7 @@
 
 #include "access/access_record.hpp"
 #include "access/access_registry.hpp"
-#include "access/json_text.hpp"
+#include "base/json_text.hpp"
 
 #include <algorithm>
 

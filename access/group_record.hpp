@@ -4,8 +4,8 @@
 #pragma once
 
 #include "access/recovery_record.hpp"
-#include "mailbox/ids.hpp"
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <cstdint>
 #include <map>

@@ -1,6 +1,6 @@
 #include "access/json_term.hpp"
 
-#include "mailbox/erlang_term.hpp"
+#include "mailbox/message/erlang_term.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,8 +1,8 @@
 #include "access/limits.hpp"
 
 #include "access/json_term.hpp"
-#include "mailbox/erlang_term.hpp"
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
+#include "mailbox/message/erlang_term.hpp"
 
 #include <initializer_list>
 #include <map>

@@ -14,8 +14,8 @@
 // Threads   everything here is a plain value.
 #pragma once
 
-#include "mailbox/result.hpp"
-#include "mailbox/topology.hpp"
+#include "base/result.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <boost/json/object.hpp>
 #include <boost/json/value.hpp>

@@ -25,7 +25,7 @@
 // Threads   plain values. What takes long says so; everything else takes microseconds.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <array>
 #include <chrono>

@@ -24,7 +24,7 @@
 // Threads   a plain value; any number of threads may match with it at once.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <cstddef>
 #include <memory>

@@ -1,6 +1,6 @@
 #include "access/permissions.hpp"
 
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <array>
 #include <utility>

@@ -39,8 +39,8 @@
 #pragma once
 
 #include "access/pattern.hpp"
-#include "mailbox/result.hpp"
-#include "mailbox/topology.hpp"
+#include "base/result.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <cstdint>
 #include <map>

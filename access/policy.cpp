@@ -1,7 +1,7 @@
 #include "access/policy.hpp"
 
 #include "access/policy_key.hpp"
-#include "mailbox/queue_arguments.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
 
 #include <algorithm>
 #include <atomic>

@@ -38,10 +38,10 @@
 
 #include "access/pattern.hpp"
 #include "access/policy_index.hpp"
-#include "mailbox/field_table.hpp"
-#include "mailbox/mailbox.hpp"
-#include "mailbox/persistent_map.hpp"
-#include "mailbox/result.hpp"
+#include "base/persistent_map.hpp"
+#include "base/result.hpp"
+#include "mailbox/message/field_table.hpp"
+#include "mailbox/queue/mailbox.hpp"
 
 #include <boost/json/object.hpp>
 #include <boost/json/value.hpp>
@@ -160,7 +160,7 @@ struct applied_policy {
 
 // The queue's arguments as they would be if what is in force had been declared: those of the definition that
 // mean something to this type of queue are merged in, under their names as arguments ("x-max-length"). All
-// others stay as they are. `rules_of` (mailbox/queue_arguments.hpp) and everybody else who reads arguments
+// others stay as they are. `rules_of` (mailbox/routing/queue_arguments.hpp) and everybody else who reads arguments
 // then reads this.
 [[nodiscard]] field_table effective_arguments(const field_table& arguments, const field_table& definition);
 

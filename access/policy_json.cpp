@@ -1,11 +1,11 @@
 // Policies as JSON: how they are checked, read and written. Complaints have RabbitMQ's words.
-#include "access/definitions_entry.hpp"
+#include "access/definitions/definitions_entry.hpp"
 #include "access/json_term.hpp"
-#include "access/json_text.hpp"
 #include "access/policy.hpp"
 #include "access/policy_key.hpp"
 #include "access/replica_count.hpp"
-#include "mailbox/erlang_term.hpp"
+#include "base/json_text.hpp"
+#include "mailbox/message/erlang_term.hpp"
 
 #include <cstdint>
 #include <map>

@@ -1,7 +1,7 @@
 #include "access/recovery_record.hpp"
 
-#include "access/json_text.hpp"
-#include "mailbox/readable_text.hpp"
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
 
 namespace posthorn {
 

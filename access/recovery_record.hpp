@@ -3,8 +3,8 @@
 // Threads   plain values.
 #pragma once
 
-#include "mailbox/ids.hpp"
-#include "mailbox/sequence_set.hpp"
+#include "mailbox/message/ids.hpp"
+#include "mailbox/queue/sequence_set.hpp"
 
 #include <boost/json/value.hpp>
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "access/policy.hpp"
-#include "mailbox/topology.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <optional>
 

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "access/access_registry.hpp"
-#include "access/topology_definitions.hpp"
-#include "mailbox/topology.hpp"
+#include "access/definitions/topology_definitions.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <optional>
 #include <string>

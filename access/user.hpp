@@ -17,7 +17,7 @@
 
 #include "access/limits.hpp"
 #include "access/password.hpp"
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <cstddef>
 #include <string>

@@ -1,6 +1,6 @@
 // All users and what each may do: what has to be asked when somebody logs in and opens a virtual host.
 //
-// A plain value that is cheap to copy (mailbox/persistent_map.hpp). Its owner changes a copy, makes the
+// A plain value that is cheap to copy (base/persistent_map.hpp). Its owner changes a copy, makes the
 // change durable, and publishes the copy as the new snapshot; connections hold the `vhost_permissions` of
 // their user and virtual host, and get new ones when the version is another one, as after
 // connection.update-secret [amqp 77].
@@ -12,7 +12,7 @@
 
 #include "access/permissions.hpp"
 #include "access/user.hpp"
-#include "mailbox/persistent_map.hpp"
+#include "base/persistent_map.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures messages that go through a link, beside a node alone: 1 KiB, persistent, with confirms.
 
-    bench/across.py --posthornd PATH --bench build/node/posthorn [--rounds 3] [--seconds 10] [--only TEXT]
+    bench/across.py --posthornd PATH --bench build/cli/posthorn [--rounds 3] [--seconds 10] [--only TEXT]
 
 Clients are on one node of two, the front, and the queue is on the other, its home: a consumed message crosses the link twice.
 All figures are medians of rounds in which the two sides take turns. The stores lie in the temporary directory.

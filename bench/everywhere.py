@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures what messages cost away from one busy queue: every row against its aim, and in turns with whoever else is named.
 
-    bench/everywhere.py --posthornd PATH --bench build/node/posthorn [--old PATH] [--peer PORT --peer-pids A] [--relay PATH]
-    bench/everywhere.py --replicated --posthornd PATH --bench build/node/posthorn [--peer PORT --peer-pids A,B,C]
+    bench/everywhere.py --posthornd PATH --bench build/cli/posthorn [--old PATH] [--peer PORT --peer-pids A] [--relay PATH]
+    bench/everywhere.py --replicated --posthornd PATH --bench build/cli/posthorn [--peer PORT --peer-pids A,B,C]
 
 With `--old`, another build of posthornd, it says which rows fell and by how much, and ends with 1 if one fell by more than
 `--worse-max` percent. `--relay` is a program that takes `PORT DIRECTORY elide` and only passes messages on, as the ceiling of compare.py.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what messages cost that come one at a time, beside what this disk takes by itself.
 
-    bench/few.py --posthornd PATH --bench build/node/posthorn [--peer PORT --peer-pid PID] [--rounds 3] [--only TEXT]
+    bench/few.py --posthornd PATH --bench build/cli/posthorn [--peer PORT --peer-pid PID] [--rounds 3] [--only TEXT]
 
 All figures are medians of rounds in which the two sides take turns. The stores lie in the temporary directory.
 """

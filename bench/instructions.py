@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts the instructions that one build of Posthorn runs for each message, beside those of another. Needs valgrind.
 
-    bench/instructions.py --old PATH --new PATH --bench build/node/posthorn [--only TEXT]
+    bench/instructions.py --old PATH --new PATH --bench build/cli/posthorn [--only TEXT]
 
 The two paths are programs `posthornd`. What the kernel does for them is not counted, and little depends on chance: a difference of
 one percent can be trusted, where `versions.py` needs many pairs to see three. What is not a message's, such as the start and the

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures time and memory of each list of the management API, on a node with 50,000 queues and 5,000 connections.
 
-    bench/lists.py --posthornd PATH --bench build/node/posthorn [--document docs/costs.md]
+    bench/lists.py --posthornd PATH --bench build/cli/posthorn [--document docs/costs.md]
 
 The time is the median of some requests, until the last byte. The memory is how far the node's resident memory rose above what it had
 before, by the kernel's high-water mark. Each list gets a node of its own, because it would otherwise live on the memory that the one

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures quorum queues on three nodes of this machine, each figure against its bar, and in turns with a peer's cluster.
 
-    bench/replicated.py --posthornd PATH --bench build/node/posthorn [--only rates,latency,disk,pauses,cuts,queues]
+    bench/replicated.py --posthornd PATH --bench build/cli/posthorn [--only rates,latency,disk,pauses,cuts,queues]
                         [--peer PORT,PORT,PORT [--peer-pid-files A,B,C [--peer-start COMMAND]]]
 
 Figures are medians of the rounds; of pauses, the longest is judged. The stores lie in the temporary directory.

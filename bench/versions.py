@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Says whether one build of Posthorn takes more processor time for each message than another.
 
-    bench/versions.py --old PATH --new PATH --bench build/node/posthorn [--pairs 10] [--only TEXT] [--worse-max 3]
+    bench/versions.py --old PATH --new PATH --bench build/cli/posthorn [--pairs 10] [--only TEXT] [--worse-max 3]
 
 The two paths are programs `posthornd`. They take turns on one machine, each time with an empty store and the same messages;
 what other programs do meanwhile hardly changes processor time, and what it does change meets both. The figure is the median

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Says what it costs a node, by processor time for each message, that somebody watches it.
 
-    bench/watched.py --by polls --posthornd PATH --bench build/node/posthorn
-    bench/watched.py --by dashboard --shop build/tests/dashboard/dashboard_shop --bench build/node/posthorn
+    bench/watched.py --by polls --posthornd PATH --bench build/cli/posthorn
+    bench/watched.py --by dashboard --shop build/tests/dashboard/dashboard_shop --bench build/cli/posthorn
 
 One node runs all the time, under the same load. In turns, nobody looks at it, or a client asks once a second for everything that
 monitoring asks for (`polls`; of long lists the first page), or the dashboard's first page is open (`dashboard`: a client takes its live

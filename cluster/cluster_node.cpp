@@ -1,8 +1,8 @@
 #include "cluster/cluster_node.hpp"
 
 #include "access/access_record.hpp"
-#include "actors/broker.hpp"
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
 #include "cluster/clock/clock_watch.hpp"
@@ -18,8 +18,8 @@
 #include "cluster/standby/standby_watch.hpp"
 #include "cluster/store/stored_replicas.hpp"
 #include "cluster/surroundings.hpp"
-#include "persist/file_system.hpp"
-#include "persist/replicas.hpp"
+#include "persist/lmdb/file_system.hpp"
+#include "persist/replicas/replicas.hpp"
 
 #include <algorithm>
 #include <fstream>

@@ -1,12 +1,61 @@
-# Each part of the cluster is a library of its own, and stands on those before it.
-cluster_parts = []
-foreach part : ['links', 'consensus', 'groups', 'store', 'schema', 'actors', 'queues', 'leads', 'failover', 'adoption', 'recovery',
-                'standby', 'discovery', 'clock']
-  subdir(part)
+# A schema is compiled in its own folder, so that its header is included by that path.
+cluster_schemas = []
+foreach folder : ['links', 'consensus', 'schema', 'actors', 'queues', 'standby', 'clock']
+  subdir(folder)
 endforeach
+cluster_schema_headers = []
+foreach schema : cluster_schemas
+  cluster_schema_headers += schema[1]
+endforeach
+cluster_messages = static_library('cluster_messages', cluster_schemas, include_directories: root_inc,
+  dependencies: capnp_dep, override_options: warnings_off, cpp_args: '-w')
 
-# This one puts them together.
-cluster_node = static_library('cluster_node', 'cluster_node.cpp', 'surroundings.cpp', include_directories: root_inc,
-  dependencies: [actors_dep, boost_dep] + cluster_parts)
-cluster_parts += declare_dependency(link_with: cluster_node)
-cluster_dep = declare_dependency(dependencies: cluster_parts + [actors_dep])
+raft_project = subproject('raft')
+# An older C library has its resolver in a library of its own.
+resolver_dep = cpp.find_library('resolv', required: false)
+
+# The parts that need no CAF: links, consensus, Raft groups, discovery, and the cluster metadata as a value.
+cluster_core = static_library('cluster_core', cluster_schema_headers,
+  'consensus/cluster_directory.cpp', 'consensus/consensus.cpp', 'consensus/consensus_doubt.cpp', 'consensus/consensus_store.cpp',
+  'consensus/flat_log.cpp', 'consensus/formation.cpp', 'consensus/group_wire.cpp', 'consensus/leader_desk.cpp',
+  'consensus/log_block.cpp', 'consensus/log_folder.cpp', 'consensus/log_thread.cpp', 'consensus/member_table.cpp',
+  'consensus/peer_message.cpp', 'consensus/proposal_queue.cpp', 'consensus/raft_core.cpp', 'consensus/schema_replica.cpp',
+  'consensus/schema_replica_log.cpp',
+  'discovery/absences.cpp', 'discovery/discovery.cpp', 'discovery/dns_source.cpp', 'discovery/etcd_source.cpp',
+  'discovery/kubernetes_source.cpp', 'discovery/listing.cpp', 'discovery/source_name.cpp', 'discovery/web_request.cpp',
+  'groups/copy_source.cpp', 'groups/group_frames.cpp', 'groups/group_leader.cpp', 'groups/group_parts.cpp',
+  'groups/group_replica.cpp', 'groups/incoming_copy.cpp', 'groups/neighbours.cpp', 'groups/replica_plan.cpp',
+  'groups/replica_repair.cpp', 'groups/spread_plan.cpp', 'groups/spreading.cpp',
+  'links/address.cpp', 'links/complaints.cpp', 'links/connection.cpp', 'links/credentials.cpp', 'links/dialer.cpp',
+  'links/door.cpp', 'links/greeting.cpp', 'links/lane.cpp', 'links/loop.cpp', 'links/peers.cpp', 'links/probe.cpp',
+  'links/session.cpp', 'links/stranger.cpp', 'links/tcp_links.cpp', 'links/tls_stream.cpp',
+  'schema/absent_members.cpp', 'schema/metadata_leases.cpp', 'schema/schema.cpp', 'schema/schema_codec.cpp',
+  'schema/schema_groups.cpp', 'schema/schema_members.cpp', 'schema/schema_recovery.cpp', 'schema/topology_difference.cpp',
+  'standby/recovery_point.cpp',
+  include_directories: [root_inc, raft_project.get_variable('raft_inc')],
+  link_with: [cluster_messages, raft_project.get_variable('raft_core')],
+  dependencies: [access_dep, persist_dep, net_dep, xxhash_dep, resolver_dep], cpp_pch: json_pch)
+cluster_core_dep = declare_dependency(link_with: [cluster_core, cluster_messages], sources: cluster_schema_headers,
+  include_directories: root_inc, dependencies: [access_dep, persist_dep, net_dep, resolver_dep])
+
+# The parts that connect the broker's actors to them.
+cluster = static_library('cluster',
+  'cluster_node.cpp', 'surroundings.cpp',
+  'actors/actor_questions.cpp', 'actors/actor_session.cpp', 'actors/actor_stand_in.cpp', 'actors/crash_exchange.cpp',
+  'actors/guest_children.cpp', 'actors/kind_leaders.cpp', 'actors/packed_message.cpp', 'actors/remote_actors.cpp',
+  'actors/remote_children.cpp', 'actors/remote_watches.cpp',
+  'adoption/adoptions.cpp',
+  'clock/clock_watch.cpp',
+  'failover/attachment.cpp', 'failover/failover.cpp', 'failover/group_holders.cpp', 'failover/group_proxy.cpp',
+  'failover/holding.cpp', 'failover/lead_guest.cpp', 'failover/lead_guests.cpp',
+  'leads/journal_outboxes.cpp', 'leads/lead_journal.cpp', 'leads/node_leads.cpp',
+  'queues/address_book.cpp', 'queues/call_passage.cpp', 'queues/courier.cpp', 'queues/outbox.cpp', 'queues/proxies.cpp',
+  'queues/remote_holders.cpp', 'queues/remote_queues.cpp', 'queues/schema_gate.cpp', 'queues/stalled_outboxes.cpp',
+  'queues/stand_ins.cpp', 'queues/traffic_reading.cpp', 'queues/traffic_writing.cpp',
+  'recovery/group_filler.cpp', 'recovery/recoveries.cpp',
+  'schema/lease_keeper.cpp', 'schema/replaced_outboxes.cpp', 'schema/schema_follower.cpp', 'schema/shared_histories.cpp',
+  'schema/shared_schema.cpp',
+  'standby/promotion.cpp', 'standby/standby_watch.cpp',
+  'store/stored_replicas.cpp',
+  include_directories: root_inc, dependencies: [cluster_core_dep, broker_dep], cpp_pch: broker_pch)
+cluster_dep = declare_dependency(link_with: cluster, dependencies: [cluster_core_dep, broker_dep])

@@ -14,14 +14,14 @@ SUFFIXES = (".hpp", ".capnp.h", ".capnp")
 
 # Headers that programs may include by the path that they had in a released version, and where they are now.
 MOVED = {
-    "actors/history.hpp": "actors/durable/history.hpp",
-    "actors/event_bus.hpp": "actors/runtime/event_bus.hpp",
-    "actors/plain_actors.hpp": "actors/runtime/plain_actors.hpp",
-    "actors/queue.hpp": "actors/queues/queue.hpp",
-    "actors/router.hpp": "actors/durable/router.hpp",
-    "actors/supervision.hpp": "actors/runtime/supervisor_state.hpp",
-    "actors/supervisor.hpp": "actors/runtime/supervisor.hpp",
-    "actors/turn.hpp": "actors/durable/turn.hpp",
+    "actors/history.hpp": "broker/durable/history.hpp",
+    "actors/event_bus.hpp": "actors/event_bus.hpp",
+    "actors/plain_actors.hpp": "actors/plain_actors.hpp",
+    "actors/queue.hpp": "broker/queues/queue.hpp",
+    "actors/router.hpp": "broker/durable/router.hpp",
+    "actors/supervision.hpp": "actors/supervisor_state.hpp",
+    "actors/supervisor.hpp": "actors/supervisor.hpp",
+    "actors/turn.hpp": "broker/durable/turn.hpp",
     "access/directory.hpp": "access/access_registry.hpp",
 }
 

@@ -44,13 +44,14 @@ endif
 # libposthorn: the runtime for programs of one's own, whose actors then have durable mailboxes and supervisors. CAF is
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
-  posthorn_parts = [mailbox, mailbox_schema, access, persist, persist_schema, actors, lease_schema, amqp_client, remote, amqp091_codec, net, amqp091, http, doors]
-  header_folders = ['mailbox', 'access', 'persist', 'actors', 'cluster', 'gateway', 'posthorn']
+  posthorn_parts = [base, mailbox, mailbox_schema, access, persist, persist_schema, actors, net, broker, lease_schema,
+    cluster_messages, cluster_core, cluster, amqp091_codec, gateway, amqp_client, client, management_schema, management_api,
+    management]
+  header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'cluster', 'gateway', 'client', 'management',
+    'posthorn']
   foreach folder : header_folders
     header_folders += meson.project_build_root() + ':' + folder
   endforeach
-  posthorn_parts += [peers, management_schema]
-  posthorn_parts += light
   public_requires = ['capnp', 'capnp-json']
   if caf_bundled
     posthorn_parts += caf_core
@@ -61,13 +62,9 @@ if is_variable('actors_dep')
   else
     public_requires += 'caf_core'
   endif
-  whole_cluster = []
-  foreach part : cluster_parts
-    whole_cluster += part.as_link_whole()
-  endforeach
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
-    dependencies: [whole_cluster, capnp_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, threads_dep, caf_dep.partial_dependency(compile_args: true)],
+    dependencies: [resolver_dep, capnp_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, threads_dep, caf_dep.partial_dependency(compile_args: true)],
     version: meson.project_version(),
     soversion: '0',
     install: true)

@@ -6,9 +6,9 @@
 // Limits    up to 64 connections wait to send the token; one more closes the oldest.
 #pragma once
 
-#include "gateway/http/server.hpp"
-#include "mailbox/result.hpp"
-#include "node/log.hpp"
+#include "base/result.hpp"
+#include "net/http/server.hpp"
+#include "node/config/log.hpp"
 
 #include <boost/asio/io_context.hpp>
 

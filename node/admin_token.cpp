@@ -1,6 +1,6 @@
 #include "node/admin_token.hpp"
 
-#include "node/commands/answer_field.hpp"
+#include "base/answer_field.hpp"
 
 #include <fcntl.h>
 #include <sys/random.h>

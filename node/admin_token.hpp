@@ -9,7 +9,7 @@
 // Threads   any; the functions wait for the disk.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <sys/types.h>
 

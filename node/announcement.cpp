@@ -1,6 +1,6 @@
 #include "node/announcement.hpp"
 
-#include "gateway/version.hpp"
+#include "base/version.hpp"
 
 #include <iostream>
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "gateway/amqp091/server.hpp"
-#include "gateway/http/broker_view.hpp"
-#include "gateway/http/server.hpp"
-#include "node/log.hpp"
+#include "management/views/broker_view.hpp"
+#include "net/http/server.hpp"
+#include "node/config/log.hpp"
 
 namespace posthorn {
 

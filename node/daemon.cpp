@@ -1,7 +1,7 @@
 #include "node/daemon.hpp"
 
-#include "gateway/version.hpp"
-#include "node/daemon_options.hpp"
+#include "base/version.hpp"
+#include "node/config/daemon_options.hpp"
 #include "node/exit_code.hpp"
 #include "node/run.hpp"
 #include "node/standard_output.hpp"

@@ -1,6 +1,6 @@
 #include "node/first_definitions.hpp"
 
-#include "gateway/http/definitions_import.hpp"
+#include "management/api/definitions_import.hpp"
 #include "node/first_start.hpp"
 #include "node/private_file.hpp"
 

@@ -6,10 +6,10 @@
 // Threads   the one that starts the node; it waits until all is durable.
 #pragma once
 
-#include "gateway/http/administration.hpp"
-#include "mailbox/result.hpp"
-#include "node/log.hpp"
-#include "node/settings.hpp"
+#include "base/result.hpp"
+#include "management/views/administration.hpp"
+#include "node/config/log.hpp"
+#include "node/config/settings.hpp"
 
 #include <filesystem>
 

@@ -1,6 +1,6 @@
 #include "node/first_start.hpp"
 
-#include "node/password_text.hpp"
+#include "node/config/password_text.hpp"
 
 #include <pwd.h>
 #include <sys/stat.h>

@@ -3,9 +3,9 @@
 // Threads   plain functions; the password's file is read when it is asked for.
 #pragma once
 
-#include "actors/broker.hpp"
-#include "mailbox/result.hpp"
-#include "node/settings.hpp"
+#include "base/result.hpp"
+#include "broker/broker.hpp"
+#include "node/config/settings.hpp"
 
 #include <filesystem>
 #include <optional>

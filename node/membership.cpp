@@ -1,14 +1,14 @@
 #include "node/membership.hpp"
 
-#include "actors/durable/actor_registry.hpp"
-#include "actors/node_events.hpp"
-#include "actors/other_nodes.hpp"
-#include "actors/queues/working_port.hpp"
+#include "base/readable_text.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/node_events.hpp"
+#include "broker/other_nodes.hpp"
+#include "broker/queues/working_port.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/probe.hpp"
-#include "mailbox/readable_text.hpp"
-#include "node/part_settings.hpp"
+#include "node/config/part_settings.hpp"
 
 #include <algorithm>
 

@@ -4,12 +4,12 @@
 // Threads   the one that starts and stops the node, except for `join`, `leave`, `promote` and `stop_app`, which run on that of HTTP.
 #pragma once
 
-#include "actors/broker.hpp"
+#include "broker/broker.hpp"
 #include "cluster/cluster_node.hpp"
 #include "cluster/standby/standby_watch.hpp"
-#include "gateway/http/call.hpp"
-#include "gateway/http/membership_view.hpp"
-#include "node/log.hpp"
+#include "management/api/call.hpp"
+#include "management/views/membership_view.hpp"
+#include "node/config/log.hpp"
 #include "node/store_change.hpp"
 
 #include <atomic>

@@ -2,7 +2,7 @@
 #include "node/membership.hpp"
 
 #include "cluster/standby/promotion.hpp"
-#include "gateway/peers/member_watch.hpp"
+#include "management/peers/member_watch.hpp"
 #include "node/private_file.hpp"
 
 #include <fstream>

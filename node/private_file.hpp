@@ -3,7 +3,7 @@
 // Threads   any; waits for the disk.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <filesystem>
 #include <string>

@@ -1,8 +1,8 @@
 // One node, from its settings to its end: the store, the broker, the doors to it, the signals.
 #pragma once
 
-#include "actors/node_context.hpp"
-#include "node/settings.hpp"
+#include "broker/node_context.hpp"
+#include "node/config/settings.hpp"
 
 #include <functional>
 #include <optional>

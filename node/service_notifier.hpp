@@ -3,7 +3,7 @@
 // Threads   any.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <cstdint>
 #include <string_view>

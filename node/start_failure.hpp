@@ -1,7 +1,7 @@
 // Why a node cannot start, and the checks of its data directory that come before all else.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 #include "node/exit_code.hpp"
 
 #include <filesystem>

@@ -4,7 +4,7 @@
 // Threads   any; the watch itself runs on that of its io_context.
 #pragma once
 
-#include "node/log.hpp"
+#include "node/config/log.hpp"
 #include "node/service_notifier.hpp"
 
 #include <boost/asio/io_context.hpp>

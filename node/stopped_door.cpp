@@ -1,13 +1,13 @@
 #include "node/stopped_door.hpp"
 
 #include "access/directory_admin.hpp"
-#include "gateway/http/authorization.hpp"
-#include "gateway/http/cross_origin.hpp"
-#include "gateway/http/json_answer.hpp"
-#include "gateway/http/json_body.hpp"
-#include "gateway/http/login.hpp"
-#include "gateway/http/query.hpp"
-#include "node/part_settings.hpp"
+#include "management/api/json_answer.hpp"
+#include "management/api/login.hpp"
+#include "management/views/json_body.hpp"
+#include "net/http/authorization.hpp"
+#include "net/http/cross_origin.hpp"
+#include "net/http/query.hpp"
+#include "node/config/part_settings.hpp"
 
 #include <algorithm>
 #include <array>

@@ -11,11 +11,11 @@
 // Threads   those of its io_context, and one for passwords. Orders are handed over on either.
 #pragma once
 
-#include "actors/runtime/password_checker.hpp"
-#include "gateway/http/server.hpp"
+#include "broker/password_checker.hpp"
+#include "net/http/server.hpp"
 #include "node/admin_socket.hpp"
-#include "node/log.hpp"
-#include "node/settings.hpp"
+#include "node/config/log.hpp"
+#include "node/config/settings.hpp"
 
 namespace posthorn {
 

@@ -1,12 +1,12 @@
 #include "node/stopped_node.hpp"
 
 #include "cluster/links/probe.hpp"
-#include "gateway/http/json_answer.hpp"
+#include "management/api/json_answer.hpp"
+#include "node/config/part_settings.hpp"
 #include "node/exit_code.hpp"
-#include "node/part_settings.hpp"
 #include "node/start_watch.hpp"
 #include "node/stopped_door.hpp"
-#include "persist/directory_lock.hpp"
+#include "persist/lmdb/directory_lock.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>

@@ -1,12 +1,12 @@
 #include "node/store_change.hpp"
 
 #include "access/access_record.hpp"
-#include "mailbox/saved_text.hpp"
+#include "base/saved_text.hpp"
 #include "node/private_file.hpp"
-#include "persist/commit_log.hpp"
-#include "persist/directory_lock.hpp"
-#include "persist/file_system.hpp"
+#include "persist/lmdb/directory_lock.hpp"
+#include "persist/lmdb/file_system.hpp"
 #include "persist/store.hpp"
+#include "persist/store/commit_log.hpp"
 
 #include <algorithm>
 #include <charconv>

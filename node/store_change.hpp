@@ -13,7 +13,7 @@
 #pragma once
 
 #include "access/access_registry.hpp"
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <filesystem>
 #include <optional>

@@ -4,6 +4,6 @@
 
 #include "caf_pch.hpp"
 
-#include "actors/broker.hpp"
+#include "broker/broker.hpp"
 
 #endif

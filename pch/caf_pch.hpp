@@ -28,7 +28,7 @@
 #include <vector>
 
 #include "access/access_registry.hpp"
-#include "mailbox/mailbox.hpp"
+#include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
 
 #endif

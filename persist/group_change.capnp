@@ -10,7 +10,7 @@ struct GroupChange {
   clockAhead @0 :Int64;  # added to one of the times below, it gives a date
   batches @1 :List(Batch);
   dropped @2 :List(UInt64);
-  sliceFrom @3 :Data;  # a slice replaces all from this place up to the next one: persist/replica_copy.cpp
+  sliceFrom @3 :Data;  # a slice replaces all from this place up to the next one: persist/replicas/replica_copy.cpp
   sliceTo @4 :Data;
 
   struct Batch {
@@ -37,7 +37,7 @@ struct GroupChange {
     out @3 :Bool;
   }
 
-  struct Writes {  # persist/actor_records.hpp explains the fields
+  struct Writes {  # persist/tables/actor_records.hpp explains the fields
     states @0 :List(State);
     timers @1 :List(Timer);
     events @2 :List(Event);

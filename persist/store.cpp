@@ -1,13 +1,13 @@
 #include "persist/store.hpp"
 
-#include "persist/commit_writer.hpp"
-#include "persist/damage_remedy.hpp"
-#include "persist/environment.hpp"
-#include "persist/lock_file.hpp"
-#include "persist/message_record.hpp"
-#include "persist/replica_writer.hpp"
-#include "persist/store_file.hpp"
-#include "persist/store_rebuild.hpp"
+#include "persist/lmdb/damage_remedy.hpp"
+#include "persist/lmdb/environment.hpp"
+#include "persist/lmdb/lock_file.hpp"
+#include "persist/replicas/replica_writer.hpp"
+#include "persist/store/commit_writer.hpp"
+#include "persist/store/store_file.hpp"
+#include "persist/store/store_rebuild.hpp"
+#include "persist/tables/message_record.hpp"
 
 #include <sys/statvfs.h>
 

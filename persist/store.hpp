@@ -12,20 +12,20 @@
 // what a start has left out.
 #pragma once
 
-#include "mailbox/ids.hpp"
-#include "mailbox/mailbox.hpp"
-#include "mailbox/result.hpp"
-#include "persist/commit_log.hpp"
-#include "persist/commit_request.hpp"
-#include "persist/directory_lock.hpp"
-#include "persist/kept_clock.hpp"
-#include "persist/pending_erasures.hpp"
-#include "persist/recent_changes.hpp"
-#include "persist/recovered_store.hpp"
-#include "persist/store_room.hpp"
-#include "persist/store_tables.hpp"
-#include "persist/transaction.hpp"
-#include "persist/unread_mailbox.hpp"
+#include "base/result.hpp"
+#include "mailbox/message/ids.hpp"
+#include "mailbox/queue/mailbox.hpp"
+#include "persist/lmdb/directory_lock.hpp"
+#include "persist/lmdb/store_room.hpp"
+#include "persist/lmdb/transaction.hpp"
+#include "persist/store/commit_log.hpp"
+#include "persist/store/recent_changes.hpp"
+#include "persist/store/recovered_store.hpp"
+#include "persist/store/unread_mailbox.hpp"
+#include "persist/tables/commit_request.hpp"
+#include "persist/tables/kept_clock.hpp"
+#include "persist/tables/pending_erasures.hpp"
+#include "persist/tables/store_tables.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -145,7 +145,7 @@ public:
   // a restart counts, too. Takes as long as reading all of its messages. `empty` may ask for segments or keys.
   [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty = {}) const;
 
-  // The mailboxes of journal groups: persist/replicas.hpp.
+  // The mailboxes of journal groups: persist/replicas/replicas.hpp.
   [[nodiscard]] posthorn::replicas& replicas() const noexcept { return *replicas_; }
 
   // Nothing if the actor was never committed, or was forgotten. `refused`: this cannot be a path.
@@ -184,7 +184,7 @@ public:
   [[nodiscard]] log_figures figures_of_log() const;
   // How long the disk took to sync each commit that went into the log. Any thread.
   [[nodiscard]] const duration_counts& sync_times() const noexcept { return log_.sync_times(); }
-  // Another process may read, too (persist/backup.hpp). If it was killed, what it was reading would keep pages from being
+  // Another process may read, too (persist/tools/backup.hpp). If it was killed, what it was reading would keep pages from being
   // used again. To be called now and then.
   void forget_dead_readers() const noexcept;
 

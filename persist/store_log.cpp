@@ -1,8 +1,8 @@
 // The store's log: small commits go there, and what is left of them comes into the tables with the next large one.
-#include "persist/commit_writer.hpp"
-#include "persist/damage_remedy.hpp"
-#include "persist/keys.hpp"
+#include "persist/lmdb/damage_remedy.hpp"
+#include "persist/lmdb/keys.hpp"
 #include "persist/store.hpp"
+#include "persist/store/commit_writer.hpp"
 
 #include <sys/statvfs.h>
 

@@ -1,11 +1,11 @@
 // The reads of a store while the node runs, on any thread.
 #include "persist/store.hpp"
 
-#include "persist/keys.hpp"
-#include "persist/message_record.hpp"
-#include "persist/pages_ahead.hpp"
-#include "persist/replicas.hpp"
-#include "persist/restored_streams.hpp"
+#include "persist/lmdb/keys.hpp"
+#include "persist/lmdb/pages_ahead.hpp"
+#include "persist/replicas/replicas.hpp"
+#include "persist/store/restored_streams.hpp"
+#include "persist/tables/message_record.hpp"
 
 #include <string>
 

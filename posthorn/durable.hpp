@@ -13,11 +13,11 @@
 // Threads     handlers run on the node's threads; one actor's never at the same time.
 #pragma once
 
-#include "actors/durable/schema_fields.hpp"
+#include "broker/durable/schema_fields.hpp"
 #include "posthorn/standard.hpp"
 
-#include "actors/durable/actor_kind.hpp"
-#include "actors/durable/equal_values.hpp"
+#include "broker/durable/actor_kind.hpp"
+#include "broker/durable/equal_values.hpp"
 #include "posthorn/turn.hpp"
 
 #include <algorithm>

@@ -9,7 +9,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "gateway/http_door.hpp"
+#include "management/local/http_door.hpp"
 #include "posthorn/amqp.hpp"
 #include "posthorn/node.hpp"
 

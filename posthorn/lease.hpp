@@ -17,7 +17,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "actors/lease.capnp.h"
+#include "broker/lease.capnp.h"
 #include "posthorn/durable.hpp"
 
 #include <algorithm>

@@ -15,9 +15,9 @@
 
 #include "posthorn/standard.hpp"
 
-#include "gateway/remote/light_link.hpp"
-#include "gateway/remote/light_settings.hpp"
-#include "mailbox/queue_arguments.hpp"
+#include "client/light_link.hpp"
+#include "client/light_settings.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
 #include "posthorn/answer.hpp"
 #include "posthorn/turn.hpp"
 

@@ -1,3 +1,3 @@
-# The library's typed face: headers over the actors. A program includes <posthorn/node.hpp>.
+# The public API: headers over the layers below. A program includes <posthorn/node.hpp>.
 posthorn_api_dep = declare_dependency(include_directories: root_inc,
-  dependencies: [gateway_dep, cluster_dep, actors_dep, capnp_dep, capnp_json_dep])
+  dependencies: [management_dep, client_dep, capnp_dep, capnp_json_dep])

@@ -13,7 +13,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "gateway/remote/amqp_link.hpp"
+#include "client/amqp_link.hpp"
 #include "posthorn/answer.hpp"
 #include "posthorn/turn.hpp"
 

@@ -6,7 +6,7 @@
 //
 // Weights stand with the members: `.over({{"resizer/1", 3}, {"resizer/2", 1}})`. With `routing::consistent_hash`, the key
 // of a message can be written into its address: `posthorn::router_address("resizers", "anna")`; what else may be the key
-// says actors/durable/router.hpp.
+// says broker/durable/router.hpp.
 //
 // Ownership   a value, until it is added.
 // Threads     any, once it is added.
@@ -15,7 +15,7 @@
 
 #include "posthorn/standard.hpp"
 
-#include "actors/durable/router.hpp"
+#include "broker/durable/router.hpp"
 
 #include <chrono>
 #include <string>

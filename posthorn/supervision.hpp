@@ -16,17 +16,17 @@
 //   uploads->start(posthorn::child("upload-7", …)); // at run time
 //   uploads->stop("upload-7");
 //
-// docs/supervision.md and actors/runtime/supervisor_rules.hpp explain the rules. A starter that throws, or whose deadline
+// docs/supervision.md and actors/supervisor_rules.hpp explain the rules. A starter that throws, or whose deadline
 // has passed, has not started its child. A limit for handlers is not known for plain actors.
 //
 // Ownership   values, until they are given to the node; what they return owns nothing.
 // Threads     starters run in the supervisor's actor: they must not wait.
-// Errors      see actors/runtime/plain_actors.hpp.
+// Errors      see actors/plain_actors.hpp.
 #pragma once
 
 #include "posthorn/standard.hpp"
 
-#include "actors/runtime/plain_actors.hpp"
+#include "actors/plain_actors.hpp"
 
 #include <chrono>
 #include <concepts>

@@ -15,9 +15,9 @@
 
 #include "posthorn/standard.hpp"
 
-#include "actors/durable/actor_registry.hpp"
-#include "actors/runtime/supervisor.hpp"
-#include "actors/test_node.hpp"
+#include "actors/supervisor.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/test_node.hpp"
 #include "posthorn/activity.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/router.hpp"

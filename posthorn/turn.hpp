@@ -1,6 +1,6 @@
 // The turn that a durable actor's handler gets: its state and what it sends, as Cap'n Proto types.
 //
-// See actors/durable/turn.hpp for what a turn promises. `turn<State>` adds the state:
+// See broker/durable/turn.hpp for what a turn promises. `turn<State>` adds the state:
 //
 //   [](posthorn::turn<bank::Account>& turn, bank::Deposit::Reader deposit) {
 //     turn.state().setBalance(turn.state().getBalance() + deposit.getAmount());
@@ -14,8 +14,8 @@
 
 #include "posthorn/standard.hpp"
 
-#include "actors/durable/message_tree.hpp"
-#include "actors/durable/turn.hpp"
+#include "broker/durable/message_tree.hpp"
+#include "broker/durable/turn.hpp"
 
 #include <capnp/common.h>
 #include <capnp/compat/json.h>

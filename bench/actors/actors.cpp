@@ -1,7 +1,7 @@
 // How fast the actors are: durable turns, plain sends, restarts, and a great many that sleep. Prints a table.
 //
 // Everything runs in this one process, so a figure has the cost of whoever feeds the actors in it.
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
 #include "counter.capnp.h"
 #include "posthorn/node.hpp"
 

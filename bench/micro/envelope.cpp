@@ -1,8 +1,8 @@
 // Envelopes, and the properties that they carry.
-#include "mailbox/envelope.hpp"
+#include "mailbox/message/envelope.hpp"
 
 #include "bench/micro/meter.hpp"
-#include "mailbox/properties.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <cstdlib>
 #include <string>

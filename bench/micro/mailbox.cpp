@@ -1,5 +1,5 @@
 // The mailbox: publish, dispatch, acknowledge, and what the journal gets.
-#include "mailbox/mailbox.hpp"
+#include "mailbox/queue/mailbox.hpp"
 
 #include "bench/micro/meter.hpp"
 

@@ -1,7 +1,7 @@
 // Where a message goes, and what it costs to change that.
 #include "bench/micro/meter.hpp"
-#include "mailbox/properties.hpp"
-#include "mailbox/topology.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <cstdlib>
 #include <string>

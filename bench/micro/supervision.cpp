@@ -1,5 +1,5 @@
 // Measures how a supervisor decides when children fail, come and go.
-#include "actors/runtime/supervisor_state.hpp"
+#include "actors/supervisor_state.hpp"
 
 #include "bench/micro/meter.hpp"
 

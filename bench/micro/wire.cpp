@@ -2,8 +2,8 @@
 #include "bench/micro/meter.hpp"
 #include "gateway/amqp091/frame.hpp"
 #include "gateway/amqp091/methods.hpp"
-#include "mailbox/envelope.hpp"
-#include "mailbox/properties.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <cstdlib>
 #include <string>

@@ -4,8 +4,8 @@
 // Threads     any, unless a member says otherwise.
 #pragma once
 
-#include "actors/node_context.hpp"
-#include "actors/runtime/plain_actors.hpp"
+#include "actors/plain_actors.hpp"
+#include "broker/node_context.hpp"
 #include "cluster/links/links.hpp"
 
 #include <atomic>

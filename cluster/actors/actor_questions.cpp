@@ -1,6 +1,6 @@
 #include "cluster/actors/actor_questions.hpp"
 
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
 
 #include <boost/asio/post.hpp>
 

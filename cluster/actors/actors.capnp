@@ -81,5 +81,5 @@ struct PlainFrame {
 }
 
 struct CrashRecords {  # node -> node on the topic `crashes`, no answer. The receiver merges them with its own.
-  records @0 :Data;  # see persist/crash_record.hpp
+  records @0 :Data;  # see persist/lmdb/crash_record.hpp
 }

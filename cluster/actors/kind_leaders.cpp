@@ -1,6 +1,6 @@
 #include "cluster/actors/kind_leaders.hpp"
 
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
 
 #include <algorithm>
 #include <utility>

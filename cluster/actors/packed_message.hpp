@@ -3,8 +3,8 @@
 // Threads   any.
 #pragma once
 
+#include "base/result.hpp"
 #include "cluster/actors/actors.capnp.h"
-#include "mailbox/result.hpp"
 
 #include <caf/byte_buffer.hpp>
 #include <caf/error.hpp>

@@ -1,9 +1,9 @@
 #include "cluster/actors/remote_actors.hpp"
 
 #include "access/group_record.hpp"
-#include "actors/access_registry.hpp"
-#include "actors/broker.hpp"
-#include "actors/durable/actor_registry.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
 #include "cluster/actors/actor_questions.hpp"
 #include "cluster/actors/crash_exchange.hpp"
 #include "cluster/actors/guest_children.hpp"

@@ -7,8 +7,8 @@
 // Threads     any but the cluster's. `find`, `state` and `names` wait for other nodes.
 #pragma once
 
-#include "actors/runtime/event_bus.hpp"
-#include "actors/runtime/plain_actors.hpp"
+#include "actors/event_bus.hpp"
+#include "actors/plain_actors.hpp"
 
 #include <memory>
 #include <optional>

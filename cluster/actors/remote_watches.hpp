@@ -4,8 +4,8 @@
 // Threads   `follow` and `watch` on any, the rest on the cluster's.
 #pragma once
 
-#include "actors/runtime/event_bus.hpp"
-#include "actors/runtime/user_actor.hpp"
+#include "actors/event_bus.hpp"
+#include "actors/user_actor.hpp"
 #include "cluster/actors/actor_session.hpp"
 
 namespace posthorn::cluster {

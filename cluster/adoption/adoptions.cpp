@@ -1,8 +1,8 @@
 #include "cluster/adoption/adoptions.hpp"
 
-#include "actors/broker.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/queues/succession.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/succession.hpp"
 
 #include <utility>
 

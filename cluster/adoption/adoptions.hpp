@@ -3,7 +3,7 @@
 //
 //   waiting    until the other nodes have followed, so that their clients publish to the new ports
 //   calming    until the old ports have the last publishes and acknowledgements, for a short time at most
-//   retiring   until the old actors have written all (actors/queues/succession.hpp)
+//   retiring   until the old actors have written all (broker/queues/succession.hpp)
 //
 // Then the store adopts the queues or the actors of the group's kinds, and the group starts. A home that starts again has no old
 // ports, and does that at once. Other nodes only retire their outboxes.
@@ -11,7 +11,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/schema/shared_schema.hpp"
 

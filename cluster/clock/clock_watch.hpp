@@ -6,7 +6,7 @@
 // Threads   the cluster's, except for `skew_of`.
 #pragma once
 
-#include "actors/runtime/node_clock.hpp"
+#include "actors/node_clock.hpp"
 #include "cluster/clock/clock_rules.hpp"
 #include "cluster/consensus/schema_group.hpp"
 

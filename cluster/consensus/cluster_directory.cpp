@@ -3,7 +3,7 @@
 #include "cluster/consensus/group_wire.hpp"
 #include "cluster/consensus/log_block.hpp"
 #include "cluster/consensus/schema_group.hpp"
-#include "persist/file_system.hpp"
+#include "persist/lmdb/file_system.hpp"
 
 #include <sys/stat.h>
 

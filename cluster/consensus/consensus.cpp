@@ -1,6 +1,6 @@
 #include "cluster/consensus/consensus.hpp"
 
-#include "mailbox/random.hpp"
+#include "base/random.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -1,6 +1,6 @@
 #include "cluster/consensus/log_folder.hpp"
 
-#include "persist/store_room.hpp"
+#include "persist/lmdb/store_room.hpp"
 
 #include <fcntl.h>
 #include <linux/fs.h>

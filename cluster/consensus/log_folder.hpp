@@ -4,8 +4,8 @@
 // Threads   one at a time; every call may wait for the disk.
 #pragma once
 
+#include "base/result.hpp"
 #include "cluster/consensus/log_block.hpp"
-#include "mailbox/result.hpp"
 
 #include <array>
 #include <filesystem>

@@ -1,7 +1,7 @@
 #include "cluster/consensus/schema_replica.hpp"
 
+#include "base/random.hpp"
 #include "cluster/links/dial_errors.hpp"
-#include "mailbox/random.hpp"
 
 #include <algorithm>
 

@@ -1,10 +1,10 @@
 #include "cluster/discovery/discovery.hpp"
 
+#include "base/readable_text.hpp"
 #include "cluster/discovery/absences.hpp"
 #include "cluster/discovery/source.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/links/address.hpp"
-#include "mailbox/readable_text.hpp"
 
 #include <boost/asio/ip/host_name.hpp>
 

@@ -1,9 +1,9 @@
 // The nodes are the keys under a prefix in etcd, which is asked through its gateway for JSON. The node keeps a key of its own
 // there, under a lease that each look renews.
-#include "access/json_text.hpp"
+#include "base/json_text.hpp"
+#include "base/saved_text.hpp"
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/discovery/web_request.hpp"
-#include "mailbox/saved_text.hpp"
 
 #include <algorithm>
 #include <fstream>

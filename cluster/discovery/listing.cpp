@@ -1,6 +1,6 @@
 #include "cluster/discovery/listing.hpp"
 
-#include "access/json_text.hpp"
+#include "base/json_text.hpp"
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/discovery/source_name.hpp"
 

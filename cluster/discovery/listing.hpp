@@ -3,7 +3,7 @@
 // Threads   pure functions.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <cstdint>
 #include <string>

@@ -1,6 +1,6 @@
 #include "cluster/discovery/web_request.hpp"
 
-#include "access/json_text.hpp"
+#include "base/json_text.hpp"
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/links/address.hpp"
 

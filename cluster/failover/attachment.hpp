@@ -7,7 +7,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/queues/delivery_permit.hpp"
+#include "broker/queues/delivery_permit.hpp"
 #include "cluster/failover/failover_way.hpp"
 
 #include <map>

@@ -1,6 +1,6 @@
 #include "cluster/failover/failover.hpp"
 
-#include "actors/runtime/run_here.hpp"
+#include "actors/run_here.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/lead_guests.hpp"
 #include "cluster/queues/schema_gate.hpp"

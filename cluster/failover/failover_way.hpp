@@ -3,7 +3,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/node_context.hpp"
+#include "broker/node_context.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/leads/group_leads.hpp"
 #include "cluster/queues/schema_gate.hpp"

@@ -1,6 +1,6 @@
 #include "cluster/failover/group_holders.hpp"
 
-#include "actors/queues/channel_limit.hpp"
+#include "broker/queues/channel_limit.hpp"
 #include "cluster/queues/call_passage.hpp"
 
 #include <algorithm>

@@ -1,8 +1,8 @@
 #include "cluster/failover/group_proxy.hpp"
 
 #include "access/group_record.hpp"
-#include "actors/access_registry.hpp"
-#include "actors/queues/removed_queue.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_passage.hpp"
 
 namespace posthorn::cluster {

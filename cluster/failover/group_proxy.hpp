@@ -5,7 +5,7 @@
 // Threads   the cluster's. It has a timer only while something is open.
 #pragma once
 
-#include "actors/other_nodes.hpp"
+#include "broker/other_nodes.hpp"
 #include "cluster/failover/group_holders.hpp"
 #include "cluster/failover/kept_publishes.hpp"
 

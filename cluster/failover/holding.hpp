@@ -3,8 +3,8 @@
 // Threads   plain values.
 #pragma once
 
-#include "actors/messages.hpp"
-#include "mailbox/sequence_set.hpp"
+#include "broker/messages.hpp"
+#include "mailbox/queue/sequence_set.hpp"
 
 #include <cstdint>
 #include <map>

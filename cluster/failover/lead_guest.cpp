@@ -1,6 +1,6 @@
 #include "cluster/failover/lead_guest.hpp"
 
-#include "actors/queues/removed_queue.hpp"
+#include "broker/queues/removed_queue.hpp"
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "cluster/groups/group_replica.hpp"
 
-#include "mailbox/random.hpp"
+#include "base/random.hpp"
 
 namespace posthorn::cluster {
 namespace {

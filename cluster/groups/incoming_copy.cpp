@@ -1,6 +1,6 @@
 #include "cluster/groups/incoming_copy.hpp"
 
-#include "mailbox/random.hpp"
+#include "base/random.hpp"
 
 namespace posthorn::cluster {
 

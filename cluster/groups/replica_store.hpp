@@ -3,7 +3,7 @@
 // Threads   the cluster's. No call waits for the disk, and each `done` is called there, never within the call.
 #pragma once
 
-#include "mailbox/ids.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <cstdint>
 #include <functional>

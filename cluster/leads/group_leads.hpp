@@ -7,8 +7,8 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/queues/claims.hpp"
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/claims.hpp"
+#include "broker/queues/queue_port.hpp"
 
 #include <functional>
 #include <map>

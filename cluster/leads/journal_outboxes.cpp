@@ -1,11 +1,11 @@
 #include "cluster/leads/journal_outboxes.hpp"
 
-#include "actors/durable/actor_homes.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/queues/port_factory.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
+#include "broker/port_factory.hpp"
 #include "cluster/queues/traffic_way.hpp"
-#include "mailbox/addressed_message.hpp"
-#include "mailbox/outbox_ids.hpp"
+#include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
 #include <string>

@@ -4,7 +4,7 @@
 // Threads   one at a time.
 #pragma once
 
-#include "actors/replication.hpp"
+#include "broker/replication.hpp"
 #include "cluster/queues/address_book.hpp"
 
 #include <map>

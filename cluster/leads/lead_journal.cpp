@@ -1,10 +1,10 @@
 #include "cluster/leads/lead_journal.hpp"
 
-#include "actors/journal/batch_work.hpp"
-#include "actors/journal/outgoing.hpp"
-#include "actors/runtime/run_here.hpp"
-#include "persist/group_change.hpp"
-#include "persist/replica_writer.hpp"
+#include "actors/run_here.hpp"
+#include "broker/journal/batch_work.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "persist/replicas/group_change.hpp"
+#include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
 #include <array>

@@ -5,7 +5,7 @@
 // Limits      each mailbox has one batch here.
 #pragma once
 
-#include "actors/node_context.hpp"
+#include "broker/node_context.hpp"
 #include "cluster/groups/journal_groups.hpp"
 
 #include <deque>

@@ -1,12 +1,12 @@
 #include "cluster/leads/node_leads.hpp"
 
 #include "access/group_record.hpp"
-#include "actors/access_registry.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/queues/port_factory.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/port_factory.hpp"
 #include "cluster/schema/shared_schema.hpp"
-#include "mailbox/outbox_ids.hpp"
-#include "persist/replicas.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "persist/replicas/replicas.hpp"
 
 #include <utility>
 

@@ -3,7 +3,7 @@
 // Threads   as the two interfaces say.
 #pragma once
 
-#include "actors/replication.hpp"
+#include "broker/replication.hpp"
 #include "cluster/leads/group_leads.hpp"
 #include "cluster/leads/journal_outboxes.hpp"
 #include "cluster/leads/lead_journal.hpp"

@@ -1,6 +1,6 @@
 #include "cluster/links/address.hpp"
 
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <boost/asio/io_context.hpp>
 

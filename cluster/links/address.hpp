@@ -3,7 +3,7 @@
 // Threads   any; `resolve` may wait, so never the cluster's.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
 

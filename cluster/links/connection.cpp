@@ -1,8 +1,8 @@
 #include "cluster/links/connection.hpp"
 
+#include "base/exception_text.hpp"
 #include "cluster/links/loop.hpp"
 #include "cluster/links/stranger.hpp"
-#include "mailbox/exception_text.hpp"
 
 #include <boost/asio/post.hpp>
 

@@ -1,7 +1,7 @@
 #include "cluster/links/credentials.hpp"
 
+#include "base/saved_text.hpp"
 #include "cluster/links/tls_stream.hpp"
-#include "mailbox/saved_text.hpp"
 
 #include <openssl/err.h>
 

@@ -3,8 +3,8 @@
 // Threads   any; nothing changes after `load`.
 #pragma once
 
+#include "base/result.hpp"
 #include "cluster/settings.hpp"
-#include "mailbox/result.hpp"
 
 #include <openssl/ssl.h>
 

@@ -1,6 +1,6 @@
 #include "cluster/links/dialer.hpp"
 
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <algorithm>
 

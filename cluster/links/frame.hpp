@@ -2,8 +2,8 @@
 // Proto messages themselves, and travel as they are.
 #pragma once
 
-#include "mailbox/envelope.hpp"
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
+#include "mailbox/message/envelope.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -1,7 +1,7 @@
 #include "cluster/links/greeting.hpp"
 
+#include "base/readable_text.hpp"
 #include "cluster/links/link.capnp.h"
-#include "mailbox/readable_text.hpp"
 
 #include <boost/endian/conversion.hpp>
 

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "cluster/links/frame.hpp"
-#include "mailbox/ids.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -1,8 +1,8 @@
 #include "cluster/links/peers.hpp"
 
-#include "actors/runtime/fault_injection.hpp"
+#include "base/fault_injection.hpp"
+#include "base/readable_text.hpp"
 #include "cluster/links/loop.hpp"
-#include "mailbox/readable_text.hpp"
 
 #include <algorithm>
 

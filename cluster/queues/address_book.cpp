@@ -1,9 +1,9 @@
 #include "cluster/queues/address_book.hpp"
 
 #include "access/group_record.hpp"
-#include "actors/broker.hpp"
-#include "actors/queues/vhost.hpp"
-#include "mailbox/field_table.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/vhost.hpp"
+#include "mailbox/message/field_table.hpp"
 
 namespace posthorn::cluster {
 

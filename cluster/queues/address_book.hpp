@@ -3,7 +3,7 @@
 // Threads   any.
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "cluster/queues/traffic.hpp"
 
 #include <atomic>

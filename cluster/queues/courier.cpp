@@ -1,13 +1,13 @@
 #include "cluster/queues/courier.hpp"
 
-#include "actors/durable/actor_homes.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/journal/outgoing.hpp"
-#include "actors/replication.hpp"
-#include "mailbox/outbox_ids.hpp"
-#include "mailbox/sequence_set.hpp"
-#include "persist/receipt_table.hpp"
-#include "persist/replicas.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "broker/replication.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/queue/sequence_set.hpp"
+#include "persist/replicas/replicas.hpp"
+#include "persist/tables/receipt_table.hpp"
 
 #include <algorithm>
 

@@ -1,17 +1,17 @@
 #include "cluster/queues/outbox.hpp"
 
-#include "actors/durable/actor_homes.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/journal/batch_writer.hpp"
-#include "actors/journal/outgoing.hpp"
-#include "actors/queues/delivery_watch.hpp"
-#include "actors/queues/failure_remains.hpp"
-#include "actors/queues/succession.hpp"
-#include "actors/runtime/fault_injection.hpp"
+#include "base/fault_injection.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
+#include "broker/queues/batch_writer.hpp"
+#include "broker/queues/delivery_watch.hpp"
+#include "broker/queues/failure_remains.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "broker/queues/succession.hpp"
 #include "cluster/queues/courier.hpp"
-#include "mailbox/addressed_message.hpp"
-#include "mailbox/outbox_ids.hpp"
-#include "mailbox/sequence_set.hpp"
+#include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/queue/sequence_set.hpp"
 
 #include <algorithm>
 #include <map>

@@ -11,7 +11,7 @@
 // Sends     parcels            by the courier
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 
 #include <memory>
 

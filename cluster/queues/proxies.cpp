@@ -1,7 +1,7 @@
 #include "cluster/queues/proxies.hpp"
 
-#include "actors/queues/channel_limit.hpp"
-#include "actors/queues/removed_queue.hpp"
+#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_passage.hpp"
 
 #include <algorithm>

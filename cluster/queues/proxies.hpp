@@ -6,7 +6,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/other_nodes.hpp"
+#include "broker/other_nodes.hpp"
 #include "cluster/queues/remote_holders.hpp"
 #include "cluster/queues/traffic_way.hpp"
 #include "cluster/queues/unsettled_publishes.hpp"

@@ -1,6 +1,6 @@
 #include "cluster/queues/remote_holders.hpp"
 
-#include "actors/queues/channel_limit.hpp"
+#include "broker/queues/channel_limit.hpp"
 
 #include <algorithm>
 

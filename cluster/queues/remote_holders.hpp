@@ -6,7 +6,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "cluster/queues/traffic.hpp"
 
 #include <cstdint>

@@ -1,9 +1,9 @@
 #include "cluster/queues/remote_queues.hpp"
 
-#include "actors/broker.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/journal/outgoing.hpp"
-#include "actors/runtime/run_here.hpp"
+#include "actors/run_here.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/outgoing.hpp"
 #include "cluster/schema/shared_schema.hpp"
 
 #include <type_traits>

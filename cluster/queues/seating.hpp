@@ -4,7 +4,7 @@
 // Threads   a plain value.
 #pragma once
 
-#include "mailbox/ids.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #include "cluster/queues/stalled_outboxes.hpp"
 
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <algorithm>
 #include <iterator>

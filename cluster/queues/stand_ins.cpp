@@ -1,6 +1,6 @@
 #include "cluster/queues/stand_ins.hpp"
 
-#include "actors/queues/removed_queue.hpp"
+#include "broker/queues/removed_queue.hpp"
 
 #include <type_traits>
 

@@ -3,7 +3,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("posthorn::wire");
 
-# All that passes between the clients of one node and the mailboxes of another. actors/messages.hpp says what each message
+# All that passes between the clients of one node and the mailboxes of another. broker/messages.hpp says what each message
 # means. A field `message` is an index into the envelopes of the frame. An ordinal is never reused or given another type.
 
 struct Traffic {
@@ -150,7 +150,7 @@ struct Traffic {
       }
       done @6 :Void;
       refused :group {
-        why @7 :UInt8;  # refusal::kind in mailbox/refusal.hpp
+        why @7 :UInt8;  # refusal::kind in mailbox/message/refusal.hpp
         text @8 :Data;
       }
       counts :group {

@@ -2,10 +2,10 @@
 // Handles of actors and shared limits do not travel: numbers stand for them.
 #pragma once
 
-#include "actors/messages.hpp"
+#include "broker/messages.hpp"
 #include "cluster/links/frame.hpp"
 #include "cluster/queues/seating.hpp"
-#include "persist/actor_records.hpp"
+#include "persist/tables/actor_records.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -78,7 +78,7 @@ struct parcel {
 using traffic_item =
     std::variant<queue_call, client_gone, limit_answered, client_news, direct_reply, parcel, receipt>;
 
-// One node tells a leader this about one mailbox: see actors/queues/claims.hpp.
+// One node tells a leader this about one mailbox: see broker/queues/claims.hpp.
 struct mailbox_claims {
   struct holder {
     queue_call as;  // holds a `consume`, and no address

@@ -3,7 +3,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "cluster/links/links.hpp"
 #include "cluster/queues/traffic.hpp"
 

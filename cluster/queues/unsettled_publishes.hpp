@@ -5,8 +5,8 @@
 // Threads   a plain value.
 #pragma once
 
-#include "mailbox/mailbox_commands.hpp"
-#include "mailbox/mailbox_effects.hpp"
+#include "mailbox/queue/mailbox_commands.hpp"
+#include "mailbox/queue/mailbox_effects.hpp"
 
 #include <cstdint>
 #include <map>

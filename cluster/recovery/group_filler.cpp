@@ -1,8 +1,8 @@
 #include "cluster/recovery/group_filler.hpp"
 
-#include "mailbox/field_table.hpp"
-#include "mailbox/stream_gap.hpp"
-#include "persist/group_change.hpp"
+#include "mailbox/message/field_table.hpp"
+#include "mailbox/queue/stream_gap.hpp"
+#include "persist/replicas/group_change.hpp"
 
 #include <array>
 

@@ -6,10 +6,10 @@
 // Threads     the cluster's; the committer reads the slices.
 #pragma once
 
-#include "actors/node_context.hpp"
+#include "broker/node_context.hpp"
 #include "cluster/groups/journal_groups.hpp"
 #include "cluster/store/way_back.hpp"
-#include "persist/mailbox_remains.hpp"
+#include "persist/replicas/mailbox_remains.hpp"
 
 #include <deque>
 #include <optional>
@@ -37,7 +37,7 @@ public:
     sequence_set taken{};  // these are left out
     mailbox_id into{};
     bool keeps_times = false;  // otherwise no message expires
-    bool leaves_gap = false;   // the sequences continue after a gap: mailbox/stream_gap.hpp
+    bool leaves_gap = false;   // the sequences continue after a gap: mailbox/queue/stream_gap.hpp
   };
   // It gets those of the sources that have messages.
   using outcome = std::function<void(const std::set<mailbox_id>&)>;

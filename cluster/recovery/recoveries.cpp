@@ -1,14 +1,14 @@
 #include "cluster/recovery/recoveries.hpp"
 
 #include "access/promotion.hpp"
-#include "actors/broker.hpp"
-#include "actors/durable/actor_registry.hpp"
-#include "actors/journal/outgoing.hpp"
-#include "actors/queues/vhost.hpp"
-#include "mailbox/addressed_message.hpp"
-#include "mailbox/outbox_ids.hpp"
-#include "mailbox/queue_arguments.hpp"
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "broker/queues/vhost.hpp"
+#include "mailbox/message/addressed_message.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
 
 #include <algorithm>
 

@@ -3,8 +3,8 @@
 // Threads   the cluster's, and so are the answers.
 #pragma once
 
-#include "mailbox/envelope.hpp"
-#include "mailbox/sequence_set.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/queue/sequence_set.hpp"
 
 #include <cstdint>
 #include <functional>

@@ -3,7 +3,7 @@
 // Threads   the cluster's, except for `state`.
 #pragma once
 
-#include "actors/schema_log.hpp"
+#include "broker/schema_log.hpp"
 #include "cluster/consensus/schema_group.hpp"
 #include "cluster/schema/absent_members.hpp"
 #include "cluster/schema/metadata_leases.hpp"

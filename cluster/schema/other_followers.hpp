@@ -3,7 +3,7 @@
 // Threads   none: a plain value.
 #pragma once
 
-#include "mailbox/ids.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <chrono>
 #include <cstdint>

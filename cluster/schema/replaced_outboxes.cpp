@@ -1,6 +1,6 @@
 #include "cluster/schema/replaced_outboxes.hpp"
 
-#include "actors/queues/succession.hpp"
+#include "broker/queues/succession.hpp"
 
 #include <map>
 #include <mutex>

@@ -7,7 +7,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "cluster/schema/schema.hpp"
 
 #include <chrono>

@@ -9,8 +9,8 @@
 #include "access/access_registry.hpp"
 #include "access/group_record.hpp"
 #include "access/topology_rules.hpp"
-#include "mailbox/topology.hpp"
-#include "persist/access_table.hpp"
+#include "mailbox/routing/topology.hpp"
+#include "persist/tables/access_table.hpp"
 
 #include <cstdint>
 #include <map>
@@ -134,7 +134,7 @@ using schema_change = std::variant<schema_image, access_change, vhost_change, re
 struct schema_effects {
   std::map<std::string, topology::changes> topologies{};
   std::vector<access_record> records{};
-  // actors/schema_log.hpp tells what an outcome is.
+  // broker/schema_log.hpp tells what an outcome is.
   result<std::vector<command_outcome>> outcomes = std::vector<command_outcome>{};
   bool records_come_first = false;  // they hold the group of a new queue
 };

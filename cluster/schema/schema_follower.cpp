@@ -1,7 +1,7 @@
 #include "cluster/schema/schema_follower.hpp"
 
 #include "access/access_record.hpp"
-#include "actors/broker.hpp"
+#include "broker/broker.hpp"
 #include "cluster/schema/topology_difference.hpp"
 
 #include <algorithm>

@@ -6,7 +6,7 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "actors/messages.hpp"
+#include "broker/messages.hpp"
 #include "cluster/links/links.hpp"
 #include "cluster/schema/other_followers.hpp"
 #include "cluster/schema/replaced_outboxes.hpp"

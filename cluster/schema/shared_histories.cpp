@@ -1,6 +1,6 @@
 #include "cluster/schema/shared_histories.hpp"
 
-#include "actors/broker.hpp"
+#include "broker/broker.hpp"
 #include "cluster/schema/shared_schema.capnp.h"
 
 #include <utility>

@@ -41,7 +41,7 @@ struct SharedRecord {
   text @1 :Data;  # absent: the record is erased
 }
 
-struct SharedCommand {  # mailbox/topology.hpp says what the fields mean, and which command has which.
+struct SharedCommand {  # mailbox/routing/topology.hpp says what the fields mean, and which command has which.
   union {
     declareExchange @0 :SharedExchange;
     deleteExchange @1 :Data;

@@ -1,8 +1,8 @@
 #include "cluster/schema/shared_schema.hpp"
 
 #include "access/access_record.hpp"
-#include "actors/broker.hpp"
-#include "actors/schema_log.hpp"
+#include "broker/broker.hpp"
+#include "broker/schema_log.hpp"
 #include "cluster/schema/lease_keeper.hpp"
 #include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"

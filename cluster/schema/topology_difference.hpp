@@ -3,7 +3,7 @@
 // Threads   plain functions.
 #pragma once
 
-#include "mailbox/topology.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <vector>
 

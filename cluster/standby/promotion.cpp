@@ -5,11 +5,11 @@
 #include "cluster/consensus/member_table.hpp"
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/schema/schema_codec.hpp"
-#include "mailbox/queue_arguments.hpp"
-#include "mailbox/stream_gap.hpp"
-#include "persist/file_system.hpp"
-#include "persist/group_change.hpp"
-#include "persist/replica_writer.hpp"
+#include "mailbox/queue/stream_gap.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
+#include "persist/lmdb/file_system.hpp"
+#include "persist/replicas/group_change.hpp"
+#include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
 #include <array>

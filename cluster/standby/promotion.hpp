@@ -2,13 +2,13 @@
 //
 // The cluster gets a new id, so no node of the old one is let in. Each log gets an entry of a new term that names this store as
 // its only replica, and all before that entry counts as committed. Nodes, groups and mailboxes keep their numbers.
-// The offsets of streams continue after a gap (mailbox/stream_gap.hpp).
+// The offsets of streams continue after a gap (mailbox/queue/stream_gap.hpp).
 //
 // Threads   the one that starts the broker, before the cluster's runs; it waits for the disk.
 #pragma once
 
+#include "base/result.hpp"
 #include "cluster/settings.hpp"
-#include "mailbox/result.hpp"
 
 #include <cstdint>
 #include <filesystem>

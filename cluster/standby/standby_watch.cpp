@@ -1,8 +1,8 @@
 #include "cluster/standby/standby_watch.hpp"
 
-#include "actors/broker.hpp"
+#include "broker/broker.hpp"
 #include "cluster/standby/standby.capnp.h"
-#include "persist/file_system.hpp"
+#include "persist/lmdb/file_system.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,8 +1,8 @@
 #include "cluster/store/stored_replicas.hpp"
 
-#include "actors/node_context.hpp"
+#include "broker/node_context.hpp"
 #include "cluster/store/way_back.hpp"
-#include "persist/replica_writer.hpp"
+#include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
 #include <deque>

@@ -6,13 +6,13 @@
 // Threads   a plain value, owned by its connection.
 #pragma once
 
-#include "actors/node_numbers.hpp"
-#include "actors/queues/publish_budget.hpp"
-#include "gateway/amqp091/queue_traffic.hpp"
-#include "gateway/amqp091/reply_to.hpp"
-#include "gateway/amqp091/transaction.hpp"
-#include "mailbox/envelope.hpp"
-#include "mailbox/topology.hpp"
+#include "broker/node_numbers.hpp"
+#include "broker/queues/publish_budget.hpp"
+#include "gateway/core/queue_traffic.hpp"
+#include "gateway/core/reply_to.hpp"
+#include "gateway/core/transaction.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <array>
 #include <cstddef>

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "gateway/amqp091/wire.hpp"
-#include "gateway/net/transport.hpp"
+#include "net/transport.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>

@@ -1,7 +1,7 @@
 #include "gateway/amqp091/connection.hpp"
 
-#include "actors/connection_failures.hpp"
-#include "actors/runtime/fault_injection.hpp"
+#include "base/fault_injection.hpp"
+#include "broker/connection_failures.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>

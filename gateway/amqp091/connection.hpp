@@ -22,11 +22,11 @@
 //           virtual host is open, it is read 8 KiB at a time, and not at all while output waits.
 #pragma once
 
+#include "base/exception_text.hpp"
 #include "gateway/amqp091/client_socket.hpp"
 #include "gateway/amqp091/handshake.hpp"
 #include "gateway/amqp091/server_context.hpp"
 #include "gateway/amqp091/session.hpp"
-#include "mailbox/exception_text.hpp"
 
 #include <caf/actor_companion.hpp>
 

@@ -4,8 +4,8 @@
 // Threads   pure functions over bytes that the caller keeps alive.
 #pragma once
 
+#include "base/result.hpp"
 #include "gateway/amqp091/wire.hpp"
-#include "mailbox/result.hpp"
 
 #include <array>
 #include <cstddef>

@@ -1,12 +1,12 @@
 #include "gateway/amqp091/handshake.hpp"
 
 #include "access/access_registry.hpp"
-#include "actors/broker_events.hpp"
-#include "actors/node_events.hpp"
+#include "base/readable_text.hpp"
+#include "base/version.hpp"
+#include "broker/broker_events.hpp"
+#include "broker/node_events.hpp"
 #include "gateway/amqp091/connection.hpp"
-#include "gateway/version.hpp"
-#include "mailbox/field_table.hpp"
-#include "mailbox/readable_text.hpp"
+#include "mailbox/message/field_table.hpp"
 
 #include <span>
 #include <utility>

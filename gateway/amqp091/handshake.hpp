@@ -9,11 +9,11 @@
 // Threads   its connection's.
 #pragma once
 
-#include "actors/broker.hpp"
-#include "actors/messages.hpp"
-#include "gateway/amqp091/client_permissions.hpp"
+#include "broker/broker.hpp"
+#include "broker/messages.hpp"
 #include "gateway/amqp091/frame.hpp"
 #include "gateway/amqp091/methods.hpp"
+#include "gateway/core/client_permissions.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -4,7 +4,7 @@
 // Threads   any.
 #pragma once
 
-#include "mailbox/ids.hpp"
+#include "mailbox/message/ids.hpp"
 
 #include <cstddef>
 #include <mutex>

@@ -1,6 +1,6 @@
 #include "gateway/amqp091/methods.hpp"
 
-#include "mailbox/readable_text.hpp"
+#include "base/readable_text.hpp"
 
 #include <cstring>
 #include <stdexcept>

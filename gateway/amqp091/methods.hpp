@@ -2,14 +2,14 @@
 // broker and the load generator share one codec.
 //
 // Strings and tables are views of the payload that was decoded, or of what the caller wants to be encoded. A
-// table is the bytes between its length and its end, for decode_table of mailbox/field_table.hpp.
+// table is the bytes between its length and its end, for decode_table of mailbox/message/field_table.hpp.
 //
 // Threads   pure functions over bytes that the caller keeps alive.
 #pragma once
 
+#include "base/result.hpp"
 #include "gateway/amqp091/frame.hpp"
 #include "gateway/amqp091/wire.hpp"
-#include "mailbox/result.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,9 +1,9 @@
 #include "gateway/amqp091/protocol_detector.hpp"
 
-#include "actors/connection_failures.hpp"
-#include "actors/runtime/fault_injection.hpp"
-#include "gateway/amqp091/proxy_protocol.hpp"
-#include "mailbox/exception_text.hpp"
+#include "base/exception_text.hpp"
+#include "base/fault_injection.hpp"
+#include "broker/connection_failures.hpp"
+#include "net/proxy_protocol.hpp"
 
 #include <span>
 #include <utility>

@@ -11,10 +11,10 @@
 //           the connection gets what is left for its login.
 #pragma once
 
-#include "gateway/amqp091/first_octets.hpp"
-#include "gateway/amqp091/network.hpp"
 #include "gateway/amqp091/server_context.hpp"
-#include "gateway/net/transport.hpp"
+#include "gateway/core/first_octets.hpp"
+#include "net/network.hpp"
+#include "net/transport.hpp"
 
 #include <boost/asio/steady_timer.hpp>
 

@@ -19,7 +19,7 @@
 // Limits    `is_full` from `requests_max` on: the caller asks no more then.
 #pragma once
 
-#include "actors/messages.hpp"
+#include "broker/messages.hpp"
 #include "gateway/amqp091/methods.hpp"
 
 #include <cstddef>

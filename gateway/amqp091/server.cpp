@@ -1,12 +1,12 @@
 #include "gateway/amqp091/server.hpp"
 
-#include "actors/access_registry.hpp"
-#include "actors/connection_failures.hpp"
-#include "actors/runtime/processors.hpp"
-#include "actors/runtime/run_here.hpp"
+#include "actors/run_here.hpp"
+#include "base/exception_text.hpp"
+#include "base/processors.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/connection_failures.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/protocol_detector.hpp"
-#include "mailbox/exception_text.hpp"
 
 #include <boost/asio.hpp>
 #include <caf/actor_companion.hpp>

@@ -5,12 +5,12 @@
 //             there.
 #pragma once
 
-#include "actors/broker.hpp"
-#include "gateway/amqp091/network.hpp"
-#include "gateway/client_report.hpp"
-#include "gateway/net/tls.hpp"
-#include "gateway/net/transport.hpp"
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
+#include "broker/broker.hpp"
+#include "gateway/core/client_report.hpp"
+#include "net/network.hpp"
+#include "net/tls.hpp"
+#include "net/transport.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
 

@@ -1,15 +1,15 @@
 // Connections share these with all others of a server, and with those of the same I/O thread.
 #pragma once
 
-#include "actors/broker.hpp"
-#include "actors/runtime/supervisor.hpp"
-#include "gateway/amqp091/connection_counts.hpp"
+#include "actors/supervisor.hpp"
+#include "broker/broker.hpp"
 #include "gateway/amqp091/headers_told.hpp"
-#include "gateway/amqp091/network.hpp"
-#include "gateway/amqp091/reply_to.hpp"
 #include "gateway/amqp091/server.hpp"
-#include "gateway/amqp091/time_slice.hpp"
-#include "gateway/net/tls.hpp"
+#include "gateway/core/connection_counts.hpp"
+#include "gateway/core/reply_to.hpp"
+#include "gateway/core/time_slice.hpp"
+#include "net/network.hpp"
+#include "net/tls.hpp"
 
 #include <boost/asio/io_context.hpp>
 

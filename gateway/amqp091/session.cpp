@@ -1,8 +1,8 @@
 // A session's frames and channels, its requests, and its refusals.
 #include "gateway/amqp091/session.hpp"
 
+#include "base/exception_text.hpp"
 #include "gateway/amqp091/connection.hpp"
-#include "mailbox/exception_text.hpp"
 
 #include <algorithm>
 #include <type_traits>

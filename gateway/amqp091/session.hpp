@@ -21,22 +21,22 @@
 //           Transactions that were not committed: `transactions_max`; beyond it the channel is closed.
 #pragma once
 
-#include "actors/access_registry.hpp"
-#include "actors/broker.hpp"
-#include "actors/queues/vhost.hpp"
-#include "actors/quota_book.hpp"
-#include "actors/schema_log.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/quota_book.hpp"
+#include "broker/schema_log.hpp"
 #include "gateway/amqp091/channel.hpp"
-#include "gateway/amqp091/client_permissions.hpp"
 #include "gateway/amqp091/frame.hpp"
 #include "gateway/amqp091/handshake.hpp"
 #include "gateway/amqp091/methods.hpp"
-#include "gateway/amqp091/queue_traffic.hpp"
 #include "gateway/amqp091/requests.hpp"
 #include "gateway/amqp091/server_context.hpp"
 #include "gateway/amqp091/wire.hpp"
-#include "gateway/amqp091/withheld_deliveries.hpp"
-#include "gateway/client_report.hpp"
+#include "gateway/core/client_permissions.hpp"
+#include "gateway/core/client_report.hpp"
+#include "gateway/core/queue_traffic.hpp"
+#include "gateway/core/withheld_deliveries.hpp"
 
 #include <cstddef>
 #include <cstdint>

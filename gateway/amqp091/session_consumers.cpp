@@ -1,13 +1,13 @@
 // The consumers of a session, deliveries to them, and the client's answers.
 #include "gateway/amqp091/session.hpp"
 
-#include "actors/runtime/fault_injection.hpp"
+#include "base/fault_injection.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/names.hpp"
-#include "mailbox/consumer_arguments.hpp"
-#include "mailbox/delivered_properties.hpp"
-#include "mailbox/properties.hpp"
-#include "mailbox/stream_arguments.hpp"
+#include "mailbox/message/delivered_properties.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/routing/consumer_arguments.hpp"
+#include "mailbox/routing/stream_arguments.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// In a cluster, input that depends on the metadata waits while the node renews its lease (actors/schema_log.hpp).
+// In a cluster, input that depends on the metadata waits while the node renews its lease (broker/schema_log.hpp).
 #include "gateway/amqp091/session.hpp"
 
 #include "gateway/amqp091/connection.hpp"

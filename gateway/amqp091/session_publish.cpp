@@ -1,10 +1,10 @@
 // A message comes in here: method, content header, body, routing, and the confirm at the end.
 #include "gateway/amqp091/session.hpp"
 
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
 #include "gateway/amqp091/connection.hpp"
-#include "mailbox/carbon_copies.hpp"
-#include "mailbox/properties.hpp"
+#include "mailbox/message/carbon_copies.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <algorithm>
 

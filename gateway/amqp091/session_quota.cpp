@@ -1,4 +1,4 @@
-// A publish waits while its virtual host is beyond a quota, and all input behind it (actors/quota_book.hpp).
+// A publish waits while its virtual host is beyond a quota, and all input behind it (broker/quota_book.hpp).
 #include "gateway/amqp091/session.hpp"
 
 #include "gateway/amqp091/connection.hpp"

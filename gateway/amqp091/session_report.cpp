@@ -1,10 +1,10 @@
 // A client as others see it: the management API lists connections, channels and consumers.
-#include "actors/broker_events.hpp"
-#include "actors/queues/working_port.hpp"
+#include "base/readable_text.hpp"
+#include "broker/broker_events.hpp"
+#include "broker/queues/working_port.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/session.hpp"
-#include "mailbox/consumer_arguments.hpp"
-#include "mailbox/readable_text.hpp"
+#include "mailbox/routing/consumer_arguments.hpp"
 
 #include <algorithm>
 #include <charconv>

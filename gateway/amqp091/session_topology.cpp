@@ -1,8 +1,8 @@
 // A client's requests about exchanges, queues and bindings.
 #include "gateway/amqp091/session.hpp"
 
-#include "actors/durable/actor_homes.hpp"
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/names.hpp"
 

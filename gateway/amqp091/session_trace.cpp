@@ -1,9 +1,9 @@
 // The firehose: while its virtual host is traced, a copy of each message that this client publishes or gets goes to the exchange
 // `amq.rabbitmq.trace`, with the routing key `publish.EXCHANGE` or `deliver.QUEUE`. The headers say what the message had.
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/session.hpp"
-#include "mailbox/properties.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <string>
 #include <utility>

@@ -3,8 +3,8 @@
 // Threads   a reader or writer belongs to whoever made it.
 #pragma once
 
-#include "mailbox/field_table.hpp"
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
+#include "mailbox/message/field_table.hpp"
 
 #include <cstddef>
 #include <cstdint>

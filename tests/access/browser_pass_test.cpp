@@ -1,6 +1,6 @@
 #include "access/browser_pass.hpp"
 #include "access/access_registry.hpp"
-#include "access/json_text.hpp"
+#include "base/json_text.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

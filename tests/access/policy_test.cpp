@@ -2,7 +2,7 @@
 // those of docs/amqp.md.
 #include "access/policy.hpp"
 
-#include "mailbox/queue_arguments.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
 #include "tests/mailbox/printed_result.hpp"
 
 #include <boost/json/parse.hpp>

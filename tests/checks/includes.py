@@ -58,17 +58,17 @@ def check(root):
 def self_test():
     """The check must find each of these, and nothing in the last one."""
     cases = [
-        ("mailbox/a.hpp", '#include "persist/environment.hpp"', 1),
-        ("persist/a.cpp", "#include <actors/queues/queue.hpp>", 1),
+        ("mailbox/a.hpp", '#include "persist/lmdb/environment.hpp"', 1),
+        ("persist/a.cpp", "#include <broker/queues/queue.hpp>", 1),
         ("actors/a.cpp", '  #  include "gateway/amqp091/wire.hpp"', 1),
-        ("gateway/http/a.cpp", '#include "node/settings.hpp"', 1),
+        ("gateway/http/a.cpp", '#include "node/config/settings.hpp"', 1),
         ("gateway/http/a.cpp", '#include "server.hpp"', 1),
         ("mailbox/a.cpp", "#include <caf/all.hpp>", 1),
         ("mailbox/a.cpp", "#include <thread>", 1),
         ("persist/a.cpp", "#include <boost/asio.hpp>", 1),
-        ("node/a.cpp", '#include "gateway/http/server.hpp"\n#include <mutex>\n// #include "x/y"', 0),
+        ("node/a.cpp", '#include "net/http/server.hpp"\n#include <mutex>\n// #include "x/y"', 0),
         ("node/a.cpp", 'x = R"(text\n#include "b.hpp"\n)";\n#include "c.hpp"', 1),
-        ("mailbox/a.cpp", '#include "mailbox/ring.hpp"\n#include <boost/system/result.hpp>\n#include <chrono>', 0),
+        ("mailbox/a.cpp", '#include "base/ring.hpp"\n#include <boost/system/result.hpp>\n#include <chrono>', 0),
     ]
     wrong = 0
     for path, text, expected in cases:

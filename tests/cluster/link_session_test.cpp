@@ -1,7 +1,7 @@
+#include "base/random.hpp"
 #include "cluster/links/complaints.hpp"
 #include "cluster/links/greeting.hpp"
 #include "cluster/links/session.hpp"
-#include "mailbox/random.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>

@@ -1,7 +1,7 @@
 #include "cluster/schema/schema.hpp"
 
-#include "access/json_text.hpp"
 #include "access/replica_count.hpp"
+#include "base/json_text.hpp"
 #include "cluster/schema/absent_members.hpp"
 #include "cluster/schema/other_followers.hpp"
 #include "cluster/schema/protocol_level.hpp"

@@ -1,9 +1,9 @@
 // Files in memory, on a disk that can be full or lose its power in the middle of a write.
 #pragma once
 
+#include "base/random.hpp"
 #include "cluster/consensus/log_block.hpp"
 #include "cluster/consensus/log_folder.hpp"
-#include "mailbox/random.hpp"
 
 #include <map>
 #include <optional>

@@ -437,7 +437,7 @@ def judge_late(book, killed_at, slowest_sync):
                           f"disk took up to {slowest_sync:.3f} s to sync 4 KiB beside the store)"] + late
 
 
-LOG_ENTRY, SECTOR = struct.Struct("<QQII"), 512  # checksum, epoch, number and size: persist/commit_log.cpp
+LOG_ENTRY, SECTOR = struct.Struct("<QQII"), 512  # checksum, epoch, number and size: persist/store/commit_log.cpp
 
 
 def damaged_logs(t, node, into):

@@ -1,4 +1,4 @@
-// Throws exceptions at the sites of actors/runtime/fault_injection.hpp, as a test asks for them through a named pipe.
+// Throws exceptions at the sites of base/fault_injection.hpp, as a test asks for them through a named pipe.
 //
 // Each line of the pipe arms one rule: COUNT, SITE and SUBJECT, separated by tabs. The next COUNT times that a thread reaches
 // a site whose name begins with SITE, for a subject that contains SUBJECT, it throws. The line "clear" removes all rules.
@@ -7,7 +7,7 @@
 // The pipe is read at every site, so a rule applies to everything that the test does after it has written the line.
 #pragma once
 
-#include "actors/runtime/fault_injection.hpp"
+#include "base/fault_injection.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 //
 // Beyond not crashing, this must hold: what was read can be built anew from its parts, and the bytes of
 // either are read as the same message again.
-#include "mailbox/envelope.hpp"
+#include "mailbox/message/envelope.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -3,7 +3,7 @@
 // Beyond not crashing, this must hold:
 //   1. decode_table takes exactly what check_table takes, and refuses with the same words.
 //   2. What was decoded encodes to the same octets, and equals itself, floats that are no numbers included.
-#include "mailbox/field_table.hpp"
+#include "mailbox/message/field_table.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -4,7 +4,7 @@
 //   1. A refusal says why.
 //   2. Each part's content stands in the body, behind that of the part before it, and they are not too many.
 //   3. What follows the last boundary's line changes nothing.
-#include "gateway/http/form.hpp"
+#include "net/http/form.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -8,8 +8,8 @@
 //   3. The fast ways (decode_as, the looks at one property) agree with the thorough ones.
 #include "gateway/amqp091/frame.hpp"
 #include "gateway/amqp091/methods.hpp"
-#include "mailbox/field_table.hpp"
-#include "mailbox/properties.hpp"
+#include "mailbox/message/field_table.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <cstddef>
 #include <cstdint>

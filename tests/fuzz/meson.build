@@ -7,7 +7,8 @@ foreach name : ['mailbox_dep', 'amqp091_codec_dep']
 endforeach
 
 # Parts of libraries that stand on Asio, and so are not built here as a whole.
-fuzz_parts = {'form_fuzz': files('../../gateway/http/form.cpp'), 'page_fuzz': files('../../persist/page_layout.cpp')}
+fuzz_parts = {'proxy_fuzz': files('../../net/network.cpp', '../../net/proxy_protocol.cpp'),
+  'form_fuzz': files('../../net/http/form.cpp'), 'page_fuzz': files('../../persist/lmdb/page_layout.cpp')}
 
 fuzz_sources = run_command('sh', '-c', 'cd "$1" && ls | grep "_fuzz\\.cpp$" || true', 'sh',
   meson.current_source_dir(), check: true).stdout().strip()

@@ -3,7 +3,7 @@
 // Beyond not crashing, this must hold for a page without a fault:
 //   1. Every key and value lies inside of the page.
 //   2. The keys of a leaf are in strictly ascending order.
-#include "persist/page_layout.hpp"
+#include "persist/lmdb/page_layout.hpp"
 
 #include <cstddef>
 #include <cstdint>

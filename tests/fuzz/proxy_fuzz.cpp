@@ -6,8 +6,8 @@
 //   2. A header is complete exactly when all of its octets are there: each part of it is incomplete, and what follows
 //      changes nothing.
 //   3. The address in it is the one that its text says.
-#include "gateway/amqp091/first_octets.hpp"
-#include "gateway/amqp091/proxy_protocol.hpp"
+#include "gateway/core/first_octets.hpp"
+#include "net/proxy_protocol.hpp"
 
 #include <algorithm>
 #include <cstddef>

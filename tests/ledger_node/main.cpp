@@ -2,8 +2,8 @@
 //
 // "first/ID" adds a number to its state and passes it to "second/ID", which adds it by an event and writes a line into the queue
 // "turns". With LEDGER_KIND=NAME, the node has only that kind.
-#include "actors/broker.hpp"
-#include "actors/durable/actor_registry.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/lease.hpp"

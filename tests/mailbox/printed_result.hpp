@@ -1,7 +1,7 @@
 // How Catch prints a `result`: with its error, which is what a failed check wants to say.
 #pragma once
 
-#include "mailbox/result.hpp"
+#include "base/result.hpp"
 
 #include <catch2/catch_tostring.hpp>
 

@@ -1,8 +1,8 @@
 // A virtual host under test: what is declared, bound and published in few words.
 #pragma once
 
-#include "mailbox/properties.hpp"
-#include "mailbox/topology.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/routing/topology.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

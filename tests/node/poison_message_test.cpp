@@ -1,7 +1,7 @@
 // A message whose handler crashes the process is dead-lettered after a few crashes, on one node and in a cluster.
 #include "bank.capnp.h"
-#include "persist/crash_record.hpp"
-#include "persist/fatal_signals.hpp"
+#include "persist/lmdb/crash_record.hpp"
+#include "persist/lmdb/fatal_signals.hpp"
 #include "posthorn/node.hpp"
 #include "tests/persist/scratch.hpp"
 

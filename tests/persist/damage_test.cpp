@@ -1,7 +1,7 @@
-#include "persist/damage_remedy.hpp"
-#include "persist/environment.hpp"
-#include "persist/page_check.hpp"
-#include "persist/page_layout.hpp"
+#include "persist/lmdb/damage_remedy.hpp"
+#include "persist/lmdb/environment.hpp"
+#include "persist/lmdb/page_check.hpp"
+#include "persist/lmdb/page_layout.hpp"
 #include "tests/persist/replica_bench.hpp"
 
 #include <catch2/generators/catch_generators.hpp>

@@ -1,8 +1,8 @@
 // The tests of replicas share a store that carries out the changes of one group, and can crash.
 #pragma once
 
-#include "persist/replica_writer.hpp"
-#include "persist/verify.hpp"
+#include "persist/replicas/replica_writer.hpp"
+#include "persist/tools/verify.hpp"
 #include "tests/persist/scratch.hpp"
 
 namespace posthorn {

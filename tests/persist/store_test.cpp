@@ -1,8 +1,8 @@
 #include "persist/store.hpp"
 
-#include "mailbox/mailbox.hpp"
-#include "mailbox/properties.hpp"
-#include "persist/verify.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/queue/mailbox.hpp"
+#include "persist/tools/verify.hpp"
 #include "tests/persist/scratch.hpp"
 
 #include <catch2/generators/catch_generators.hpp>

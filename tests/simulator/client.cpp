@@ -1,8 +1,8 @@
 #include "tests/simulator/client.hpp"
 
-#include "actors/durable/actor_registry.hpp"
-#include "actors/durable/turn.hpp"
-#include "mailbox/stream_arguments.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/turn.hpp"
+#include "mailbox/routing/stream_arguments.hpp"
 
 namespace posthorn::cluster::simulated {
 

@@ -1,7 +1,7 @@
 // One connection to a simulated node. It talks to ports as the AMQP door does, and tells the ledger everything.
 #pragma once
 
-#include "gateway/amqp091/withheld_deliveries.hpp"
+#include "gateway/core/withheld_deliveries.hpp"
 #include "tests/simulator/ledger.hpp"
 
 namespace posthorn::cluster::simulated {

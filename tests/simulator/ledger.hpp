@@ -1,7 +1,7 @@
 // Hears all that the clients do and see, and checks it against the promises of docs/cluster.md.
 #pragma once
 
-#include "actors/queues/queue_port.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "tests/simulator/world.hpp"
 
 namespace posthorn::cluster::simulated {

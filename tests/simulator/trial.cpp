@@ -1,6 +1,6 @@
 #include "tests/simulator/trial.hpp"
 
-#include "persist/replicas.hpp"
+#include "persist/replicas/replicas.hpp"
 
 namespace posthorn::cluster::simulated {
 

@@ -4,8 +4,8 @@
 // Errors    `run_until` throws once the timeline has a failure.
 #pragma once
 
-#include "actors/broker.hpp"
-#include "actors/runtime/simulation.hpp"
+#include "actors/simulation.hpp"
+#include "broker/broker.hpp"
 #include "cluster/cluster_node.hpp"
 #include "cluster/surroundings.hpp"
 #include "tests/simulator/disk.hpp"

@@ -12,7 +12,7 @@ from harness import equal, require
 from management import door
 from subjects import ROOT
 
-TABLE = ROOT / "gateway/http/routes.cpp"
+TABLE = ROOT / "management/api/routes.cpp"
 route = collections.namedtuple("route", "method pattern who body")
 
 # This list does not come from the table: whoever opens a route to all has to say so here, too.

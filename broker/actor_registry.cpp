@@ -1,0 +1,421 @@
+#include "broker/actor_registry.hpp"
+
+#include "actors/supervisor.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/crash_log.hpp"
+#include "broker/durable/durable_actor.hpp"
+#include "broker/durable/history.hpp"
+#include "broker/durable/reminders.hpp"
+#include "broker/port_factory.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/replication.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+
+namespace {
+
+// To whoever has the name now.
+std::function<bool(queue_message&)> way_to(node_context& node, const std::string& name) {
+  return [&node, name](queue_message& message) {
+    const auto awake = node.actors ? node.actors->find(name) : nullptr;
+    if (awake) awake->post(std::move(message));
+    return awake != nullptr;
+  };
+}
+
+// The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
+handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_figures& figures,
+                                actor_state first) {
+  return [kind = std::move(kind), figures,
+          unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
+    auto& node = port.origin->node;
+    actor_state state;
+    state.path = port.path;
+    state.mailbox = port.id;
+    if (unused) {
+      state = std::move(*std::exchange(unused, nullptr));
+    } else if (auto stored = node.store.read_state(port.path); !stored) {
+      node.on_fatal("cannot read from the store: the state of " + port.path + ": " + stored.error().text);
+    } else if (*stored) {
+      state = std::move(**stored);
+    }
+    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state));
+  };
+}
+
+}  // namespace
+
+queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name) {
+  auto made = std::make_shared<queue_definition>();
+  made->id = id;
+  made->durable = made->of_actor = true;
+  made->port = make_forwarding_port(id, name, way_to(node, name));
+  made->name = std::move(name);
+  return made;
+}
+
+queue_ptr actor_definition(node_context& node, std::string name) {
+  const auto id = id_of_actor(name);
+  return actor_definition(node, id, std::move(name));
+}
+
+actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
+                               std::map<mailbox_id, recovered_mailbox> mailboxes,
+                               const std::filesystem::path& data_directory)
+    : node_{node},
+      reminders_{std::make_shared<reminder_port>(node)},
+      routers_{node},
+      crashes_{std::make_shared<crash_log>(
+          data_directory, node.clock.date(),
+          [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
+      with_messages_{std::move(with_messages)},
+      mailboxes_{std::move(mailboxes)} {
+  if (node.simulated == nullptr) watch_fatal_signals();
+  node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
+  clients_ = supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
+  if (node.others != nullptr) {
+    homes_ = std::make_unique<actor_homes>(node, *clients_, mailboxes_);
+    // Each lead reads the messages of its actors anew.
+    with_messages_.clear();
+    mailboxes_.clear();
+  }
+  child_definition clients;
+  clients.spec.name = "clients";
+  clients.as_supervisor = clients_;
+  tree_ = supervisor::make(node.system, {.intensity = node_context::restart_limit},
+                           {reminders_child(node, reminders_), std::move(clients)}, node.on_supervision_event)
+              .value();
+}
+
+actor_registry::~actor_registry() = default;
+
+namespace {
+
+result<void> check_kind(const actor_kind& kind) {
+  const auto& name = kind.name;
+  if (name.empty() || name.find('/') != std::string::npos || path_part(name) != name || name == "reminders" ||
+      name == "clients" || name == "routers") {
+    return refused(
+        "'" + name +
+        "' cannot be the name of a kind of actors: use a word without '/', '%' or spaces, other than "
+        "'reminders', 'clients' and 'routers'");
+  }
+  if (kind.handlers.empty()) {
+    return refused("the kind '" + name + "' has no handlers: add one with on<Message>(…)");
+  }
+  return {};
+}
+
+}  // namespace
+
+result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> kinds) {
+  std::vector<std::shared_ptr<supervisor>> members;
+  for (const auto& kind : kinds) {
+    if (auto checked = check_kind(*kind); !checked) return checked;
+    if (auto claimed = homes_ ? homes_->claim(kind->name) : result<void>{}; !claimed) return claimed;
+    auto made = supervisor::make(node_.system, {.how = strategy::dynamic}, {}, node_.on_supervision_event);
+    if (!made) return made.error();
+    members.push_back(std::move(*made));
+  }
+  std::function<void()> tell;
+  {
+    // Nobody finds an actor of theirs before those that have messages are awake with them.
+    const std::lock_guard guard{mutex_};
+    std::vector<const kind_entry*> added;
+    for (std::size_t n = 0; n < kinds.size(); ++n) {
+      const auto& name = kinds[n]->name;
+      const auto [entry, is_new] = kinds_.try_emplace(
+          name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(), kind_figures{node_.system, name}});
+      if (!is_new) {
+        for (const auto* earlier : added) kinds_.erase(kinds_.find(earlier->kind->name));
+        return refused("a kind of actors named '" + name + "' is there already");
+      }
+      added.push_back(&entry->second);
+    }
+    for (const auto* entry : added) {
+      child_definition child;
+      child.spec.name = entry->kind->name;
+      child.as_supervisor = entry->members;
+      tree_->add(std::move(child));
+    }
+    for (const auto* entry : added) wake_all(*entry);
+    tell = on_kinds_added_;
+  }
+  if (tell) tell();
+  reminders_->post(leads_changed{});
+  return {};
+}
+
+// Under the lock: those that have messages in the store.
+void actor_registry::wake_all(const kind_entry& of) {
+  const auto prefix = path_of(of.kind->name) + "/";
+  for (auto m = with_messages_.begin(); m != with_messages_.end();) {
+    if (!m->second.starts_with(prefix)) {
+      ++m;
+      continue;
+    }
+    wake(of, std::string{name_of(m->second)}, mailboxes_[m->first]);
+    mailboxes_.erase(m->first);
+    m = with_messages_.erase(m);
+  }
+}
+
+// Under the lock.
+std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std::string& name,
+                                                 recovered_mailbox recovered,
+                                                 const std::shared_ptr<journal>& lead) {
+  const auto path = path_of(name);
+  auto stored = node_.store.read_state(path);
+  if (!stored) {
+    if (stored.error().code != errc::refused) {
+      node_.on_fatal("cannot read from the store: the state of " + path + ": " + stored.error().text);
+    }
+    return nullptr;  // no name of an actor
+  }
+  actor_state state;
+  const bool is_new = !*stored;
+  if (*stored) {
+    state = std::move(**stored);
+  } else {
+    state.path = path;
+    state.mailbox =
+        lead ? next_mailbox_in(lead->group()) : node_context::next_id<mailbox_id>(node_.last_mailbox);
+  }
+  recovered.used = std::max(recovered.used, state.used);
+  auto port = add_actor(node_, *of.members,
+                        {state.mailbox, name, path, of.rules, of.kind->supervision, true,
+                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead},
+                        recovered, handler_maker_for(of.kind, of.figures, state));
+  port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
+  if (is_new) {
+    // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,
+    // whoever woke it would find no state, and make another mailbox for the same path, which the store refuses.
+    port->is_in_store = false;
+    auto first = std::make_shared<outgoing>();
+    first->writes.states.push_back({state, false});
+    port->origin->journal.write({nullptr, state.mailbox, {}, std::move(first), [weak = std::weak_ptr{port}] {
+                                   const auto alive = weak.lock();
+                                   if (!alive) return;
+                                   const std::lock_guard guard{alive->reserved_mutex};
+                                   alive->is_in_store = true;
+                                 }});
+  }
+  awake_.emplace(name, port);
+  return port;
+}
+
+// Under the lock. The id is one part of a path as it stands.
+const actor_registry::kind_entry* actor_registry::kind_of(std::string_view name) const {
+  const auto slash = name.find('/');
+  if (slash == std::string_view::npos || slash + 1 == name.size()) return nullptr;
+  const auto found = kinds_.find(name.substr(0, slash));
+  if (found == kinds_.end() || path_part(name.substr(slash + 1)) != name.substr(slash + 1)) return nullptr;
+  return &found->second;
+}
+
+std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
+  if (name.find('/') == std::string_view::npos) return nullptr;
+  if (router_table::is_name(name)) return routers_.forwarding_port(name);
+  if (homes_) {
+    const auto home = homes_->home_of(name);
+    if (!home) return nullptr;
+    const auto group = group_of(name);
+    if (group == group_id{} && home == node_.number) return find_awake(name);
+    return homes_->proxy_for(name, *home, group);
+  }
+  const std::lock_guard guard{mutex_};
+  std::string key{name};
+  if (const auto found = awake_.find(key); found != awake_.end()) return found->second;
+  const auto* kind = kind_of(name);
+  return kind == nullptr ? nullptr : wake(*kind, key, {});
+}
+
+std::shared_ptr<queue_port> actor_registry::find_awake(std::string_view name) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = awake_.find(std::string{name});
+  return found == awake_.end() ? nullptr : found->second;
+}
+
+bool actor_registry::knows(std::string_view name) const {
+  if (homes_) return !is_name_of_client(name) && homes_->home_of(name).has_value();
+  const std::lock_guard guard{mutex_};
+  return kind_of(name) != nullptr;
+}
+
+queue_ptr actor_registry::definition_of(std::string_view name) {
+  if (!knows(name)) return nullptr;
+  if (homes_) return actor_definition(node_, std::string{name});
+  const auto awake = find(name);
+  return awake ? actor_definition(node_, awake->id, std::string{name}) : nullptr;
+}
+
+std::shared_ptr<queue_port> actor_registry::port_for(const queue_definition& queue) {
+  return queue.of_actor ? find(queue.name) : port_of(queue).shared_from_this();
+}
+
+std::vector<std::shared_ptr<queue_port>> actor_registry::route(const topology& where, const envelope& message,
+                                                               const passage& with) {
+  std::vector<std::shared_ptr<queue_port>> out;
+  for (const auto& queue : route_of(where, message, with)) {
+    auto port = port_for(*queue);
+    out.push_back(port ? std::move(port) : port_of(*queue).shared_from_this());
+  }
+  if (out.empty() && message.exchange().empty()) {
+    if (router_table::is_name(message.routing_key())) return routers_.choose(message);
+    if (auto port = find(message.routing_key())) out.push_back(std::move(port));
+  }
+  return out;
+}
+
+result<void> actor_registry::check_type(std::string_view name, std::string_view type) const {
+  const std::lock_guard guard{mutex_};
+  const auto* kind = kind_of(name);
+  if (kind == nullptr || kind->kind->find_handler(type) != nullptr) return {};
+  return refused("the kind '" + kind->kind->name + "' does not handle messages of type '" +
+                 std::string{type} + "', so that '" + std::string{name} +
+                 "' would never take it: add it with on<Message>(…)");
+}
+
+error actor_registry::why_nowhere(std::string_view name) const {
+  if (router_table::is_name(name)) return routers_.why_nowhere(name);
+  const auto slash = name.find('/');
+  const std::string kind{name.substr(0, slash)};
+  const auto id = slash == std::string_view::npos ? std::string_view{} : name.substr(slash + 1);
+  const bool has_kind = [&] {
+    const std::lock_guard guard{mutex_};
+    return kinds_.contains(kind);
+  }();
+  const auto nothing = "nothing has the name '" + std::string{name} + "': ";
+  if (has_kind && id.empty())
+    return refused(nothing + "it is that of a kind; add the id of one of its actors, as in \"" + kind +
+                   "/1\"");
+  if (has_kind && path_part(id) != id) {
+    return refused(nothing + "an actor's has no '/', '%', space or control character behind \"" + kind +
+                   "/\"; write '-' or '_' instead");
+  }
+  return refused(
+      "nothing has the name '" + std::string{name} +
+      "': send to an actor of a known kind (\"kind/id\"), to a router (\"routers/name\"), or to a queue "
+      "that was declared");
+}
+
+void actor_registry::keep(const std::string& name, std::shared_ptr<queue_port> port) {
+  const std::lock_guard guard{mutex_};
+  awake_[name] = std::move(port);
+}
+
+std::shared_ptr<queue_port> actor_registry::release(const std::string& name) {
+  const std::lock_guard guard{mutex_};
+  const auto found = awake_.find(name);
+  if (found == awake_.end()) return nullptr;
+  auto port = std::move(found->second);
+  awake_.erase(found);
+  return port;
+}
+
+bool actor_registry::go_to_sleep(queue_port& port) {
+  const std::lock_guard guard{mutex_};
+  {
+    const std::lock_guard places{port.reserved_mutex};
+    if (port.closed || !port.is_in_store || port.reserved_count != 0 || !port.in.close_if_idle())
+      return false;
+    port.closed = true;
+  }
+  awake_.erase(port.path.substr(path_of("").size()));
+  return true;
+}
+
+result<std::vector<std::string>> actor_registry::names(std::string_view prefix, std::string_view after,
+                                                       std::size_t count_max) const {
+  auto paths = node_.store.actor_paths(path_of(prefix), after.empty() ? "" : path_of(after), count_max);
+  if (!paths) return paths.error();
+  for (auto& path : *paths) path = name_of(path);
+  return paths;
+}
+
+namespace {
+
+std::string printed(const actor_kind::printer& print, std::span<const std::byte> bytes) {
+  try {
+    return print ? print(bytes) : "";
+  } catch (...) {
+    return {};  // it is no message of this type: people see its octets
+  }
+}
+
+}  // namespace
+
+std::string actor_registry::print_message(std::string_view type, std::span<const std::byte> body) const {
+  const std::lock_guard guard{mutex_};
+  for (const auto& [name, entry] : kinds_) {
+    const auto found = entry.kind->message_printers.find(type);
+    if (found != entry.kind->message_printers.end()) return printed(found->second, body);
+  }
+  return {};
+}
+
+std::string actor_registry::print_state(const actor_state& of, bool with_journal) const {
+  const auto name = name_of(of.path);
+  const auto kind = find_kind(name.substr(0, name.find('/')));
+  if (!kind || (of.type != 0 && of.type != kind->state_type && !kind->former_state_types.contains(of.type)))
+    return {};
+  if (!with_journal || !kind->journal.on()) return printed(kind->print_state, of.state);
+  return printed(kind->print_state, with_later_events(node_, *kind, of).state);
+}
+
+std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() const {
+  std::vector<std::string> names;
+  {
+    const std::lock_guard guard{mutex_};
+    for (const auto& [name, entry] : kinds_) {
+      if (entry.rules.makes_dead_letter_queue) names.push_back(entry.kind->dead_letter_queue());
+    }
+  }
+  std::vector<std::shared_ptr<queue_port>> out;
+  const auto vhost = node_.actors_vhost.lock();
+  if (!vhost) return out;
+  const auto where = vhost->snapshot();
+  for (const auto& name : names) {
+    if (const auto* queue = where->find_queue(name); queue != nullptr && *queue && (*queue)->port)
+      out.push_back(port_of(**queue).shared_from_this());
+  }
+  return out;
+}
+
+std::optional<node_number> actor_registry::home_of_kind(std::string_view kind) const {
+  if (const auto group = group_of(kind); group != group_id{}) return node_.groups->leader_of(group);
+  return homes_ ? node_.access->snapshot()->home_of_kind(kind) : std::nullopt;
+}
+
+std::optional<node_number> actor_registry::home_of_actor(std::string_view name) const {
+  const auto home = homes_ ? homes_->home_of(name) : std::nullopt;
+  return !home || is_name_of_client(name) ? home : home_of_kind(kind_in_name(name));
+}
+
+std::shared_ptr<const actor_kind> actor_registry::find_kind(std::string_view kind) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = kinds_.find(kind);
+  return found == kinds_.end() ? nullptr : found->second.kind;
+}
+
+void actor_registry::each_kind(
+    const std::function<void(const actor_kind&, const kind_figures&)>& visit) const {
+  const std::lock_guard guard{mutex_};
+  for (const auto& [name, entry] : kinds_) visit(*entry.kind, entry.figures);
+}
+
+std::size_t actor_registry::awake_count() const {
+  const std::lock_guard guard{mutex_};
+  return awake_.size();
+}
+
+void actor_registry::each_awake(
+    const std::function<void(const std::string& name, const queue_port& port)>& visit) const {
+  const std::lock_guard guard{mutex_};
+  for (const auto& [name, port] : awake_) visit(name, *port);
+}
+
+}  // namespace posthorn

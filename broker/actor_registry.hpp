@@ -1,0 +1,161 @@
+// Where the durable actors of a node live: it knows their kinds, wakes the one that a message is for, and lets those
+// sleep that have nothing to do. Who sleeps costs nothing but its state in the store.
+//
+// In a cluster, a kind belongs to a journal group, and its actors are awake only where that leads: actor_registry_leads.cpp.
+//
+// Owns      the kinds, the ports of the actors that are awake, and the supervisor of each kind, under /actors.
+// Threads   any. Waking an actor reads its state from the store on the thread that asks.
+#pragma once
+
+#include "broker/durable/actor_kind.hpp"
+#include "broker/durable/kind_figures.hpp"
+#include "broker/durable/router.hpp"
+#include "broker/queues/queue.hpp"
+
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+namespace posthorn {
+
+class supervisor;
+class actor_homes;
+class crash_log;
+struct reminder_port;
+
+// An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
+[[nodiscard]] queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name);
+// The same in a cluster, where the actor may live on any node.
+[[nodiscard]] queue_ptr actor_definition(node_context& node, std::string name);
+
+class actor_registry {
+public:
+  // `with_messages`: the actors that have messages in the store; those of a kind wake when it is added.
+  actor_registry(node_context& node, std::map<mailbox_id, std::string> with_messages,
+                 std::map<mailbox_id, recovered_mailbox> mailboxes,
+                 const std::filesystem::path& data_directory);
+  ~actor_registry();
+  actor_registry(const actor_registry&) = delete;
+  actor_registry& operator=(const actor_registry&) = delete;
+
+  // The supervisor of all kinds, to stand in the tree; and the actor of the reminders.
+  [[nodiscard]] const std::shared_ptr<supervisor>& tree() const noexcept { return tree_; }
+  // The supervisor of the mailboxes in which clients of this process wait for answers.
+  [[nodiscard]] const std::shared_ptr<supervisor>& clients() const noexcept { return clients_; }
+
+  // Error: a kind of this name is there, or its name cannot be one.
+  // All of them or none; actors of theirs that have messages wake when all are there.
+  result<void> add(std::vector<std::shared_ptr<const actor_kind>> kinds);
+  // The mailbox of "kind/id", awake; or the forwarding_port of a router. Null: there is no such kind, or the name cannot be
+  // one. In a cluster, an actor's is a new proxy port.
+  [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name);
+  // The mailbox itself, if it is awake on this node; wakes nobody.
+  [[nodiscard]] std::shared_ptr<queue_port> find_awake(std::string_view name) const;
+  // There is such a kind, and the name can be one. Wakes nobody.
+  [[nodiscard]] bool knows(std::string_view name) const;
+  // The same for the actor of this name; null: there is no such kind, or the name cannot be one.
+  [[nodiscard]] queue_ptr definition_of(std::string_view name);
+  // The mailbox that takes what is for this queue, which may be an actor's; null: that actor cannot be reached.
+  [[nodiscard]] std::shared_ptr<queue_port> port_for(const queue_definition& queue);
+  // Where a message goes: to the queues that the topology says, or, by the default exchange, to an actor or to whom a
+  // router chooses. Of a bound actor that cannot be reached, the forwarding_port, which refuses.
+  [[nodiscard]] std::vector<std::shared_ptr<queue_port>> route(const topology& where, const envelope& message,
+                                                               const passage& with);
+  // Error: this is the name of an actor whose kind does not handle the type.
+  [[nodiscard]] result<void> check_type(std::string_view name, std::string_view type) const;
+  // Why a message by the default exchange leads nowhere, and what to do.
+  [[nodiscard]] error why_nowhere(std::string_view name) const;
+  [[nodiscard]] router_table& routers() noexcept { return routers_; }
+  [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
+  bool go_to_sleep(queue_port& port);
+  // A mailbox that is always there, such as the one of a client's replies: "clients/…", which is no kind.
+  void keep(const std::string& name, std::shared_ptr<queue_port> port);
+  std::shared_ptr<queue_port> release(const std::string& name);
+
+  // The names of actors that begin so, whether they sleep or not, in order and behind `after`; up to `count_max`.
+  [[nodiscard]] result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
+                                                       std::size_t count_max) const;
+  // A message, or the state of an actor, as JSON; empty: no kind of this program can read it.
+  [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body) const;
+  // With the journal, the events that came since the state was written are applied first.
+  [[nodiscard]] std::string print_state(const actor_state& of, bool with_journal = true) const;
+
+  // The queues where the kinds' dead letters are kept, as far as they are there.
+  [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const;
+
+  // The cluster's thread calls these two. They do not wait: the actors that have messages wake a moment later.
+  void on_lead_opened(const std::shared_ptr<journal>& lead);
+  void on_lead_ended(group_id group);
+  // Wakes those that have messages, in the groups that this node leads. There may be many.
+  void wake_led_actors();
+  // The led port of "kind/id", awake. Null: this node does not lead its group, or lacks the kind.
+  [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name);
+  // The name is that of a kind, or of one of its actors. 0: the kind is not replicated.
+  [[nodiscard]] group_id group_of(std::string_view name) const;
+  // Null: this node has no open lead of the group.
+  [[nodiscard]] std::shared_ptr<journal> lead_of(group_id group) const;
+  // The leads of the groups of which this program has kinds.
+  [[nodiscard]] std::map<group_id, std::shared_ptr<journal>> leads_with_kinds() const;
+  // `told` is called on the program's thread, each time that it has added kinds.
+  void on_kinds_added(std::function<void()> told);
+  [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
+
+  // The node of the cluster where the actors of a kind run now, or the actor of a name. Nothing: no node has the kind, its group
+  // has no leader, or this node is alone.
+  [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
+  [[nodiscard]] std::optional<node_number> home_of_actor(std::string_view name) const;
+
+  // Null: this program has no kind of this name.
+  [[nodiscard]] std::shared_ptr<const actor_kind> find_kind(std::string_view kind) const;
+  void each_kind(const std::function<void(const actor_kind&, const kind_figures&)>& visit) const;
+
+  // Actors that are awake.
+  [[nodiscard]] std::size_t awake_count() const;
+  void each_awake(const std::function<void(const std::string& name, const queue_port& port)>& visit) const;
+
+  static std::string path_of(std::string_view name) { return "/actors/" + std::string{name}; }
+  static std::string_view name_of(std::string_view path) { return path.substr(path_of("").size()); }
+
+private:
+  struct kind_entry {
+    std::shared_ptr<const actor_kind> kind;
+    std::shared_ptr<supervisor> members;
+    mailbox_rules rules;  // of its actors' mailboxes
+    kind_figures figures;
+  };
+  struct lead_entry {
+    std::shared_ptr<journal> writes;
+    mailbox_id last_mailbox{};  // the next new actor gets the id behind it; 0: it is not read yet
+  };
+  [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
+  [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
+                                                               const std::string& name);
+  [[nodiscard]] mailbox_id next_mailbox_in(group_id group);
+  [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
+  void wake_all(const kind_entry& of);
+  std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name, recovered_mailbox recovered,
+                                   const std::shared_ptr<journal>& lead = {});
+
+  node_context& node_;
+  std::shared_ptr<supervisor> tree_, clients_;
+  std::shared_ptr<reminder_port> reminders_;
+  router_table routers_;
+  std::shared_ptr<crash_log> crashes_;
+  std::unique_ptr<actor_homes> homes_;  // null: the node is alone
+
+  mutable std::mutex mutex_;  // guards what follows
+  std::map<std::string, kind_entry, std::less<>> kinds_;
+  std::unordered_map<std::string, std::shared_ptr<queue_port>> awake_;
+  std::map<mailbox_id, std::string> with_messages_;
+  std::map<mailbox_id, recovered_mailbox> mailboxes_;
+  std::map<group_id, lead_entry> leads_;
+  std::function<void()> on_kinds_added_;
+};
+
+}  // namespace posthorn

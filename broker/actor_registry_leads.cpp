@@ -1,0 +1,113 @@
+// The part of the registry that follows the leads of journal groups.
+#include "broker/actor_registry.hpp"
+
+#include "broker/access_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/reminders.hpp"
+#include "persist/replicas/replicas.hpp"
+
+#include <algorithm>
+
+namespace posthorn {
+
+void actor_registry::on_lead_opened(const std::shared_ptr<journal>& lead) {
+  {
+    const std::lock_guard guard{mutex_};
+    leads_[lead->group()] = {lead, {}};
+    if (kinds_.empty()) return;
+  }
+  reminders_->post(leads_changed{});
+}
+
+void actor_registry::on_lead_ended(group_id group) {
+  std::map<std::string, std::shared_ptr<queue_port>> ended;
+  {
+    const std::lock_guard guard{mutex_};
+    if (leads_.erase(group) == 0) return;
+    for (const auto& [name, port] : awake_) {
+      if (port->group != group) continue;
+      port->close_to_others();
+      ended.emplace(name, port);
+    }
+    for (const auto& one : ended) awake_.erase(one.first);
+  }
+  for (const auto& [name, port] : ended) port->post(journal_lead_lost{});
+  reminders_->post(leads_changed{});
+}
+
+void actor_registry::wake_led_actors() {
+  for (const auto& [group, lead] : leads_with_kinds()) {
+    const auto all = node_.store.replicas().mailboxes_of(group);
+    if (!all) node_.on_fatal("cannot read the actors from the store: " + all.error().text);
+    for (const auto& one : *all) {
+      if (one.may_have_messages && !one.path.empty()) (void)find_in(lead.get(), name_of(one.path));
+    }
+  }
+}
+
+// Under the lock. A group counts the ids of its actors itself, under a home that no node has. When a lead opens, its store has
+// every id that an earlier lead can ever commit, so it counts on from there.
+mailbox_id actor_registry::next_mailbox_in(group_id group) {
+  auto& last = leads_.at(group).last_mailbox;
+  if (last == mailbox_id{}) {
+    const node_number nowhere{node_number_max + 1 + group.value};
+    expects(nowhere.value <= INT16_MAX, "the id of a group fits into those of its actors");
+    const auto stored =
+        node_.store.last_actor_mailbox(mailbox_at(nowhere, id_source::node, mailbox_count_max));
+    if (!stored) node_.on_fatal("cannot read the actors from the store: " + stored.error().text);
+    last = std::max(*stored, mailbox_at(nowhere, id_source::node, 0));
+  }
+  return {++last.value};
+}
+
+std::shared_ptr<queue_port> actor_registry::find_led(std::string_view name) { return find_in(nullptr, name); }
+
+// Without a lead, any will do.
+std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::string_view name) {
+  const std::lock_guard guard{mutex_};
+  const auto* kind = kind_of(name);
+  const auto own = leads_.find(group_of(name));
+  if (kind == nullptr || own == leads_.end() || (lead != nullptr && own->second.writes.get() != lead))
+    return nullptr;
+  const std::string key{name};
+  const auto found = awake_.find(key);
+  return found != awake_.end() ? found->second : wake(*kind, key, {}, own->second.writes);
+}
+
+// When the lead is over, the message is dropped without an answer: its proxy asks the next leader.
+std::function<bool(queue_message&)> actor_registry::way_within(const std::shared_ptr<journal>& lead,
+                                                               const std::string& name) {
+  return [&node = node_, lead, name](queue_message& message) {
+    if (const auto next = node.actors ? node.actors->find_in(lead.get(), name) : nullptr)
+      next->post(std::move(message));
+    return true;
+  };
+}
+
+group_id actor_registry::group_of(std::string_view name) const {
+  return homes_ ? node_.access->snapshot()->group_of_kind(kind_in_name(name)) : group_id{};
+}
+
+std::shared_ptr<journal> actor_registry::lead_of(group_id group) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = leads_.find(group);
+  return found == leads_.end() ? nullptr : found->second.writes;
+}
+
+std::map<group_id, std::shared_ptr<journal>> actor_registry::leads_with_kinds() const {
+  std::map<group_id, std::shared_ptr<journal>> out;
+  if (!homes_) return out;
+  const std::lock_guard guard{mutex_};
+  for (const auto& [name, entry] : kinds_) {
+    if (const auto own = leads_.find(group_of(name)); own != leads_.end())
+      out.emplace(own->first, own->second.writes);
+  }
+  return out;
+}
+
+void actor_registry::on_kinds_added(std::function<void()> told) {
+  const std::lock_guard guard{mutex_};
+  on_kinds_added_ = std::move(told);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,531 @@
+#include "broker/broker.hpp"
+
+#include "actors/event_bus.hpp"
+#include "actors/fair_sharing.hpp"
+#include "actors/node_scheduler.hpp"
+#include "actors/simulation.hpp"
+#include "actors/supervisor.hpp"
+#include "base/memory.hpp"
+#include "base/processors.hpp"
+#include "base/readable_text.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker_events.hpp"
+#include "broker/event_exchange.hpp"
+#include "broker/former_member.hpp"
+#include "broker/health_history.hpp"
+#include "broker/journal/committer.hpp"
+#include "broker/node_events.hpp"
+#include "broker/node_numbers.hpp"
+#include "broker/password_checker.hpp"
+#include "broker/queue_problems.hpp"
+#include "broker/queues/mailbox_actor.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "broker/queues/unread_queues.hpp"
+#include "broker/quota_book.hpp"
+#include "persist/lmdb/damage_remedy.hpp"
+#include "persist/lmdb/file_system.hpp"
+#include "persist/replicas/replica_writer.hpp"
+
+#include <malloc.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <future>
+#include <thread>
+
+namespace posthorn {
+
+namespace {
+
+constexpr std::uint64_t disk_free_default = 50'000'000;
+// A test's node has to stop within so much virtual time.
+constexpr auto stop_timeout = std::chrono::minutes{10};
+
+child_definition vhost_tree_child(const std::string& name, std::shared_ptr<supervisor> tree) {
+  child_definition child;
+  child.spec.name = path_part(name);
+  child.as_supervisor = std::move(tree);
+  return child;
+}
+
+// An actor gives its thread to others after so many messages. One message is `work`, which stands for many.
+constexpr std::uint64_t messages_per_turn = 8;
+
+struct node_config : caf::actor_system_config {
+  node_config(unsigned threads, const simulation* simulated) {
+    // A worker that has nothing to do sleeps until it is woken. CAF's default, work stealing, polls with sleeps of
+    // 50 µs in between, which every message that crosses an idle node would wait for.
+    if (simulated == nullptr) {
+      use_node_scheduler(*this);
+    } else {
+      set("caf.scheduler.policy", "testing");
+    }
+    // Without a limit, an actor keeps its thread as long as anything comes for it.
+    set("caf.scheduler.max-throughput", messages_per_turn);
+    if (simulated != nullptr) caf::put(content, "posthorn.seed", simulated->seed());
+    // Half of them are for the program's code (fair_sharing.hpp).
+    const auto half = threads != 0 ? threads : processors_at_hand();
+    set("caf.scheduler.max-threads", std::uint64_t{2} * half);
+    set("caf.logger.console.verbosity", "quiet");
+    set("caf.logger.file.verbosity", "quiet");
+  }
+};
+
+}  // namespace
+
+struct broker::runtime {
+  runtime(unsigned threads, store& opened, simulation* simulated)
+      : config{threads, simulated},
+        system{std::make_unique<caf::actor_system>(config)},
+        context{*system, opened,
+                simulated == nullptr ? node_clock::source{} : [simulated] { return simulated->clocks(); }},
+        bus{context} {
+    context.unread = &unread;
+    context.quotas = &quotas;
+    if (simulated == nullptr) return;
+    context.simulated = simulated;
+    simulated->attach(*system);
+    // An actor that a test has spawned and forgotten ends with the system.
+    system->await_actors_before_shutdown(false);
+  }
+  // The system waits for the last actor, and actors use the context: so the system goes first.
+  ~runtime() {
+    unread.stop();
+    root.reset();
+    vhosts.reset();
+    context.access.reset();
+    context.on_reminders = nullptr;
+    context.actors.reset();
+    context.committer.reset();
+    if (context.simulated != nullptr) context.simulated->detach();
+    system.reset();
+  }
+
+  node_config config;
+  std::unique_ptr<caf::actor_system> system;
+  node_context context;
+  node_numbers numbers{context};
+  health_history history;
+  queue_problems piles;
+  quota_book quotas;
+  unread_queues unread{context};
+  event_bus bus;
+  std::shared_ptr<supervisor> root;
+  std::shared_ptr<supervisor> vhosts;
+  std::promise<failure> finished;  // the root
+};
+
+namespace {
+
+// For a program that has no log of its own.
+void log_to_standard_error(node_context::severity severity, const std::string& text) {
+  if (severity == node_context::severity::debug) return;
+  const char* const name = severity == node_context::severity::info      ? "info"
+                           : severity == node_context::severity::warning ? "warning"
+                                                                         : "error";
+  std::fprintf(stderr, "posthorn: %s: %s\n", name, one_line(text).c_str());
+}
+
+}  // namespace
+
+broker::broker(broker_settings settings) : settings_{std::move(settings)} {
+  if (!settings_.log) settings_.log = log_to_standard_error;
+}
+
+broker::~broker() {
+  if (settings_.simulated != nullptr) {
+    abandon();
+  } else {
+    stop();
+  }
+}
+
+caf::actor_system& broker::system() noexcept { return *runtime_->system; }
+node_context& broker::context() const noexcept { return runtime_->context; }
+const health_history& broker::history() const noexcept { return runtime_->history; }
+queue_problems& broker::piles() const noexcept { return runtime_->piles; }
+std::size_t broker::unread_queue_count() const noexcept { return runtime_->unread.count(); }
+const node_numbers& broker::numbers() const noexcept { return runtime_->numbers; }
+
+result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
+  if (auto known = make_own_types_known(); !known) return known.error();
+  std::unique_ptr<broker> made{new broker{std::move(settings)}};
+  if (auto opened = made->open_store(); !opened) return opened.error();
+  auto recovered = made->store_->recover();
+  if (!recovered) return recovered.error();
+  if (std::error_code unknown;
+      !std::filesystem::exists(made->data_directory() / member_file, unknown) && !unknown) {
+    const auto has_moved = leave_cluster_behind(*made->store_, *recovered, made->settings_.others != nullptr,
+                                                made->settings_.log);
+    if (!has_moved) return has_moved.error();
+    if (*has_moved) {
+      made->store_.reset();
+      if (auto opened = made->open_store(); !opened) return opened.error();
+      recovered = made->store_->recover();
+      if (!recovered) return recovered.error();
+    }
+  }
+  if (auto ready = made->prepare(*recovered); !ready) return ready.error();
+  if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
+  keep_start(made->context(), made->data_directory());
+  made->runtime_->unread.start();
+  return made;
+}
+
+result<void> broker::open_store() {
+  const auto& s = settings_;
+  if (std::error_code unknown;
+      !s.others && std::filesystem::exists(s.data_directory / member_file, unknown)) {
+    return refused("the store in " + s.data_directory.string() +
+                   " belongs to a cluster: start the node with its cluster settings (--cluster), and "
+                   "let it go with `posthorn cluster leave` if it is to be alone");
+  }
+  std::function<void(std::string_view)> at_point;
+  if (!s.faults.crash_at.empty() || s.simulated != nullptr) {
+    at_point = [this](std::string_view point) {
+      if (runtime_) runtime_->context.reached(point);
+    };
+  }
+  // Records that are read ahead share the memory with the mailboxes that are made of them.
+  const auto read_ahead_max = memory_at_hand() / 2;
+  auto on_progress = s.on_progress;
+  if (s.faults.slow_start) {
+    on_progress = [tell = s.on_progress](const recovery_progress& now) {
+      if (tell) tell(now);
+      std::this_thread::sleep_for(std::chrono::milliseconds{100});
+    };
+  }
+  auto opened = store::open({s.data_directory, s.map_size, !s.faults.skip_fsync, std::move(at_point),
+                             read_ahead_max, std::move(on_progress), std::nullopt,
+                             s.simulated == nullptr ? s.read_at_start_max : UINT64_MAX});
+  if (!opened) return opened.error();
+  store_ = std::move(*opened);
+  // The copy of a member's store has no such file.
+  if (std::error_code unknown;
+      !std::filesystem::exists(s.data_directory / member_file, unknown) && !unknown) {
+    if (auto alone = store_->replicas().writer().dissolve(); !alone) return alone;
+  }
+  if (const auto remote = network_file_system(s.data_directory); remote && s.log) {
+    s.log(node_context::severity::warning,
+          "the data directory " + s.data_directory.string() + " is on a network file system (" +
+              std::string{*remote} +
+              "): no other machine may use it, and what is confirmed is as safe as that makes it; " +
+              "a disk of this machine is better");
+  }
+  return {};
+}
+
+// Makes what all actors share, before the first of them starts.
+result<void> broker::prepare(const recovered_store& recovered) {
+  const auto& s = settings_;
+  messages_at_start_ = recovered.message_count;
+  const unsigned threads = s.threads != 0 ? s.threads : processors_at_hand();
+  runtime_ = std::make_unique<runtime>(threads, *store_, s.simulated);
+  auto& node = runtime_->context;
+  const auto kept = store_->read_clock();
+  if (!kept) return kept.error();
+  node.clock.go_on(*kept);
+  node.faults = s.faults;
+  node.limits.resident_max = s.memory_messages_max;
+  node.publishes.limit(s.memory_publishes_max);
+  node.uploads.limit(s.memory_messages_max);
+  node.limits.consumer_timeout = s.consumer_timeout;
+  node.limits.dead_letter_retry = s.dead_letter_retry;
+  node.disk_free_min = s.disk_free_min;
+  if (node.disk_free_min == 0) {
+    node.disk_free_min = std::min(disk_free_default, store_->space(false).disk_size / 20);
+  }
+  node.quotas->look_at_disk(node);
+  node.last_mailbox = recovered.last_mailbox.value;
+  node.last_event = recovered.last_event;
+  node.last_binding = recovered.last_binding.value;
+  for (const auto& entry : recovered.bin) node.bin.add(entry);
+  listen_to_actors();
+  if (auto joined = join_cluster(recovered); !joined) return joined;
+  node.committer = std::make_shared<committer_port>(node);
+  node.journal = std::make_unique<local_journal>(node);
+  auto access = first_access(recovered);
+  if (!access) return access.error();
+  node.quotas->follow(*access);
+  node.access = std::make_shared<access_port>(node, std::move(*access));
+  node.access->follow = {[this](const std::string& vhost) { start_vhost(vhost); },
+                         [this](const std::string& vhost) {
+                           evict({vhost, std::nullopt, "vhost '" + vhost + "' is deleted"});
+                         },
+                         [this](const std::string& vhost) { stop_vhost(vhost); },
+                         [this](const std::string& user) {
+                           evict({std::nullopt, user, "user '" + user + "' is deleted"});
+                         },
+                         [this](std::string_view name) { return find_vhost(name); }};
+  logins_ = std::make_unique<password_checker>([users = node.access] { return users->snapshot(); },
+                                               s.passwords, s.password_scheme, s.simulated == nullptr);
+  return {};
+}
+
+result<void> broker::join_cluster(const recovered_store& recovered) {
+  if (!settings_.others) return {};
+  auto& node = runtime_->context;
+  node.others = settings_.others.get();
+  if (auto joined = node.others->join(node, recovered); !joined) return joined;
+  node.last_mailbox = mailbox_at(node.number, id_source::node, recovered.mailbox_count).value;
+  node.last_connection = connections_of(node.number).value;
+  // Another node's queue may still know consumers of the last incarnation.
+  node.last_consumer = consumers_of(node.number).value + (node.incarnation % 256 << 40U);
+  return {};
+}
+
+void broker::listen_to_actors() {
+  auto& node = runtime_->context;
+  node.log = settings_.log;
+  node.on_fatal = [log = settings_.log, simulated = settings_.simulated,
+                   directory = settings_.data_directory](std::string what) {
+    if (is_failure_of_store(what)) what += "; " + remedy_by_restart(directory);
+    log(node_context::severity::error, what);
+    if (simulated != nullptr) simulated->give_up(what);
+    leave_last_error(directory, what);
+    std::_Exit(70);  // EX_SOFTWARE: what is on disk is consistent, so the next start goes on from there
+  };
+  node.on_disk_low = [this](bool low) {
+    settings_.log(low ? node_context::severity::warning : node_context::severity::info,
+                  low ? "the disk is nearly full: publishers wait until space returns"
+                      : "the disk has room again: publishers go on");
+    alarms_.measured(resource::disk, low);
+    announce_alarm(runtime_->context, to_string(resource::disk), low);
+  };
+  node.on_watch = [this] {
+    runtime_->numbers.watch();
+    if (settings_.simulated == nullptr) runtime_->history.watch(*this);
+    watch_clock();
+    sweep_bin(*this);
+    runtime_->quotas.look_at_disk(runtime_->context);
+    if (settings_.memory_high_watermark != 0) watch_memory();
+  };
+  node.on_supervision_event = [this](const supervision_event& event) { on_supervision_event(event); };
+}
+
+// Makes the virtual hosts and the durable actors from what the store held, and starts everything.
+result<void> broker::start_tree(recovered_store recovered) {
+  auto& node = runtime_->context;
+  for (const auto& entry : node.access->snapshot()->vhosts()) {
+    recovered.vhosts.try_emplace(entry->what.name);
+  }
+  std::vector<child_definition> vhosts;
+  vhost_map ports;
+  for (auto& [name, content] : recovered.vhosts) {
+    auto vhost =
+        make_vhost(node, name, std::move(content), recovered.mailboxes, recovered.stateful_exchanges);
+    ports.set(name, std::move(vhost.port));
+    vhosts.push_back(vhost_tree_child(name, std::move(vhost.tree)));
+  }
+  node.actors_vhost = *ports.find("/");
+  vhosts_ = std::make_shared<const vhost_map>(std::move(ports));
+  node.actors = std::make_shared<actor_registry>(node, std::move(recovered.actors),
+                                                 std::move(recovered.mailboxes), settings_.data_directory);
+  child_definition all_actors;
+  all_actors.spec.name = "actors";
+  all_actors.as_supervisor = node.actors->tree();
+  child_definition all_vhosts;
+  all_vhosts.spec.name = "vhosts";
+  all_vhosts.as_supervisor = supervisor::make(node.system, {.intensity = node_context::restart_limit},
+                                              std::move(vhosts), node.on_supervision_event)
+                                 .value();
+  runtime_->vhosts = all_vhosts.as_supervisor;
+  runtime_->root = supervisor::make(node.system, {.intensity = node_context::restart_limit},
+                                    {committer_child(node), access_child(node), std::move(all_vhosts),
+                                     std::move(all_actors)},
+                                    node.on_supervision_event)
+                       .value();
+  runtime_->root->start_as_root([r = runtime_.get(), fatal = node.on_fatal](const failure& why) {
+    if (!r->context.stopping) fatal("the supervision tree gave up: " + why.reason);
+    r->finished.set_value(why);
+  });
+  if (settings_.simulated != nullptr) settings_.simulated->run();
+  return runtime_->root->wait_until_started();
+}
+
+void broker::stop(std::string_view how) {
+  if (!runtime_) return;
+  if (settings_.others) settings_.others->stop();
+  if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
+  logins_->stop();
+  runtime_->unread.stop();
+  keep_event(runtime_->context, "node_stopped", "node", how);
+  runtime_->context.stopping = true;
+  runtime_->root->shut_down();
+  auto finished = runtime_->finished.get_future();
+  if (auto* simulated = settings_.simulated) {
+    const auto is_finished = [&] {
+      return finished.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+    };
+    expects(simulated->advance_until(stop_timeout, is_finished), "a node that is told to stop stops");
+  }
+  finished.wait();
+  if (auto kept = store_->write_clock(runtime_->context.clock.to_keep()); !kept) {
+    settings_.log(node_context::severity::warning,
+                  "the next start has to believe the wall clock, since this one could not keep the time: " +
+                      kept.error().text);
+  }
+  runtime_->bus.close();  // what subscribers do may still need the rest
+  if (settings_.others) settings_.others->let_go();
+  vhosts_ = std::make_shared<const vhost_map>();
+  logins_.reset();
+  runtime_.reset();
+  store_.reset();
+}
+
+void broker::abandon() {
+  if (!runtime_) return;
+  drop_unfinished_effects();
+  auto& registry = runtime_->context.actors;
+  std::vector<std::shared_ptr<queue_port>> ports;
+  if (registry) {
+    std::vector<std::string> names;
+    registry->each_awake([&](const std::string& name, const queue_port&) { names.push_back(name); });
+    for (const auto& name : names) ports.push_back(registry->find_awake(name));
+  }
+  for (const auto& vhost : vhosts()) {
+    vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+      if (queue->port && !queue->of_actor) ports.push_back(port_of(*queue).shared_from_this());
+    });
+    vhost->snapshot()->for_each_exchange([&](const exchange_state& exchange) {
+      if (exchange.own_mailbox) ports.push_back(port_of(*exchange.own_mailbox).shared_from_this());
+    });
+  }
+  for (const auto& port : ports) port->abandon();
+  ports.clear();
+  if (settings_.others) settings_.others->let_go();
+  vhosts_ = std::make_shared<const vhost_map>();
+  logins_.reset();
+  runtime_.reset();
+  store_.reset();
+}
+
+supervisor& broker::tree() const noexcept { return *runtime_->root; }
+
+void broker::on_supervision_event(const supervision_event& event) {
+  using kind = supervisor_effects::event_kind;
+  auto& node = runtime_->context;
+  node.counters.count(event.kind);
+  runtime_->bus.publish(event);
+  note_problem(event);
+  publish_event(node, event);
+  const bool comes_and_goes = event.kind == kind::started || event.kind == kind::stopped;
+  // That one of many came or went would crowd out what matters.
+  if (!comes_and_goes || !event.of_dynamic) {
+    const auto group = event.of_dynamic ? event.path.substr(0, event.path.rfind('/'))
+                       : comes_and_goes ? std::string{}
+                                        : event.path;
+    node.to_committer(record_event{{0, node.clock.date(), event.path, std::string{to_string(event.kind)},
+                                    event.why.reason, event.restarts},
+                                   group});
+  }
+  if (comes_and_goes) {
+    // Connections come and go; only what has failed once is worth a line when it starts.
+    return;
+  }
+  // A turn that fails is tried again, and listed as a problem meanwhile: there may be many at a time.
+  const bool is_turn = event.of_dynamic && event.path.starts_with("/actors/") &&
+                       (event.kind == kind::failed || event.kind == kind::restarted);
+  if (is_turn && (event.kind == kind::restarted || !node.failures.take(node.now()))) return;
+  const bool expected = event.why.kind == exit_kind::killed || event.kind == kind::restarted;
+  std::string text = "actor " + event.path + " " + std::string{to_string(event.kind)};
+  if (!event.why.reason.empty()) text += ": " + event.why.reason;
+  node.log(expected ? node_context::severity::info : node_context::severity::warning, text);
+}
+
+std::shared_ptr<vhost_port> broker::find_vhost(std::string_view name) const {
+  const auto all = vhosts_.load();
+  const auto* const found = all->find(name);
+  return found == nullptr ? nullptr : *found;
+}
+
+std::vector<std::shared_ptr<vhost_port>> broker::vhosts() const {
+  std::vector<std::shared_ptr<vhost_port>> out;
+  const auto all = vhosts_.load();
+  all->for_each([&](const std::string&, const auto& port) { out.push_back(port); });
+  std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a->name() < b->name(); });
+  return out;
+}
+
+// This one and the next run in the access registry's actor.
+void broker::start_vhost(const std::string& name) {
+  auto made = make_vhost(runtime_->context, name, {}, {}, {});
+  auto all = *vhosts_.load();
+  all.set(name, std::move(made.port));
+  vhosts_ = std::make_shared<const vhost_map>(std::move(all));
+  runtime_->vhosts->add(vhost_tree_child(name, std::move(made.tree)));
+}
+
+void broker::stop_vhost(const std::string& name) {
+  auto all = *vhosts_.load();
+  all.erase(name);
+  vhosts_ = std::make_shared<const vhost_map>(std::move(all));
+  runtime_->vhosts->remove(path_part(name));
+}
+
+// The committer calls this once a second.
+void broker::watch_clock() {
+  auto& node = runtime_->context;
+  if (const auto change = node.clock.look(); change != 0) {
+    node.log(node_context::severity::info,
+             "the wall clock was set " + std::string{change > 0 ? "forward" : "back"} + " by " +
+                 std::to_string((std::abs(change) + 500) / 1000) + " s: durations go on as they were");
+    if (node.on_reminders) node.on_reminders();  // some are due by date
+  }
+  if (!node.clock.is_to_be_kept()) return;
+  const auto kept = node.clock.to_keep();
+  const auto written = store_->write_clock(kept);
+  if (written) return node.clock.on_kept(kept);
+  // Without room, it is tried again with the next look.
+  if (written.error().code != errc::overloaded) {
+    node.on_fatal("cannot write to the store: " + written.error().text);
+  }
+}
+
+// The committer calls this once a second.
+void broker::watch_memory() {
+  const auto limit = settings_.memory_high_watermark;
+  const auto& messages = runtime_->context.resident;
+  const auto used = [&] {
+    return std::max(own_memory(), static_cast<std::uint64_t>(std::max<std::int64_t>(0, messages.load())));
+  };
+  auto now = used();
+  if (now > limit) {
+    // Memory that only the allocator keeps must not make anybody wait.
+    ::malloc_trim(0);
+    now = used();
+  }
+  const bool is_low = now > limit;
+  if (!alarms_.measured(resource::memory, is_low)) return;
+  announce_alarm(runtime_->context, to_string(resource::memory), is_low);
+  const auto mebibytes = [](std::uint64_t bytes) { return std::to_string(bytes >> 20U) + " MiB"; };
+  settings_.log(is_low ? node_context::severity::warning : node_context::severity::info,
+                (is_low ? "the memory is nearly used up: publishers wait until consumers have made room ("
+                        : "there is memory again: publishers go on (") +
+                    mebibytes(now) + " used, of them " +
+                    mebibytes(static_cast<std::uint64_t>(messages.load())) +
+                    " by messages; memory.high_watermark is " + mebibytes(limit) + ")");
+}
+
+event_bus& broker::bus() noexcept { return runtime_->bus; }
+
+result<std::vector<tree_event>> broker::events(std::size_t count_max) const {
+  return store_->read_events(UINT64_MAX, count_max);
+}
+
+result<std::vector<tree_event>> broker::events(std::size_t count_max, std::int64_t from,
+                                               std::int64_t to) const {
+  auto all = store_->read_events(UINT64_MAX, events_max);
+  if (!all) return all;
+  std::erase_if(*all, [&](const tree_event& e) { return e.at < from || e.at > to; });
+  if (all->size() > count_max) all->resize(count_max);
+  return all;
+}
+
+const node_context& broker::shared() const noexcept { return runtime_->context; }
+
+store_space broker::space() const { return store_->space(false); }
+
+}  // namespace posthorn

@@ -1,0 +1,216 @@
+// One node's broker: the store, the actor system and the actors on it. Doors to the outside stand on top of it.
+//
+// Ownership   owns everything below the gateways. Gateways stop before it does.
+// Threads     start and stop from one thread; everything else from any.
+// Errors      a broker that cannot start says why in one sentence.
+#pragma once
+
+#include "access/login_origin.hpp"
+#include "access/password.hpp"
+#include "base/persistent_map.hpp"
+#include "broker/access_registry.hpp"
+#include "broker/alarms.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/vhost.hpp"
+
+#include <atomic>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace posthorn {
+
+class event_bus;
+class health_history;
+class node_numbers;
+class password_checker;
+class queue_problems;
+class supervisor;
+
+// The administrator of a new node, and the virtual host of that user. Without a name, a new node has no user.
+struct first_user {
+  std::string name = "guest";             // as the user logs in
+  secret password{std::string{"guest"}};  // only its hash is stored
+  std::string vhost = "/";                // made, if it is another
+};
+
+// How a node is started. The defaults suit a node that has its machine to itself.
+struct broker_settings {
+  std::string node_name = "posthorn";             // as operators see it
+  std::filesystem::path data_directory{};         // made if it is not there; of one node at a time
+  std::uint64_t map_size = 0;                     // bytes; 0: as much as the file system has
+  std::uint64_t disk_free_min = 0;                // bytes; 0: the smaller of 50 MB and 5 % of the file system
+  std::chrono::milliseconds consumer_timeout{0};  // of quorum queues that say nothing else; 0: none [amqp 54]
+  std::chrono::milliseconds dead_letter_retry{5000};  // of dead letters that found no way [amqp 64]
+  std::uint64_t memory_messages_max = std::uint64_t{128} << 20;  // bytes that messages may take of memory
+  std::uint64_t memory_publishes_max = std::uint64_t{32} << 20;  // the same on their way in
+  // Publishers wait while the process has more bytes of its own than this; 0: never.
+  std::uint64_t memory_high_watermark = 0;
+  // Threads that run the node's actors, and as many for those of the program; 0: as there are processors.
+  unsigned threads = 0;
+  password_cost passwords{};  // of those that are hashed from now on
+  // Passwords are hashed by this from now on. RabbitMQ reads SHA-256, too.
+  password_hash::scheme password_scheme = password_hash::scheme::argon2id;
+  // Asked once, when the store is new; an error ends the start. None: guest.
+  std::function<result<first_user>()> find_first_user{};
+  fault_plan faults{};  // for tests: where the node fails on purpose
+  // Called on any thread. None: what matters goes to the standard error stream.
+  std::function<void(node_context::severity, const std::string&)> log{};
+  // Called again and again while the store is read at the start, on the thread that starts the broker.
+  std::function<void(const recovery_progress&)> on_progress{};
+  // Set for a test's node (posthorn/testing.hpp), which runs on the test's thread, in virtual time. Outlives the broker.
+  simulation* simulated = nullptr;
+  // Set by cluster_node::prepare. Null: the node is alone.
+  std::shared_ptr<other_nodes> others{};
+  // If the store has more bytes of messages, its queues are read after the start, and those that are wanted first.
+  std::uint64_t read_at_start_max = std::uint64_t{64} << 20;
+};
+
+// Counts what the broker has done since it was started.
+struct broker_totals {
+  std::uint64_t published = 0;     // messages that came to queues and actors
+  std::uint64_t confirmed = 0;     // to publishers, as durable or gone
+  std::uint64_t delivered = 0;     // to consumers, each time that they were
+  std::uint64_t acknowledged = 0;  // by consumers
+  std::uint64_t commits = 0;       // of the store, whatever was in them
+};
+
+class broker {
+public:
+  // Opens the store and brings back what it holds. Returns when every durable queue can be asked.
+  static result<std::unique_ptr<broker>> start(broker_settings settings);
+  ~broker();
+  broker(const broker&) = delete;
+  broker& operator=(const broker&) = delete;
+
+  // Writes what the queues still have to write, ends all actors and closes the store. Gateways have stopped before.
+  // `how` completes "it was stopped" in the events.
+  void stop(std::string_view how = "by its program");
+  // For a test's node: drops everything at once, as a crash does. The store stays as the last commit left it.
+  void abandon();
+
+  // CAF's, where all actors of the node run.
+  [[nodiscard]] caf::actor_system& system() noexcept;
+  // The state that the node's own actors share. Programs have no use for it.
+  [[nodiscard]] node_context& context() const noexcept;
+  // Everything that runs.
+  [[nodiscard]] supervisor& tree() const noexcept;
+  // The events of the node and of its actors, the newest first.
+  [[nodiscard]] result<std::vector<tree_event>> events(std::size_t count_max) const;
+  // Those between two times, in milliseconds since 1970.
+  [[nodiscard]] result<std::vector<tree_event>> events(std::size_t count_max, std::int64_t from,
+                                                       std::int64_t to) const;
+  // The same as it happens.
+  [[nodiscard]] event_bus& bus() noexcept;
+  // As it was started with.
+  [[nodiscard]] const std::string& node_name() const noexcept { return settings_.node_name; }
+  // Where its store is.
+  [[nodiscard]] const std::filesystem::path& data_directory() const noexcept {
+    return settings_.data_directory;
+  }
+
+  // Null when there is none.
+  [[nodiscard]] std::shared_ptr<vhost_port> find_vhost(std::string_view name) const;
+  // All of them, by name.
+  [[nodiscard]] std::vector<std::shared_ptr<vhost_port>> vhosts() const;
+
+  // The outcome of a login. `loopback_only`: this user may not log in from another machine. `overloaded`: too many passwords
+  // wait to be checked.
+  enum class login : std::uint8_t { accepted, refused, loopback_only, overloaded };
+  // The user guest may log in from this machine only [amqp 69]. Checking a password takes tens of milliseconds on a thread
+  // of its own: the answer comes there, or at once on this thread, if the user has shown the password lately. Nobody is
+  // answered after `stop`.
+  void authenticate(std::string user, secret password, bool from_loopback, std::function<void(login)> answer,
+                    login_origin from = {}) const;
+  // The same for a user whom the client's certificate names, so that no password is needed.
+  [[nodiscard]] login authenticate_certified(std::string_view user, bool from_loopback) const;
+
+  // Users, virtual hosts and policies as they are now: the snapshot has every change that was answered.
+  [[nodiscard]] access_registry_ptr access() const noexcept;
+  // Changes it. The answer comes in the access registry's actor, when the change is durable and holds.
+  void administrate(access_command command,
+                    std::function<void(const result<access_answer>&)> answer = nullptr);
+  // The hash of a new password; on the thread of the passwords, in tens of milliseconds.
+  // Without a scheme, by the one of the settings.
+  void hash(secret password, std::optional<password_hash::scheme> how,
+            std::function<void(result<password_hash>)> answer) const;
+
+  // Clients that have to go, with the reason that they are told.
+  struct eviction {
+    std::optional<std::string> vhost{};  // of this one; of any, if there is none
+    std::optional<std::string> user{};   // the same
+    std::string reason;                  // as they are told
+  };
+  // Tells them, soon.
+  void evict(const eviction& who) const;
+  // Called on any thread.
+  void on_eviction(std::function<void(const eviction&)> listener);
+
+  // Whether publishers have to wait, and why.
+  [[nodiscard]] resource_alarms& alarms() noexcept { return alarms_; }
+  // Bytes that the process may take before they have to; 0: any number.
+  [[nodiscard]] std::uint64_t memory_high_watermark() const noexcept {
+    return settings_.memory_high_watermark;
+  }
+
+  // Lists the problems of the node and its actors: the worst first, and one entry for each reason.
+  [[nodiscard]] std::vector<problem> problems() const;
+  // Gives only the alarms and the problems of single actors, which takes no look at all queues.
+  [[nodiscard]] std::vector<problem> actor_problems() const;
+  // The node notes its figures here, for 24 hours.
+  [[nodiscard]] const health_history& history() const noexcept;
+
+  // How many queues are still to be read from the store.
+  [[nodiscard]] std::size_t unread_queue_count() const noexcept;
+  // How many messages the node has read from the store when it started.
+  [[nodiscard]] std::uint64_t message_count_at_start() const noexcept { return messages_at_start_; }
+  // Counted since the start, over all queues.
+  [[nodiscard]] broker_totals totals() const;
+  // The same and more, with how fast it changes.
+  [[nodiscard]] const node_numbers& numbers() const noexcept;
+  // How much of the disk the store takes, and how much is left.
+  [[nodiscard]] store_space space() const;
+  // All metrics in the Prometheus text format.
+  [[nodiscard]] std::string metrics() const;
+
+private:
+  struct runtime;
+  explicit broker(broker_settings settings);
+
+  // The steps of the start, in this order.
+  result<void> open_store();
+  result<void> prepare(const recovered_store& recovered);
+  result<void> join_cluster(const recovered_store& recovered);
+  result<void> start_tree(recovered_store recovered);
+
+  void listen_to_actors();
+  result<access_registry> first_access(const recovered_store& recovered);
+  void start_vhost(const std::string& name);
+  void stop_vhost(const std::string& name);
+  void on_supervision_event(const supervision_event& event);
+  void note_problem(const supervision_event& event);
+  [[nodiscard]] queue_problems& piles() const noexcept;
+  void watch_clock();
+  void watch_memory();
+  [[nodiscard]] const node_context& shared() const noexcept;
+
+  broker_settings settings_;
+  std::unique_ptr<store> store_;
+  std::unique_ptr<runtime> runtime_;
+  using vhost_map = persistent_map<std::shared_ptr<vhost_port>>;
+  // Changed by the access registry's actor, and before it.
+  std::atomic<std::shared_ptr<const vhost_map>> vhosts_ = std::make_shared<const vhost_map>();
+  std::unique_ptr<password_checker> logins_;
+  mutable std::mutex eviction_mutex_;
+  std::function<void(const eviction&)> eviction_listener_;
+  resource_alarms alarms_;
+  std::uint64_t messages_at_start_ = 0;
+};
+
+}  // namespace posthorn

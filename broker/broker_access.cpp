@@ -1,0 +1,123 @@
+// The broker's part in who may come in: the first users of a store, logins, changes of the access registry, and evictions.
+#include "broker/broker.hpp"
+
+#include "broker/access_registry.hpp"
+#include "broker/durable/actor_homes.hpp"
+#include "broker/password_checker.hpp"
+#include "broker/quota_book.hpp"
+#include "broker/schema_log.hpp"
+
+namespace posthorn {
+
+namespace {
+
+// The first user has a password that everybody knows, and may log in from this machine only [amqp 69].
+constexpr std::string_view guest = "guest";
+
+}  // namespace
+
+// Makes the access registry from the store. An empty store gets the virtual host "/" and the user guest. A store of a
+// version that had no access registry keeps its virtual hosts.
+result<access_registry> broker::first_access(const recovered_store& recovered) {
+  access_registry out;
+  access_registry::touched touched;
+  if (recovered.access.empty()) {
+    // A test's node is made by the thousand.
+    const password_cost cheap{1, 8192};
+    const auto find = std::exchange(settings_.find_first_user, nullptr);
+    auto first = find ? find() : result<first_user>{first_user{}};
+    if (!first) return first.error();
+    if (first->name.empty()) {
+      (void)out.on(put_vhost{"/", "Default virtual host", {}, {}, true}, touched);
+    } else {
+      auto password =
+          password_hash::of(first->password, settings_.simulated != nullptr ? cheap : settings_.passwords,
+                            settings_.password_scheme);
+      if (!password) return password.error();
+      out = first_registry(first->name, std::move(*password), touched);
+    }
+    if (first->vhost != "/") {
+      if (auto made = out.on(put_vhost{first->vhost, {}, {}, {}, true}, touched); !made) return made.error();
+      const put_permissions all{first->name, first->vhost, {".*", ".*", ".*"}};
+      if (auto given = out.on(all, touched); !given && !first->name.empty()) return given.error();
+    }
+  }
+  for (const auto& r : recovered.access) {
+    if (auto restored = out.restore(r.name, *r.text); !restored) {
+      return corrupted("the store in " + settings_.data_directory.string() +
+                       " is damaged and was left as it is: " + restored.error().text);
+    }
+  }
+  for (const auto& [name, content] : recovered.vhosts) {
+    if (!out.find_vhost(name)) (void)out.on(put_vhost{name, {}, {}, {}, true}, touched);
+  }
+  if (settings_.others) {
+    if (auto claimed = claim_stored_kinds(context(), out, touched); !claimed) return claimed.error();
+  }
+  if (touched.empty()) return out;
+  std::vector<access_record> records;
+  for (const auto& name : touched) records.push_back({name, out.record(name)});
+  if (auto written = store_->commit({.access = records}); !written) return written.error();
+  return out;
+}
+
+void broker::authenticate(std::string user, secret password, bool from_loopback,
+                          std::function<void(login)> answer, login_origin from) const {
+  const bool is_far = !from_loopback && user == guest;
+  logins_->check(
+      std::move(user), std::move(password),
+      [answer = std::move(answer), is_far](password_checker::verdict verdict) {
+        switch (verdict) {
+          case password_checker::verdict::accepted:
+            return answer(is_far ? login::loopback_only : login::accepted);
+          case password_checker::verdict::refused: return answer(login::refused);
+          case password_checker::verdict::overloaded: break;
+        }
+        answer(login::overloaded);
+      },
+      std::move(from));
+}
+
+broker::login broker::authenticate_certified(std::string_view user, bool from_loopback) const {
+  if (!access()->users().find(user)) return login::refused;
+  return from_loopback || user != guest ? login::accepted : login::loopback_only;
+}
+
+access_registry_ptr broker::access() const noexcept { return context().access->snapshot(); }
+
+void broker::administrate(access_command command, std::function<void(const result<access_answer>&)> answer) {
+  if (const auto* closing = std::get_if<close_vhost>(&command); closing && closing->name == "/") {
+    if (answer) {
+      answer(refused("the virtual host '/' cannot be deleted: the durable actors of the node live in it"));
+    }
+    return;
+  }
+  // Older members cannot end a single pass, so the user is signed out everywhere until all are upgraded.
+  constexpr std::uint16_t single_sign_out_protocol = 4;
+  if (auto* const ending = std::get_if<end_passes>(&command);
+      ending != nullptr && context().schema != nullptr &&
+      context().schema->protocol() < single_sign_out_protocol)
+    ending->signed_in_at.reset();
+  if (const auto kept = context().quotas->check(command, *access(), context()); !kept) {
+    if (answer) answer(kept.error());
+    return;
+  }
+  context().access->post(access_request{std::move(command), std::move(answer)});
+}
+
+void broker::hash(secret password, std::optional<password_hash::scheme> how,
+                  std::function<void(result<password_hash>)> answer) const {
+  logins_->hash(std::move(password), how, std::move(answer));
+}
+
+void broker::evict(const eviction& who) const {
+  const std::lock_guard guard{eviction_mutex_};
+  if (eviction_listener_) eviction_listener_(who);
+}
+
+void broker::on_eviction(std::function<void(const eviction&)> listener) {
+  const std::lock_guard guard{eviction_mutex_};
+  eviction_listener_ = std::move(listener);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,286 @@
+// All that a node counts and measures.
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/connection_failures.hpp"
+#include "broker/metrics_text.hpp"
+#include "broker/queues/queue.hpp"
+#include "broker/queues/working_port.hpp"
+#include "broker/quota_book.hpp"
+#include "persist/replicas/replica_writer.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+node_counters::node_counters(caf::actor_system& system) {
+  connection_failure_counter(system);
+  auto& registry = system.metrics();
+  const auto counter = [&](std::string_view name, std::string_view help, std::string_view unit = "1") {
+    return registry.counter_singleton("posthorn", name, help, unit, true);
+  };
+  published = counter("messages-published", "Messages that reached a queue, once for each queue.");
+  delivered = counter("messages-delivered", "Messages handed to consumers.");
+  acknowledged =
+      counter("messages-acknowledged", "Messages that consumers acknowledged or rejected for good.");
+  confirmed = counter("messages-confirmed", "Publishes answered with a confirm.");
+  dead_lettered =
+      counter("messages-dead-lettered", "Messages that a queue gave up to its dead-letter exchange.");
+  consumer_timeouts =
+      counter("consumer-timeouts", "Times that a consumer left deliveries unanswered for too long.");
+  dead_letter_retries = counter("dead-letter-retries",
+                                "Times that a dead letter found no way, and was kept to be tried again.");
+  headers_oversized =
+      counter("deliveries-oversized", "Deliveries whose headers do not fit a frame of their client.");
+  unroutable = counter("messages-unroutable", "Publishes that reached no queue.");
+  deduplicated = counter("messages-deduplicated", "Publishes that an exchange or an actor had seen before.");
+  connections_opened = counter("connections-opened", "Connections accepted.");
+  connections_closed = counter("connections-closed", "Connections that ended.");
+  commits = counter("store-commits", "Transactions of the store.");
+  commit_failures = counter("store-commit-failures", "Transactions that found no room.");
+  messages_written = counter("store-messages-written", "Messages written to the store.");
+  using kind = supervisor_effects::event_kind;
+  auto* events = registry.counter_family("posthorn", "actor-events", {"kind"},
+                                         "What befell actors of the supervision tree.", "1", true);
+  for (const auto k : {kind::started, kind::failed, kind::restarted, kind::escalated, kind::stopped,
+                       kind::start_failed, kind::gave_up, kind::overran}) {
+    actor_events[static_cast<std::size_t>(k)] = events->get_or_add({{"kind", to_string(k)}});
+  }
+  bytes_written = counter("store-written", "Bytes of messages written to the store.", "bytes");
+  constexpr double bounds[] = {0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0};
+  commit_seconds = registry.histogram_singleton<double>(
+      "posthorn", "store-commit-duration", bounds, "Time from the begin of a transaction to its end on disk.",
+      "seconds");
+}
+
+broker_totals broker::totals() const {
+  const auto& c = shared().counters;
+  const auto value = [](const caf::telemetry::int_counter* counter) {
+    return static_cast<std::uint64_t>(counter->value());
+  };
+  return {value(c.published), value(c.confirmed), value(c.delivered), value(c.acknowledged),
+          value(c.commits)};
+}
+
+namespace {
+
+class metric_lines {
+public:
+  explicit metric_lines(metrics_text& out) : out_{out} {}
+  void gauge(const char* name, const char* help, std::uint64_t value) { add(name, "gauge", help, value); }
+  void counter(const char* name, const char* help, std::uint64_t value) { add(name, "counter", help, value); }
+
+private:
+  void add(const char* name, const char* type, const char* help, std::uint64_t value) {
+    out_.begin(name, type, help);
+    out_.add(value);
+  }
+  metrics_text& out_;
+};
+
+// Sums over all mailboxes of a node.
+struct mailbox_totals {
+  std::uint64_t ready = 0, held = 0, delayed = 0, dead_waiting = 0, consumers = 0, resident = 0;
+  std::uint64_t streams = 0, stream_segments = 0, stream_bytes = 0, stream_readers = 0, lag_max = 0;
+  std::int64_t head_since = 0;  // of the queue whose head has waited longest
+
+  void add(const queue_port& port) {
+    ready += port.ready.load(std::memory_order_relaxed);
+    held += port.held.load(std::memory_order_relaxed);
+    delayed += port.delayed.load(std::memory_order_relaxed);
+    dead_waiting += port.dead_waiting.load(std::memory_order_relaxed);
+    consumers += port.consumers.load(std::memory_order_relaxed);
+    resident += port.resident.load(std::memory_order_relaxed);
+    const auto since = port.head_since.load(std::memory_order_relaxed);
+    if (since != 0 && (head_since == 0 || since < head_since)) head_since = since;
+    if (!port.stream) return;
+    ++streams;
+    stream_segments += port.stream->segments.load(std::memory_order_relaxed);
+    stream_bytes += port.ready_size.load(std::memory_order_relaxed);
+    stream_readers += port.consumers.load(std::memory_order_relaxed);
+    lag_max = std::max(lag_max, port.stream->lag_max.load(std::memory_order_relaxed));
+  }
+};
+
+void add_bin(const message_bin& bin, metric_lines& lines) {
+  std::uint64_t count = 0, size = 0;
+  bin.for_each([&](const bin_entry& entry) {
+    count += entry.count;
+    size += entry.size;
+  });
+  lines.gauge("posthorn_bin_messages", "Messages that operators took out of queues, and can bring back.",
+              count);
+  lines.gauge("posthorn_bin_bytes", "Bodies of the messages in the bin.", size);
+}
+
+void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_registry& actors,
+                   std::int64_t now, metric_lines& lines) {
+  mailbox_totals all;
+  std::uint64_t queues = 0, exchanges = 0, bindings = 0, in_exchanges = 0, blocked = 0, awake = 0;
+  for (const auto& vhost : vhosts) {
+    const auto snapshot = vhost->snapshot();
+    queues += snapshot->queue_count();
+    exchanges += snapshot->exchange_count();
+    bindings += snapshot->binding_count();
+    snapshot->for_each_exchange([&](const exchange_state& exchange) {
+      if (!exchange.delays || !exchange.own_mailbox) return;
+      in_exchanges += working_port { *exchange.own_mailbox } -> ready.load(std::memory_order_relaxed);
+      blocked += working_port { *exchange.own_mailbox } -> dead_waiting.load(std::memory_order_relaxed);
+    });
+    snapshot->for_each_queue([&](const queue_ptr& queue) {
+      // A queue counts at its home only, so that the nodes of a cluster add up.
+      if (queue->of_actor || (queue->port && working_port { *queue } -> is_proxy())) {
+        --queues;
+      } else if (queue->port) {
+        all.add(*working_port{*queue});
+      }
+    });
+  }
+  actors.each_awake([&](const std::string&, const queue_port& port) {
+    if (!port.durable) return;  // the mailbox of a client that waits for answers
+    ++awake;
+    all.add(port);
+  });
+  lines.gauge("posthorn_queues", "Queues.", queues);
+  lines.gauge("posthorn_durable_actors_awake", "Durable actors that are in memory.", awake);
+  lines.gauge("posthorn_exchanges", "Exchanges.", exchanges);
+  lines.gauge("posthorn_bindings", "Bindings.", bindings);
+  lines.gauge("posthorn_exchange_messages_delayed", "Messages that wait in exchanges for their time.",
+              in_exchanges);
+  lines.gauge("posthorn_exchange_messages_blocked", "Due messages that wait in exchanges for a full queue.",
+              blocked);
+  lines.gauge("posthorn_consumers", "Consumers.", all.consumers);
+  lines.gauge("posthorn_messages_ready", "Messages that wait for a consumer.", all.ready);
+  lines.gauge("posthorn_oldest_message_seconds",
+              "How long the message has waited that waits longest at the head of its queue.",
+              all.head_since == 0
+                  ? 0
+                  : static_cast<std::uint64_t>(std::max<std::int64_t>(0, now - all.head_since)) / 1000);
+  lines.gauge("posthorn_messages_unacknowledged", "Messages that consumers hold.", all.held);
+  lines.gauge("posthorn_messages_delayed", "Messages that came back and wait for their next try.",
+              all.delayed);
+  lines.gauge("posthorn_dead_letters_waiting", "Dead letters that wait for a way.", all.dead_waiting);
+  lines.gauge("posthorn_streams", "Queues of the type stream.", all.streams);
+  lines.gauge("posthorn_stream_segments", "Segments of all streams.", all.stream_segments);
+  lines.gauge("posthorn_stream_bytes", "Bytes of messages that can be read in streams.", all.stream_bytes);
+  lines.gauge("posthorn_stream_readers", "Consumers of streams.", all.stream_readers);
+  lines.gauge("posthorn_stream_reader_lag_max",
+              "Messages that the reader has to go who is farthest behind the end of its stream.",
+              all.lag_max);
+  lines.gauge("posthorn_messages_resident_bytes", "Memory that messages take.", all.resident);
+}
+
+void add_publishes(const node_context& node, metric_lines& lines) {
+  const auto &publishes = node.publishes, &uploads = node.uploads;
+  lines.gauge("posthorn_publishes_bytes", "Memory of publishes on their way to their queues and the disk.",
+              publishes.used());
+  lines.gauge("posthorn_uploads_bytes", "Memory of large messages of which parts have come.", uploads.used());
+  lines.gauge("posthorn_transactions_bytes", "Memory of publishes that wait for their transaction's commit.",
+              static_cast<std::uint64_t>(std::max<std::int64_t>(0, node.transactions.load())));
+  lines.gauge("posthorn_publishes_max_bytes",
+              "Memory for publishes on their way, beyond which publishers wait.", publishes.max());
+  lines.gauge("posthorn_publishers_waiting", "Connections that wait for memory for their publishes.",
+              publishes.waiting() + uploads.waiting());
+  lines.counter("posthorn_publishers_waits_total", "Times that a connection had to wait for it.",
+                publishes.waits() + uploads.waits());
+}
+
+// How many messages each kind of actors has to handle, and how long the slowest of its actors has stood still with some.
+void add_kinds(const node_context& node, metrics_text& out) {
+  struct figures {
+    std::uint64_t waiting = 0;
+    std::int64_t longest = 0;  // milliseconds
+  };
+  std::map<std::string, figures, std::less<>> kinds;
+  const auto now = node.now();
+  node.actors->each_awake([&](const std::string& name, const queue_port& port) {
+    if (!port.durable) return;
+    auto& its = kinds[name.substr(0, name.find('/'))];
+    its.waiting += port.ready.load(std::memory_order_relaxed) + port.held.load(std::memory_order_relaxed) +
+                   port.delayed.load(std::memory_order_relaxed);
+    const auto since = port.stands_since.load(std::memory_order_relaxed);
+    if (since != 0) its.longest = std::max(its.longest, now - since);
+  });
+  out.begin("posthorn_actor_messages_waiting", "gauge", "Messages that wait for turns of durable actors.");
+  for (const auto& [kind, its] : kinds) out.add(its.waiting, {{"kind", kind}});
+  out.begin("posthorn_actor_standstill_seconds", "gauge",
+            "How long an actor with messages has done with none: the longest time of each kind.");
+  for (const auto& [kind, its] : kinds)
+    out.add(static_cast<std::uint64_t>(its.longest / 1000), {{"kind", kind}});
+}
+
+}  // namespace
+
+std::string broker::metrics() const {
+  metrics_text out;
+  out.add_all(shared().system.metrics());
+  metric_lines lines{out};
+  add_mailboxes(vhosts(), *shared().actors, shared().now(), lines);
+  add_publishes(shared(), lines);
+  add_bin(shared().bin, lines);
+  add_kinds(shared(), out);
+  shared().quotas->add_metrics(out);
+  const auto s = store_->space(false);
+  lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);
+  lines.gauge("posthorn_store_map_bytes", "Size that the store may grow to.", s.map_size);
+  lines.gauge("posthorn_disk_free_bytes", "Free space of the store's file system.", s.disk_free);
+  lines.gauge("posthorn_disk_free_min_bytes", "Free space below which publishers wait.",
+              shared().disk_free_min);
+  lines.gauge("posthorn_store_reserve_bytes",
+              "Disk space that the store has for what frees room, and keeps from new messages.",
+              std::min(s.ahead + (s.ahead < s.reserve ? store_->space(true).reusable : 0), s.reserve));
+  const auto& figures = shared().figures;
+  out.durations("posthorn_publish_confirm_seconds",
+                "Time from a publish to its confirm, of one message at a time in each channel.",
+                figures.until_confirmed);
+  out.durations("posthorn_publish_acknowledge_seconds",
+                "Time from a message's arrival in its queue to its acknowledgement, of one message at a time "
+                "in each queue.",
+                figures.until_acknowledged);
+  out.durations("posthorn_store_sync_seconds", "Time that the disk takes to sync a commit.",
+                store_->sync_times());
+  const auto log = store_->figures_of_log();
+  out.begin("posthorn_store_log_commits_total", "counter",
+            "Commits that went into the store's log, not its tables.");
+  out.add(log.commits);
+  lines.gauge("posthorn_store_log_waiting_bytes", "Messages that the store has in its log only.",
+              log.waiting);
+  lines.gauge("posthorn_store_log_failed",
+              "1 when the store's log could not be made or written: small commits take longer.",
+              log.fault.empty() ? 0 : 1);
+  lines.gauge("posthorn_queues_unread",
+              "Queues whose messages are still to be read from the store after the start.",
+              unread_queue_count());
+  if (const auto& copies = store_->replicas().writer(); shared().others != nullptr) {
+    lines.gauge("posthorn_store_replicas_waiting_bytes",
+                "Committed changes of journal groups that wait in memory for the store.",
+                copies.waiting_size());
+    out.begin("posthorn_store_replicas_written_total", "counter",
+              "Replicated messages that stayed long enough to reach the store's tables.");
+    out.add(copies.written_count());
+  }
+  lines.gauge("posthorn_store_removals_wait",
+              "1 while acknowledgements and the like find no room on the disk.",
+              shared().removals_wait ? 1 : 0);
+  lines.gauge("posthorn_disk_alarm", "1 while publishers wait for disk space.",
+              alarms_.of(resource::disk).is_raised() ? 1 : 0);
+  lines.gauge("posthorn_memory_high_watermark_bytes", "Memory beyond which publishers wait; 0: any.",
+              settings_.memory_high_watermark);
+  std::array<std::uint64_t, all_problem_kinds.size()> counts{};
+  for (const auto& one : problems()) counts[static_cast<std::size_t>(one.what)] += one.count;
+  out.begin("posthorn_problems", "gauge", "What is wrong, as `posthorn status` lists it.");
+  for (const auto what : all_problem_kinds)
+    out.add(counts[static_cast<std::size_t>(what)], {{"code", to_string(what)}});
+  lines.gauge("posthorn_memory_alarm", "1 while publishers wait for memory.",
+              alarms_.of(resource::memory).is_raised() ? 1 : 0);
+  return out.text();
+}
+
+}  // namespace posthorn

@@ -1,0 +1,156 @@
+// The broker gathers the problems of a node for its operators.
+#include "actors/supervisor.hpp"
+#include "base/readable_text.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/durable/poison_problems.hpp"
+#include "broker/failure_streak.hpp"
+#include "broker/queue_problems.hpp"
+#include "broker/queues/queue.hpp"
+#include "broker/queues/unread_queues.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/queues/working_port.hpp"
+#include "broker/quota_book.hpp"
+#include "persist/lmdb/lock_file.hpp"
+#include "persist/replicas/replica_writer.hpp"
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+// An actor that has stopped after failures still runs, and may list its problem before its start is reported.
+bool is_stopped_by_itself(const problem_list& problems, const std::string& path) {
+  const auto known = problems.find(std::array{problem_kind::given_up}, path);
+  return known && known->reason.starts_with(stopped_after_failures);
+}
+
+bool goes_on(const problem& which, const supervisor& tree) {
+  const auto now = tree.show(which.path);
+  if (which.what == problem_kind::given_up && is_end_of_group(which.reason)) return true;
+  if (!now) return false;
+  if (which.reason.starts_with(stopped_after_failures)) return true;
+  if (which.what == problem_kind::given_up) return now->state == child_state::failed;
+  return now->figures && now->figures->busy_for > now->rules.handler_limit;
+}
+
+// Nobody answers for a group in a dynamic one: it leaves the tree, and only this problem tells of it.
+void note_end_of_group(const supervision_event& last, const supervisor& tree, problem_list& problems) {
+  const auto group = last.path.substr(0, last.path.rfind('/'));
+  const auto above = tree.show(group.substr(0, group.rfind('/')));
+  if (!above || above->how != strategy::dynamic) return;
+  problems.begin(problem_kind::given_up, group,
+                 std::string{end_of_group} + last.path.substr(group.size() + 1) + ": " + last.why.reason,
+                 last.at);
+}
+
+void find_ending_certificate(const node_context& node, std::vector<problem>& out) {
+  const auto check = [&](std::int64_t end, const char* path, const std::string& which, const char* users) {
+    constexpr std::int64_t hour = 3'600'000, day = 24 * hour;
+    const auto left = end - node.clock.date();
+    if (end == 0 || left >= 14 * day) return;
+    const auto time =
+        left < 2 * day ? std::to_string(left / hour) + " h" : std::to_string(left / day) + " days";
+    out.push_back(
+        {problem_kind::certificate, path,
+         left < 0 ? which + " has ended, and " + users + " refuse it" : which + " ends in " + time});
+  };
+  check(node.certificate_ends_at, "/", "the node's certificate", "clients");
+  check(node.cluster_certificate_ends_at, "cluster", "the node's cluster certificate or its issuer",
+        "other nodes");
+}
+
+// The store's errors name a mailbox by its id, and operators need the name of its queue.
+void find_damaged_replicas(const broker& running, std::vector<problem>& out) {
+  for (const auto& damaged : running.context().store.replicas().writer().scrub().damaged_groups()) {
+    const auto& why = damaged.second;
+    auto reason =
+        "this node's replica of group " + std::to_string(damaged.first.value) + " is damaged: " + why;
+    for (const auto& vhost : running.vhosts()) {
+      vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
+        if (queue->group != damaged.first) return;
+        const auto mailbox = "mailbox " + std::to_string(queue->id.value);
+        if (why.find(mailbox + ":") != std::string::npos || why.find(mailbox + " ") != std::string::npos)
+          reason += " (queue " + in_quotes(queue->name) + " in vhost " + in_quotes(vhost->name()) + ")";
+      });
+    }
+    out.push_back({problem_kind::replica_damaged, "/journal", std::move(reason)});
+  }
+}
+
+}  // namespace
+
+void broker::note_problem(const supervision_event& event) {
+  using kind = supervisor_effects::event_kind;
+  auto& problems = context().problems;
+  switch (event.kind) {
+    case kind::gave_up: return problems.begin(problem_kind::given_up, event.path, event.why.reason, event.at);
+    case kind::overran:
+      return problems.begin(problem_kind::handler_stuck, event.path, event.why.reason, event.at);
+    case kind::stopped:
+      if (const auto known = problems.find(std::array{problem_kind::given_up}, event.path);
+          known && is_end_of_group(known->reason))
+        return;
+      return problems.end(problem_kind::given_up, event.path);
+    case kind::started:
+    case kind::restarted:
+      if (!is_stopped_by_itself(problems, event.path)) problems.end(problem_kind::given_up, event.path);
+      return;
+    case kind::escalated:
+      if (!context().stopping && event.path.starts_with("/user/")) note_end_of_group(event, tree(), problems);
+      return;
+    case kind::failed:
+    case kind::start_failed: return;
+  }
+}
+
+std::vector<problem> broker::problems() const {
+  const auto& node = context();
+  auto out = actor_problems();
+  if (node.removals_wait || lock_file_lacks_room())
+    out.push_back({problem_kind::journal, "/journal", "the disk is full, and acknowledgements are not kept"});
+  for (auto& one : node.unread->problems()) out.push_back(std::move(one));
+  find_damaged_replicas(*this, out);
+  tree().find_low_restarts(out);
+  for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
+  node.quotas->find_problems(out);
+  if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);
+  find_ending_certificate(node, out);
+  std::stable_sort(out.begin(), out.end(),
+                   [](const problem& a, const problem& b) { return a.what < b.what; });
+  return out;
+}
+
+std::vector<problem> broker::actor_problems() const {
+  auto& node = context();
+  // Nobody says when these are over.
+  for (const auto what : {problem_kind::given_up, problem_kind::handler_stuck}) {
+    for (const auto& one : node.problems.of(what)) {
+      if (!goes_on(one, tree())) node.problems.end(what, one.path);
+    }
+  }
+  auto out = node.problems.by_reason();
+  for (auto& one : find_poison_problems(node, *node.actors->crashes())) out.push_back(std::move(one));
+  for (const auto& port : node.actors->dead_letter_queues()) {
+    const working_port queue{*port};
+    const auto count = queue->ready.load(std::memory_order_relaxed);
+    if (count == 0 || queue->is_proxy()) continue;
+    out.push_back({problem_kind::dead_letters, queue->origin->name,
+                   "durable actors gave up messages, which wait to be looked at", 0, count, "/"});
+  }
+  for (const auto& [which, what] :
+       {std::pair{resource::disk, problem_kind::disk}, {resource::memory, problem_kind::memory}}) {
+    if (!alarms_.of(which).is_raised()) continue;
+    const auto reason = "publishers wait: low on " + std::string{to_string(which)} +
+                        (alarms_.of(which).is_low ? "" : ", as a drill");
+    out.insert(out.begin(), {what, "/", reason, 0, 1});
+  }
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,211 @@
+#include "broker/durable/actor_mailbox.hpp"
+
+#include "broker/actor_registry.hpp"
+#include "broker/durable/message_handler.hpp"
+#include "broker/durable/reminders.hpp"
+#include "broker/durable/turn_runner.hpp"
+#include "broker/queues/mailbox_actor.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+// Beside those of a mailbox_actor and a turn_runner.
+constexpr std::uint64_t idle_tick = 3;
+
+class actor_mailbox final : public mailbox_actor {
+public:
+  actor_mailbox(queue_port& port, const recovered_mailbox& recovered, const backoff& pause,
+                std::unique_ptr<message_handler> handler)
+      : mailbox_actor{port, recovered}, turns_{node_, port_, box_, pause, std::move(handler)} {
+    // Nobody consumes here who might be lost; and each watch would stay with the watched connection when the actor has long
+    // fallen asleep.
+    watches_peers_ = false;
+  }
+
+  void begin(worker_actor::pointer self, bool) override {
+    if (!begin_work(self)) return;
+    noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
+    turns_.begin(self_, fx());
+    arm_idle();
+    run();
+  }
+
+  void on(queue_message& message) override {
+    std::visit([this](auto& m) { handle(m); }, message);
+  }
+  void on_tick(const tick& t) override {
+    switch (t.number) {
+      case batch_writer::retry_tick: writer_.on_tick(); break;
+      case expiry_tick: on_expiry_tick(); break;
+      case idle_tick: return sleep_if_idle();
+      case turn_runner::timer_tick: turns_.on_timer_tick(); break;
+      default: break;  // the next turn
+    }
+    run();
+  }
+  void on_down(const caf::down_msg&) override {}
+
+  void salvage(failure_remains& into) override {
+    mailbox_actor::salvage(into);
+    port_.in_turn = nullptr;
+    end_problems();
+  }
+
+private:
+  using mailbox_actor::handle;
+  using mailbox_actor::run;
+
+  void take_effects(std::int64_t now) override {
+    const auto before = turns_.count();
+    if (turns_.take(fx(), next_, now)) last_used_ = now;
+    if (const auto done = turns_.count() - before; done != 0) {
+      port_.figures().add(queue_event::delivered, done);
+      port_.figures().add(queue_event::acknowledged, done);
+    }
+    if (turns_.has_failed()) noted_.give_all_back(box_);
+    dispatch(now);  // dead letters, and messages for the next turns
+    hold_back_noted();
+    turns_.keep(fx());
+    for (auto& d : fx().dead_letters) {
+      if (dead_letters_.send(d, *rules_, next_, fx(), now)) turns_.tell_of_death(d, *rules_);
+    }
+  }
+
+  void end_run(std::int64_t now) override {
+    const bool some_wait = box_.ready_count() + box_.held_count() + box_.delayed_count() != 0;
+    const bool has_moved = std::exchange(turns_seen_, turns_.count()) != turns_.count();
+    if (!some_wait) {
+      port_.stands_since.store(0, std::memory_order_relaxed);
+    } else if (has_moved || port_.stands_since.load(std::memory_order_relaxed) == 0) {
+      port_.stands_since.store(now, std::memory_order_relaxed);
+    }
+    const auto next_try =
+        std::max(turns_.pause_end(), box_.delayed_count() != 0 ? box_.next_expiry().value_or(0) : 0);
+    port_.next_try_at.store(next_try > now ? next_try : 0, std::memory_order_relaxed);
+    if (const auto why = turns_.failure()) {
+      if (!origin_.journal.is_over()) fail(*why);
+    } else if (turns_.wants_turn(now)) {
+      self_->send(self_, tick{turn_runner::next_turn_tick});
+    }
+  }
+
+  void hand_over() override { turns_.keep(fx()); }
+
+  outgoing take_outgoing(journal_batch&) override {
+    turns_.on_batch_taken();
+    if (!next_.writes.timers.empty())
+      timers_under_way_ = node_.actors->reminders().announce(next_.writes.timers);
+    return std::exchange(next_, {});
+  }
+
+  // The next actor takes the message again. It starts at once, so that the mailbox goes on, and waits before the next turn.
+  void fail(const std::string& why) {
+    port_.status.ending = true;
+    self_->quit(caf::make_error(caf::sec::runtime_error, why));
+  }
+
+  // --- sleep ---
+
+  void arm_idle() {
+    if (const auto after = turns_.idle_after(); after.count() > 0) {
+      self_->delayed_send(self_, after, tick{idle_tick});
+    }
+  }
+
+  // Nothing of the actor stays in memory. The store has its state, and whoever sends to its name wakes it.
+  void sleep_if_idle() {
+    const auto idle_for = std::chrono::milliseconds{node_.now() - last_used_};
+    const auto waiting =
+        box_.ready_count() + box_.held_count() + box_.delayed_count() + box_.waiting_dead_count();
+    const bool at_rest = waiting == 0 && !writer_.is_writing() && !box_.has_unsent() && next_.empty() &&
+                         peers_.consumers().empty() && turns_.at_rest() &&
+                         !(records_ && records_->wants_batch());
+    if (!at_rest || idle_for < turns_.idle_after() || !node_.actors->go_to_sleep(port_)) return arm_idle();
+    removed_ = true;
+    port_.status.ending = true;
+    self_->quit();
+  }
+
+  // --- requests ---
+
+  // A durable actor takes its messages itself, and stays as long as it is known.
+  template <class Request>
+  void refuse_to_share(const Request& request) {
+    refuse(request, refusal::kind::access_refused,
+           port_.described +
+               " handles its messages itself: bind a queue of your own to where it gets them "
+               "from");
+  }
+  void handle(consume& request) { refuse_to_share(request); }
+  void handle(fetch_message& request) { refuse_to_share(request); }
+  void handle(delete_queue& request) { refuse_to_share(request); }
+
+  // Nobody consumes, so nobody holds or waits for anything.
+  void handle(answer_held&) {}
+  void handle(release_holders&) {}
+  void handle(cancel_consumer& request) { self_->send(request.from, reply{request.token, done{}}); }
+  void handle(share_limit& request) { self_->send(request.from, reply{request.token, done{}}); }
+
+  // Messages that wait for their turn or were set aside go, too.
+  void handle(purge_queue& request) {
+    noted_.give_all_back(box_);
+    turns_.give_back_all(fx());
+    turns_.give_back_unknown(fx());
+    purge(request);
+  }
+
+  // An operator may take out what waits for its turn, too. The actor may have failed on just that, and tries again at once.
+  void handle(repair& message) {
+    if (std::holds_alternative<take_messages>(message.order->what)) {
+      noted_.give_all_back(box_);
+      turns_.give_back_all(fx());
+      turns_.give_back_unknown(fx());
+      turns_.end_pause();
+    }
+    mailbox_actor::handle(message);
+  }
+
+  // A mailbox that does not outlive its node, such as a client's, is not needed any more.
+  void handle(queue_removed_now& message) {
+    const auto until_done = std::move(message.self);
+    removed_ = true;
+    port_.close_to_others();
+    remove();
+  }
+  void handle(queue_not_removed&) {}
+
+  void handle(journal_written& message) {
+    timers_under_way_.reset();
+    mailbox_actor::handle(message);
+  }
+  // The next leader tells of the actor's problems, if it has them, too.
+  void handle(journal_lead_lost& message) {
+    timers_under_way_.reset();
+    end_problems();
+    mailbox_actor::handle(message);
+  }
+  void end_problems() {
+    for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type})
+      node_.problems.end(what, port_.path);
+  }
+
+  turn_runner turns_;
+  reminder_port::timer_list timers_under_way_;
+  std::uint64_t turns_seen_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<mailbox_logic> make_actor_mailbox(queue_port& port, const recovered_mailbox& recovered,
+                                                  const backoff& pause,
+                                                  std::unique_ptr<message_handler> handler) {
+  return std::make_unique<actor_mailbox>(port, recovered, pause, std::move(handler));
+}
+
+}  // namespace posthorn

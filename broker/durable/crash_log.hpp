@@ -1,0 +1,84 @@
+// The crashes that messages caused in a program's handlers, on this node and on the others. It decides when a message is
+// poison, and must be dead-lettered instead of being handled again.
+//
+// A message is poison after `crashes_max` crashes. The node that decides may not have the record of each, because a node that
+// crashed sends its record only when it is back. So once there is one record, the message's count of failed deliveries, which
+// is replicated, counts too. A message without a record is never poison.
+//
+// Owns      the records, and their files in the data directory.
+// Threads   any. `note_handled` and `note_dead_lettered` write a small file if they change a record, which only follows a crash.
+// Limits    `records_max` records, the newest; each counts for a week.
+#pragma once
+
+#include "persist/lmdb/crash_record.hpp"
+#include "persist/lmdb/fatal_signals.hpp"
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+class crash_log {
+public:
+  static constexpr std::uint32_t crashes_max = 3;
+  static constexpr std::size_t records_max = 128;
+
+  using handling = message_in_progress::description;
+  using error_log = std::function<void(const std::string&)>;
+
+  // Reads the records, and logs the crashes since the last start. `date` is in milliseconds since 1970.
+  crash_log(const std::filesystem::path& data_directory, std::int64_t date, error_log log);
+
+  // The file for a `message_in_progress`.
+  [[nodiscard]] const char* file_for_signals() const noexcept { return last_crash_.c_str(); }
+
+  // Returns the reason if the message is poison. `attempts` is its count of failed deliveries.
+  [[nodiscard]] std::optional<std::string> find_poison(const handling& what, std::uint32_t attempts) const {
+    if (!has_open_.load(std::memory_order_relaxed) && attempts + 1 < crashes_max) [[likely]]
+      return std::nullopt;
+    return judge(what, attempts);
+  }
+  // The handler has returned, so earlier crashes do not count against a later message with the same content.
+  void note_handled(const handling& what) {
+    if (has_open_.load(std::memory_order_relaxed)) [[unlikely]]
+      close(what, crash_record::outcome::handled, {}, {});
+  }
+  // `path` names the receiver in the list of problems. `queue` is empty if its dead letters go to an exchange.
+  void note_dead_lettered(const handling& what, std::string_view path, std::string_view queue);
+
+  [[nodiscard]] std::vector<crash_record> records() const;
+  // Adds the records of another node. They are only stored with this node's next change.
+  void merge(std::span<const crash_record> others, std::int64_t date);
+  // `listener` is called after this node has changed a record, on the thread that changed it.
+  void on_change(std::function<void()> listener);
+
+private:
+  [[nodiscard]] std::optional<std::string> judge(const handling& what, std::uint32_t attempts) const;
+  void close(const handling& what, crash_record::outcome how, std::string_view path, std::string_view queue);
+  // These two are called with the mutex held.
+  void add(const crash_record& record);
+  void trim(std::int64_t date);
+  bool save() const;
+
+  const std::filesystem::path last_crash_, crashes_;
+  const error_log log_;
+  std::atomic<bool> has_open_{false};
+  mutable std::mutex save_mutex_;  // orders writes of the file; it is taken before `mutex_`
+  mutable std::mutex mutex_;       // guards what follows
+  std::vector<crash_record> records_;
+  std::function<void()> listener_;
+};
+
+// "actor 'order/7' crashed the node with SIGSEGV while it handled a message of type 'Place'"
+[[nodiscard]] std::string describe(const crash_record& crash);
+
+}  // namespace posthorn

@@ -1,0 +1,438 @@
+#include "broker/durable/durable_actor.hpp"
+
+#include "broker/actor_registry.hpp"
+#include "broker/durable/crash_log.hpp"
+#include "broker/durable/history.hpp"
+#include "broker/durable/known_senders.hpp"
+#include "broker/durable/message_tree.hpp"
+#include "broker/durable/trace_context.hpp"
+#include "broker/durable/turn.hpp"
+#include "broker/queues/vhost.hpp"
+
+#include <capnp/message.h>
+#include <capnp/serialize.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <exception>
+#include <optional>
+
+namespace posthorn {
+
+namespace {
+
+// Events that are read from the store at once.
+constexpr std::size_t page_max = 256;
+
+std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message) {
+  const auto words = capnp::messageToFlatArray(message);
+  const auto bytes = words.asBytes();
+  const auto* first = reinterpret_cast<const std::byte*>(bytes.begin());
+  return {first, first + bytes.size()};
+}
+
+// Tells the program's tracer of a turn when it is over, however it ends.
+class span_teller {
+public:
+  span_teller(const node_context& node, const std::optional<trace_context>& trace, const envelope& message,
+              const std::string& actor, const std::string& kind)
+      : node_{node},
+        trace_{node.on_span && trace ? &*trace : nullptr},
+        message_{message},
+        actor_{actor},
+        kind_{kind} {
+    if (trace_ != nullptr) began_ = now();
+  }
+  ~span_teller() {
+    if (trace_ == nullptr) return;
+    const auto parent = trace_context::of(message_.properties());
+    const auto type = text_property(message_.properties(), property::type);
+    trace_span out{trace_->trace_id(),
+                   trace_->span_id(),
+                   parent ? parent->span_id() : "",
+                   kind_ + " " + std::string{type.value_or("")},
+                   actor_,
+                   began_,
+                   now(),
+                   failure_};
+    try {
+      node_.on_span(out);
+    } catch (...) {
+      node_.log(node_context::severity::warning, "the program's tracer threw: the span is lost");
+    }
+  }
+  span_teller(const span_teller&) = delete;
+  span_teller& operator=(const span_teller&) = delete;
+
+  void failed(const std::string& why) { failure_ = why; }
+
+private:
+  static std::int64_t now() {
+    return std::chrono::duration_cast<std::chrono::nanoseconds>(
+               std::chrono::system_clock::now().time_since_epoch())
+        .count();
+  }
+
+  const node_context& node_;
+  const trace_context* trace_;
+  const envelope& message_;
+  const std::string &actor_, &kind_;
+  std::int64_t began_ = 0;
+  std::string failure_;
+};
+
+// Lets others see which message has its turn.
+class turn_mark {
+public:
+  turn_mark(queue_port& port, const std::string* type_name) : port_{port} {
+    port_.in_turn.store(type_name, std::memory_order_relaxed);
+  }
+  ~turn_mark() { port_.in_turn.store(nullptr, std::memory_order_relaxed); }
+  turn_mark(const turn_mark&) = delete;
+  turn_mark& operator=(const turn_mark&) = delete;
+
+private:
+  queue_port& port_;
+};
+
+class durable_actor final : public message_handler {
+public:
+  durable_actor(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
+                kind_figures figures, std::string name, actor_state state)
+      : node_{node},
+        port_{port},
+        crashes_{node.actors->crashes()},
+        kind_{std::move(kind)},
+        figures_{figures},
+        name_{std::move(name)},
+        state_{std::move(state)},
+        senders_{state_.questions},
+        last_event_{state_.last_event} {}
+
+  result<void> begin() override {
+    if (state_.schema_version > kind_->schema_version) {
+      return refused("the state of actor '" + name_ + "' was written by version " +
+                     std::to_string(state_.schema_version) + " of its schema; this program knows " +
+                     std::to_string(kind_->schema_version) + ": start a newer program");
+    }
+    if (!recovered_) {
+      if (auto r = migrate(); !r) return r;
+      // A turn could not read it, and its message would go to the dead letters for that.
+      if (const auto checked = state_.state.empty() ? result<void>{} : check_tree(state_.state); !checked) {
+        return refused("the state of actor '" + name_ + "' " + checked.error().text +
+                       "; its messages are kept, and nothing was changed");
+      }
+      if (auto r = recover(); !r) return r;
+      recovered_ = true;
+    }
+    return {};
+  }
+
+  [[nodiscard]] answer without_handler(std::string_view type) const {
+    if (type.empty()) return of(verdict::rejected, "a message without the property `type`");
+    // Programs name their messages by numbers. One of an earlier release may have sent this one, and a later one may know it;
+    // a name that nobody knows is a slip of some client.
+    const bool is_of_program = type.starts_with("0x");
+    return of(is_of_program ? verdict::unknown : verdict::rejected,
+              "the kind '" + kind_->name + "' does not handle messages of type '" + std::string{type} + "'");
+  }
+
+  // The question is answered, and its time is no longer watched.
+  [[nodiscard]] timer_write no_deadline(std::string_view question) const {
+    timer_write deadline;
+    deadline.timer.path = state_.path;
+    deadline.timer.name = question;
+    deadline.cancel = true;
+    return deadline;
+  }
+
+  answer take(const delivery& message, outgoing& sent, const occasion& when) override {
+    if (!has_headers(message.message->properties())) return take_new(message, sent, when);
+    const auto numbered = sender_number_of(message.message->properties());
+    if (!numbered) return of(verdict::rejected, numbered.error().text);
+    if (*numbered && senders_.has(**numbered)) {
+      node_.counters.deduplicated->inc();
+      return without_effect();
+    }
+    auto out = take_new(message, sent, when);
+    if (*numbered && out.what == verdict::done && out.changed) {
+      senders_.add(**numbered, when.now);
+      to_be_written_ = true;
+    }
+    return out;
+  }
+
+  answer take_new(const delivery& message, outgoing& sent, const occasion& when) {
+    const auto& envelope = *message.message;
+    const auto type = text_property(envelope.properties(), property::type);
+    const auto* handle = type ? kind_->find_handler(*type) : nullptr;
+    if (handle == nullptr) return without_handler(type ? *type : std::string_view{});
+    const auto vhost = node_.actors_vhost.lock();
+    if (!vhost) return of(verdict::failed, "the node stops");
+    const auto question = correlation_id_of(envelope.properties());
+    const bool is_answer = question && question->starts_with(question_prefix(state_.mailbox));
+    const auto open = std::find(state_.questions.begin(), state_.questions.end(), question.value_or(""));
+    // An answer races with its deadline, and the other of the two has come first.
+    if (is_answer && open == state_.questions.end()) return without_effect();
+    const auto where = vhost->snapshot();
+    const auto trace = trace_of(message);
+    raw_turn turn{{node_, port_.origin->journal, *where, message, sent, name_, state_.path, state_.state,
+                   when, state_.mailbox, *kind_, state_.turn, state_.questions.size(),
+                   trace ? &*trace : nullptr}};
+    span_teller tell{node_, trace, envelope, name_, kind_->name};
+    const auto named = kind_->type_names.find(*type);
+    const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
+    const crash_log::handling handling{crashes_->file_for_signals(), port_.described,
+                                       type_name != nullptr ? std::string_view{*type_name} : *type, envelope,
+                                       message.at};
+    if (const auto why = crashes_->find_poison(handling, message.attempts)) [[unlikely]] {
+      crashes_->note_dead_lettered(handling, state_.path,
+                                   port_.rules()->makes_dead_letter_queue ? kind_->dead_letter_queue() : "");
+      return ended(tell, verdict::rejected, *why);
+    }
+    bool direct = false;  // the state was changed, and not by events alone
+    try {
+      const turn_mark mark{port_, type_name};
+      const message_in_progress in_case_of_crash{handling};
+      (*handle)(turn, envelope.body(), turn.format());
+      direct = kind_->journal.on() && changed_directly(turn);
+    } catch (const unreadable_message& e) {
+      return ended(tell, verdict::rejected, e.what());
+    } catch (const std::exception& e) {
+      return ended(tell, verdict::failed, e.what());
+    } catch (...) {
+      return ended(tell, verdict::failed, "a handler threw something that is no std::exception");
+    }
+    crashes_->note_handled(handling);
+    if (turn.rejected()) return ended(tell, verdict::rejected, *turn.rejected());
+    if (turn.spoilt()) {
+      return ended(tell, verdict::failed,
+                   "an event of the turn was applied only in part: let the exception of turn.record pass");
+    }
+    if (direct && kind_->journal.snapshot_every == 0) {
+      return ended(tell, verdict::failed,
+                   "the state of the kind '" + kind_->name +
+                       "' is never written (snapshot_every is 0), so a turn must not change it but by "
+                       "turn.record: record an event, or let the state be written");
+    }
+    auto event = last_event_;
+    for (const auto& e : turn.events()) {
+      sent.writes.events.push_back({state_.path, ++event, encode_event(e.type, e.body)});
+    }
+    if (const auto checked = check(sent.writes); !checked)
+      return ended(tell, verdict::failed, checked.error().text);
+
+    answer out;
+    out.unstash = turn.unstashes();
+    out.timers = std::move(turn.timers());
+    auto& next = turn.new_state();
+    if (turn.stashed()) {
+      out.what = verdict::stashed;
+      out.changed = !sent.empty() || (next && *next != state_.state);
+      if (!out.changed) return out;
+    }
+    if (is_answer && !turn.stashed()) {
+      sent.writes.timers.push_back(no_deadline(*question));
+      state_.questions.erase(open);
+      to_be_written_ = true;
+    }
+    if (!turn.asked().empty()) {
+      state_.questions.insert(state_.questions.end(), turn.asked().begin(), turn.asked().end());
+      to_be_written_ = true;
+    }
+    ++state_.turn;
+    changed_ = true;
+    last_event_ = event;
+    to_be_written_ = to_be_written_ || direct;
+    if (next) state_.state = std::move(*next);
+    return out;
+  }
+
+  void save(outgoing& to, sequence used) override {
+    if (!std::exchange(changed_, false)) return;
+    state_.used = used;
+    if (kind_->journal.on() && !wants_snapshot()) {
+      auto& uses = to.writes.uses;
+      if (uses.empty() || uses.back().path != state_.path) uses.push_back({state_.path, state_.mailbox, {}});
+      uses.back().used = used;
+      return;
+    }
+    to_be_written_ = false;
+    state_.schema_version = kind_->schema_version;
+    state_.type = kind_->state_type;
+    if (state_.last_event != last_event_ && !kind_->journal.keep_events) {
+      to.writes.prune_events.emplace_back(state_.path, last_event_);
+    }
+    state_.last_event = last_event_;
+    // When one batch has several turns, the state after the last one counts.
+    auto& states = to.writes.states;
+    if (states.empty() || states.back().now.path != state_.path) states.emplace_back();
+    states.back().now = state_;
+    senders_.append_to(states.back().now.questions);
+  }
+
+  [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
+  // Who waits for the end of a turn that takes long is not to wait for the next one, too.
+  [[nodiscard]] std::size_t turns_at_once() const override { return kind_->may_wait ? 1 : 256; }
+  [[nodiscard]] const kind_figures* figures() const override { return &figures_; }
+  [[nodiscard]] std::string name_of_type(std::string_view type) const override {
+    const auto known = kind_->type_names.find(type);
+    return known == kind_->type_names.end() ? std::string{type} : known->second;
+  }
+
+private:
+  static answer of(verdict what, std::string why) {
+    answer out;
+    out.what = what;
+    out.why = std::move(why);
+    return out;
+  }
+
+  static answer without_effect() {
+    answer out;
+    out.changed = false;
+    return out;
+  }
+
+  static answer ended(span_teller& tell, verdict what, const std::string& why) {
+    tell.failed(why);
+    return of(what, why);
+  }
+
+  [[nodiscard]] bool wants_snapshot() const {
+    const auto every = kind_->journal.snapshot_every;
+    return to_be_written_ || (every != 0 && last_event_ - state_.last_event >= every);
+  }
+
+  bool changed_directly(raw_turn& turn) const {
+    const auto& next = turn.new_state();
+    if (!next || !turn.handed_out()) return false;
+    if (turn.events().empty()) return !kind_->journal.same_state(*next, state_.state);
+    capnp::MallocMessageBuilder expected;
+    kind_->journal.load_state(expected, state_.state);
+    for (const auto& e : turn.events()) kind_->journal.appliers.at(e.type)(expected, e.body);
+    return !kind_->journal.same_state(*next, flat_bytes(expected));
+  }
+
+  // The state as this program's version of the kind has it. It is written with the next turn.
+  result<void> migrate() {
+    if (state_.state.empty()) return {};
+    const auto text = [](std::uint64_t type) {
+      char out[19];
+      std::snprintf(out, sizeof out, "0x%016llx", static_cast<unsigned long long>(type));
+      return std::string{out};
+    };
+    const auto fits = [&](std::uint64_t wanted) {
+      return state_.type == 0 || wanted == 0 || state_.type == wanted ||
+             kind_->former_state_types.contains(state_.type);
+    };
+    for (auto step = kind_->migrations.lower_bound(static_cast<std::uint32_t>(state_.schema_version));
+         step != kind_->migrations.end() && step->first < kind_->schema_version; ++step) {
+      const auto which = "the state of actor '" + name_ + "', of version " + std::to_string(step->first);
+      if (!fits(step->second.from)) {
+        return refused(which + ", has the type " + text(state_.type) + ", and its migration expects " +
+                       text(step->second.from) + "; nothing was changed");
+      }
+      try {
+        state_.state = step->second.run(state_.state);
+      } catch (const std::exception& e) {
+        return refused(which + ", cannot be migrated: " + e.what() + "; nothing was changed");
+      } catch (...) {
+        return refused(which +
+                       ", cannot be migrated: the function threw something that is no std::exception");
+      }
+      state_.type = step->second.to;
+      state_.schema_version = step->first + 1;
+      to_be_written_ = true;
+    }
+    if (fits(kind_->state_type)) return {};
+    return refused("the state of actor '" + name_ + "' has the type " + text(state_.type) +
+                   ", and the kind '" + kind_->name + "' has " + text(kind_->state_type) +
+                   ": if the struct only has another name now, say so with state_alias(" + text(state_.type) +
+                   "), else migrate it; nothing was changed");
+  }
+
+  // The turn's part of the trace that its message belongs to.
+  std::optional<trace_context> trace_of(const delivery& message) const {
+    const auto parent = trace_context::of(message.message->properties());
+    if (!parent) return std::nullopt;
+    return parent->child(name_ + '#' + std::to_string(message.at.value) + '.' +
+                         std::to_string(message.attempts));
+  }
+
+  // The state is what was written last, and the events that came since. Of a kind without a journal, there are none.
+  result<void> recover() {
+    std::optional<capnp::MallocMessageBuilder> state;
+    auto next = state_.last_event + 1;
+    for (std::size_t read = page_max; read == page_max;) {
+      const auto page = node_.store.read_history(state_.path, next, page_max);
+      if (!page) {
+        node_.on_fatal("cannot read from the store: the events of " + state_.path + ": " + page.error().text);
+      }
+      read = page->size();
+      for (const auto& stored : *page) {
+        if (auto r = apply(stored, next++, state); !r) return r;
+      }
+    }
+    if (!state) return {};
+    state_.state = flat_bytes(*state);
+    last_event_ = next - 1;
+    return {};
+  }
+
+  result<void> apply(const actor_event& stored, std::uint64_t number,
+                     std::optional<capnp::MallocMessageBuilder>& state) const {
+    if (stored.number != number) {
+      return corrupted(
+          "event " + std::to_string(number) + " of actor '" + name_ + "' is missing: the next is " +
+          std::to_string(stored.number) +
+          "; restore a backup, or on a member of a cluster move the leadership to another replica");
+    }
+    const auto event = decode_event(stored);
+    if (!event) return event.error();
+    const auto which =
+        "event " + std::to_string(number) + " of actor '" + name_ + "', of type " + event->type;
+    const auto found = kind_->journal.appliers.find(event->type);
+    if (found == kind_->journal.appliers.end()) {
+      return refused(which + ", is not known to the kind '" + kind_->name +
+                     "': start a program whose kind has on_event for it; nothing was changed");
+    }
+    try {
+      if (!state) kind_->journal.load_state(state.emplace(), state_.state);
+      found->second(*state, event->body);
+    } catch (const std::exception& e) {
+      return refused(which + ", cannot be applied: " + e.what());
+    } catch (...) {
+      return refused(which + ", cannot be applied: on_event threw something that is no std::exception");
+    }
+    return {};
+  }
+
+  // fixed after construction
+  node_context& node_;
+  queue_port& port_;  // of its mailbox
+  std::shared_ptr<crash_log> crashes_;
+  std::shared_ptr<const actor_kind> kind_;
+  kind_figures figures_;
+  std::string name_;
+
+  actor_state state_;         // last_event is what the store will have with the state that was saved last
+  known_senders senders_;     // they are written among the state's questions
+  std::uint64_t last_event_;  // of the journal
+  bool recovered_ = false;
+  bool changed_ = false;
+  bool to_be_written_ = false;  // the state itself, whatever the journal has
+};
+
+}  // namespace
+
+std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
+                                                    std::shared_ptr<const actor_kind> kind,
+                                                    kind_figures figures, std::string name,
+                                                    actor_state state) {
+  return std::make_unique<durable_actor>(node, port, std::move(kind), figures, std::move(name),
+                                         std::move(state));
+}
+
+}  // namespace posthorn

@@ -1,0 +1,19 @@
+// A durable actor: the message_handler of a mailbox who runs the handlers of its kind, one turn for each message.
+//
+// Its state is what its last turn left, as bytes; the store has it as of the last commit. A turn works on a copy, so that
+// one that fails changes nothing.
+#pragma once
+
+#include "broker/durable/actor_kind.hpp"
+#include "broker/durable/message_handler.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "persist/tables/actor_records.hpp"
+
+namespace posthorn {
+
+[[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
+                                                                  std::shared_ptr<const actor_kind> kind,
+                                                                  kind_figures figures, std::string name,
+                                                                  actor_state state);
+
+}  // namespace posthorn

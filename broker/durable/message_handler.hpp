@@ -1,0 +1,84 @@
+// Who takes the messages of a mailbox inside the node, where a queue has consumers: a durable actor's behaviour.
+//
+// Called by the actor of the mailbox only, in its handlers. What it keeps besides what it saves is lost when the actor
+// is started again.
+#pragma once
+
+#include "broker/durable/kind_figures.hpp"
+#include "broker/durable/volatile_timers.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "mailbox/queue/mailbox.hpp"
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+// A turn may ask about this beside its message.
+struct occasion {
+  std::int64_t now = 0;                     // milliseconds since 1970
+  std::size_t stashed = 0;                  // messages that are set aside
+  const volatile_timers* timers = nullptr;  // that are set
+  // The timer whose message it is; empty: it is one of the mailbox. That of a timer has no sequence and never comes again.
+  std::string_view timer{};
+  std::int64_t timer_due = 0;  // milliseconds since 1970
+};
+
+class message_handler {
+public:
+  enum class verdict : std::uint8_t {
+    done,      // the message is gone, with the transaction that has what was sent and the state
+    stashed,   // the message is set aside; what was sent and the state count
+    rejected,  // it goes to the dead letters
+    failed,    // there is no trace of the turn; the message comes again, and the actor is started anew
+    unknown,   // this program does not know what it is: it waits for one that does
+  };
+  // If the turn was rejected or failed, only `why` counts.
+  struct answer {
+    verdict what = verdict::done;
+    std::string why;
+    bool changed = true;   // of one that is set aside: something is to be written all the same
+    bool unstash = false;  // what was set aside before this turn comes again
+    std::vector<timer_change> timers{};
+  };
+
+  virtual ~message_handler() = default;
+  // A new actor starts. An error: it cannot, and must not take messages.
+  virtual result<void> begin() = 0;
+  // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.
+  virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
+  // Puts what the turns have changed since the last call into `to`. `used`: the last sequence that its mailbox ever used.
+  virtual void save(outgoing& to, sequence used) = 0;
+  // How long it stays awake without a message; 0: for ever.
+  [[nodiscard]] virtual std::chrono::milliseconds idle_after() const = 0;
+  // So many turns may stand in one transaction.
+  [[nodiscard]] virtual std::size_t turns_at_once() const { return 256; }
+  // Those of its kind; null: nobody counts.
+  [[nodiscard]] virtual const kind_figures* figures() const { return nullptr; }
+  // As people know a type of message: "Deposit", where the message says "0x8034662629ab5928".
+  [[nodiscard]] virtual std::string name_of_type(std::string_view type) const { return std::string{type}; }
+};
+
+// One without a state, that hands each message on: the mailbox of whoever waits for answers outside of the actors.
+class message_forwarder final : public message_handler {
+public:
+  explicit message_forwarder(std::function<void(const envelope_ptr&)> take) : take_{std::move(take)} {}
+  result<void> begin() override { return {}; }
+  answer take(const delivery& message, outgoing&, const occasion&) override {
+    take_(message.message);
+    return {};
+  }
+  void save(outgoing&, sequence) override {}
+  [[nodiscard]] std::chrono::milliseconds idle_after() const override { return {}; }
+
+private:
+  std::function<void(const envelope_ptr&)> take_;
+};
+
+}  // namespace posthorn

@@ -1,0 +1,128 @@
+#include "broker/durable/message_tree.hpp"
+
+#include <capnp/any.h>
+#include <capnp/message.h>
+#include <capnp/serialize.h>
+#include <kj/array.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstring>
+#include <limits>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+namespace {
+
+// How many words may be looked at, those of lists without content included: a message that is a tree has no more than its
+// own.
+capnp::ReaderOptions limits_for(std::size_t words) {
+  constexpr std::uint64_t least = std::uint64_t{8} << 20;
+  capnp::ReaderOptions out;
+  out.traversalLimitInWords = least + 4 * std::uint64_t{words};
+  out.nestingLimit = std::numeric_limits<int>::max();
+  return out;
+}
+
+error too_deep(std::size_t levels_max) {
+  return refused("is nested deeper than " + std::to_string(levels_max) +
+                 " levels, the most that can be read again");
+}
+
+// A struct or list on the way from the root to where the walk is.
+struct level {
+  capnp::List<capnp::AnyPointer>::Reader pointers;
+  capnp::List<capnp::AnyStruct>::Reader structs;  // of a list of structs, which has no pointers of its own
+  unsigned next = 0;
+};
+
+class walk {
+public:
+  explicit walk(std::size_t levels_max) : levels_max_{levels_max} { levels_.reserve(16); }
+
+  result<void> over(const capnp::AnyPointer::Reader& root) {
+    if (auto r = enter(root); !r) return r;
+    while (!levels_.empty()) {
+      auto& here = levels_.back();
+      const auto at = here.next++;
+      if (at < here.structs.size()) {
+        if (levels_.size() >= levels_max_) return too_deep(levels_max_);
+        levels_.push_back({here.structs[at].getPointerSection(), {}});
+      } else if (at < here.pointers.size()) {
+        const auto pointer = here.pointers[at];
+        if (auto r = enter(pointer); !r) return r;
+      } else {
+        levels_.pop_back();
+      }
+    }
+    return {};
+  }
+
+private:
+  result<void> enter(const capnp::AnyPointer::Reader& pointer) {
+    if (pointer.isStruct()) {
+      if (levels_.size() >= levels_max_) return too_deep(levels_max_);
+      levels_.push_back({pointer.getAs<capnp::AnyStruct>().getPointerSection(), {}});
+    } else if (pointer.isList()) {
+      const auto list = pointer.getAs<capnp::AnyList>();
+      const bool of_structs = list.getElementSize() == capnp::ElementSize::INLINE_COMPOSITE;
+      if (!of_structs && list.getElementSize() != capnp::ElementSize::POINTER) return {};
+      if (levels_.size() >= levels_max_) return too_deep(levels_max_);
+      if (!of_structs) {
+        levels_.push_back({list.as<capnp::List<capnp::AnyPointer>>(), {}});
+        return {};
+      }
+      const auto structs = list.as<capnp::List<capnp::AnyStruct>>();
+      if (structs.size() == 0) return {};
+      if (levels_.size() + 1 >= levels_max_) return too_deep(levels_max_);
+      // All of them have as many pointers as the first.
+      if (structs[0].getPointerSection().size() != 0) levels_.push_back({{}, structs});
+    }
+    return {};
+  }
+
+  const std::size_t levels_max_;
+  std::vector<level> levels_;
+};
+
+}  // namespace
+
+result<void> check_tree(std::span<const std::byte> flat, std::size_t levels_max) {
+  const auto size = flat.size() / sizeof(capnp::word);
+  kj::Array<capnp::word> copy;
+  const auto* first = reinterpret_cast<const capnp::word*>(flat.data());
+  if (reinterpret_cast<std::uintptr_t>(first) % alignof(std::uint64_t) != 0) {
+    copy = kj::heapArray<capnp::word>(size);
+    std::memcpy(copy.begin(), flat.data(), size * sizeof(capnp::word));
+    first = copy.begin();
+  }
+  try {
+    capnp::FlatArrayMessageReader message{kj::arrayPtr(first, size), limits_for(size)};
+    return walk{levels_max}.over(message.getRoot<capnp::AnyPointer>());
+  } catch (const kj::Exception& e) {
+    return corrupted(std::string{"cannot be read: "} + e.getDescription().cStr());
+  }
+}
+
+result<void> check_json_depth(std::string_view json) {
+  std::size_t depth = 0;
+  bool in_text = false;
+  for (std::size_t at = 0; at < json.size(); ++at) {
+    const char c = json[at];
+    if (in_text) {
+      if (c == '\\') ++at;
+      in_text = c != '"';
+    } else if (c == '"') {
+      in_text = true;
+    } else if (c == '{' || c == '[') {
+      if (++depth > json_nesting_max) return too_deep(json_nesting_max);
+    } else if ((c == '}' || c == ']') && depth != 0) {
+      --depth;
+    }
+  }
+  return {};
+}
+
+}  // namespace posthorn

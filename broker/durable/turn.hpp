@@ -1,0 +1,181 @@
+// One turn of a durable actor: the message, and what the handler wants to come of it. The typed face is posthorn/turn.hpp.
+//
+// Nothing of it happens before the handler has returned, and then all of it in one transaction, with the message's
+// acknowledgement. A handler that throws leaves no trace; the message comes again, at most `delivery_limit` times, and
+// then goes to the dead letters.
+//
+// Ownership   lives as long as the handler runs, and not longer: keep nothing of it.
+// Threads     the handler's.
+// Errors      `turn_error` from what cannot be done; a handler that lets it pass fails its turn.
+#pragma once
+
+#include "broker/durable/actor_kind.hpp"
+#include "broker/durable/message_handler.hpp"
+#include "broker/durable/trace_context.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+class turn_error : public std::runtime_error {
+public:
+  using std::runtime_error::runtime_error;
+};
+
+// The body is not what its type says. It is not tried again: the message goes to the dead letters.
+class unreadable_message : public turn_error {
+public:
+  using turn_error::turn_error;
+};
+
+// A message as it is to be sent: its type, and its body as a flat Cap'n Proto message, or as JSON.
+struct typed_message {
+  std::string type;                         // "0x…", 16 hexadecimal digits; of JSON the name of the struct
+  std::span<const std::byte> body;          // lives as long as the call
+  body_format format = body_format::capnp;  // what the body is written in
+};
+
+// The header of a reminder that comes again by a schedule.
+inline constexpr std::string_view schedule_header = "x-schedule";
+// The correlation ids of this actor's questions begin with this.
+[[nodiscard]] std::string question_prefix(mailbox_id asker);
+
+class raw_turn {
+public:
+  // By those who run turns.
+  struct parts {
+    node_context& node;
+    const journal& writes;  // makes the turn durable
+    const topology& where;
+    const delivery& message;
+    outgoing& sent;
+    const std::string& name;  // "kind/id"
+    const std::string& path;
+    std::span<const std::byte> state;
+    const occasion& when;
+    mailbox_id mailbox{};
+    const actor_kind& kind;
+    std::uint64_t number = 0;              // of turns that were carried out before
+    std::size_t questions = 0;             // that wait for an answer
+    const trace_context* trace = nullptr;  // of the turn; null: it has none
+  };
+  struct event {
+    std::string type;
+    std::vector<std::byte> body;
+  };
+  explicit raw_turn(const parts& p) : p_{p} {}
+
+  // "kind/id", and the id.
+  [[nodiscard]] const std::string& self() const noexcept { return p_.name; }
+  [[nodiscard]] std::string_view id() const noexcept {
+    return std::string_view{p_.name}.substr(p_.name.find('/') + 1);
+  }
+  // The time of the turn by the wall clock, in milliseconds since 1970. A turn that asks no clock can be repeated.
+  [[nodiscard]] std::int64_t now() const noexcept { return p_.node.clock.date_of(p_.when.now); }
+  // How often this message has failed before.
+  [[nodiscard]] std::uint32_t attempts() const noexcept { return p_.message.attempts; }
+  // The same for each attempt at this message, and for no other message: for effects outside of the node.
+  [[nodiscard]] std::string idempotency_key() const;
+  [[nodiscard]] const envelope& message() const noexcept { return *p_.message.message; }
+  [[nodiscard]] std::optional<std::string_view> reply_to() const;
+  [[nodiscard]] std::optional<std::string_view> correlation_id() const;
+
+  // To an actor ("kind/id") or a queue.
+  void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});
+  // To wherever the exchange leads now; nowhere is no error.
+  void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m);
+  // To the message's reply_to, with its correlation id. `wants_reply` says whether there is one.
+  void reply_raw(const typed_message& m);
+  [[nodiscard]] bool wants_reply() const { return reply_to().has_value(); }
+  // A question in JSON is answered in JSON.
+  [[nodiscard]] body_format format() const;
+
+  // Durable: comes even if the node was down when it was due. It is replaced by a later one of the same name. `period` 0:
+  // once.
+  void remind_raw(std::string_view reminder, std::chrono::milliseconds after, const typed_message& m,
+                  std::chrono::milliseconds period);
+  // The same by the wall clock: `date` in milliseconds since 1970. One that has passed comes at once.
+  void remind_at_raw(std::string_view reminder, std::int64_t date, const typed_message& m,
+                     std::chrono::milliseconds period);
+  // The same whenever the schedule says so (base/cron_schedule.hpp).
+  void schedule_raw(std::string_view reminder, std::string_view when, const typed_message& m);
+  void cancel_reminder(std::string_view reminder);
+
+  // To an actor or a queue. Then one of two messages comes to this actor, with the correlation id that is returned: the answer,
+  // or `late` when none came `within` that time.
+  std::string ask_raw(std::string_view to, const typed_message& question, std::chrono::milliseconds within,
+                      const typed_message& late);
+
+  // Not durable: they end when the actor is started again, and an actor that has some does not fall asleep. The message
+  // comes to the actor itself, as a turn of its own; it is gone if that turn fails. It replaces an earlier
+  // one of the same name, with the messages of that one that have not come yet.
+  void after_raw(std::string_view timer, std::chrono::milliseconds delay, const typed_message& m);
+  void every_raw(std::string_view timer, std::chrono::milliseconds period, const typed_message& m);
+  void cancel_timer(std::string_view timer);
+
+  // The message is set aside: it stays in the mailbox, and is not counted as failed. Everything else of the turn counts.
+  void stash();
+  // Messages that were set aside before this turn come again, in their order, before newer ones.
+  void unstash_all();
+
+  // The message goes to the dead letters, and nothing else comes of the turn.
+  void reject(std::string why = "the actor rejected it");
+
+  // How the kind applies an event of this type; `name` is for the error.
+  [[nodiscard]] const event_journal::applier& applier_of(std::string_view type, std::string_view name) const;
+  // `apply` changes the state by the event.
+  void record_raw(const typed_message& event, const std::function<void()>& apply);
+
+  [[nodiscard]] std::span<const std::byte> state_bytes() const noexcept { return p_.state; }
+  // `handed_out`: the handler has had it in its hands, and may have changed it otherwise than by events. Throws when the
+  // state could not be read again.
+  void set_state_bytes(std::vector<std::byte> state, bool handed_out = true);
+
+  // The outcome of the turn.
+  [[nodiscard]] const std::optional<std::string>& rejected() const noexcept { return rejected_; }
+  [[nodiscard]] bool stashed() const noexcept { return stashed_; }
+  [[nodiscard]] bool unstashes() const noexcept { return unstashes_; }
+  [[nodiscard]] std::vector<timer_change>& timers() noexcept { return timers_; }
+  [[nodiscard]] const std::vector<std::string>& asked() const noexcept { return asked_; }
+  [[nodiscard]] std::optional<std::vector<std::byte>>& new_state() noexcept { return new_state_; }
+  [[nodiscard]] bool handed_out() const noexcept { return handed_out_; }
+  [[nodiscard]] const std::vector<event>& events() const noexcept { return events_; }
+  // An event was applied only in part, so nothing may come of the turn.
+  [[nodiscard]] bool spoilt() const noexcept { return spoilt_; }
+
+private:
+  struct extras {
+    std::string_view correlation{};
+    bool with_reply_to = false;
+    std::string_view schedule{};
+  };
+  [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
+                                  const extras& with) const;
+  [[nodiscard]] envelope_ptr to_itself(const typed_message& m, const std::string& what,
+                                       const extras& with) const;
+  void deliver(envelope_ptr message, bool must_exist, std::string_view to);
+  void set_timer(std::string_view timer, std::int64_t due, std::int64_t period, const typed_message& m);
+  void set_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
+                    std::chrono::milliseconds period);
+
+  parts p_;
+  std::optional<std::vector<std::byte>> new_state_;
+  std::optional<std::string> rejected_;
+  std::vector<timer_change> timers_;
+  std::vector<std::string> asked_;
+  std::vector<event> events_;
+  bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false;
+};
+
+}  // namespace posthorn

@@ -1,0 +1,28 @@
+#include "broker/journal/batch_work.hpp"
+
+namespace posthorn {
+
+std::size_t work_of(const write_batch& b) noexcept {
+  auto work = commit_share::batch_work;
+  for (const auto& a : b.batch.appends) work += commit_share::record_work + a.message->bytes().size();
+  for (const auto& range : b.batch.erasures) {
+    const auto width = range.last.value - range.first.value;
+    work += commit_share::erasure_work * (width < wide_erasure_min ? width + 1 : 1);
+  }
+  work += commit_share::erasure_work * b.batch.counts.size();
+  if (!b.with) return work;
+  const auto& with = b.with->writes;
+  for (const auto& t : with.transfers) work += commit_share::batch_work + t.message->bytes().size();
+  for (const auto& s : with.states) work += commit_share::batch_work + s.now.state.size();
+  for (const auto& e : with.events) work += commit_share::batch_work + e.bytes.size();
+  return work + commit_share::batch_work *
+                    (with.timers.size() + with.prune_events.size() + with.uses.size() + with.seen.size());
+}
+
+std::size_t part_count_of(const write_batch& b) noexcept {
+  std::size_t count = 0;
+  each_message(b, [&](mailbox_id, sequence, const envelope& message) { count += part_count(message); });
+  return count;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,33 @@
+// These functions say how much work a batch is in a commit (commit_share.hpp), and how much larger it makes the file.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "broker/journal/commit_share.hpp"
+#include "broker/messages.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "persist/tables/message_record.hpp"
+
+#include <cstddef>
+#include <cstdint>
+
+namespace posthorn {
+
+// How much larger the store may become by a definition, an event or a user. The same for a message: growth_of.
+inline constexpr std::uint64_t growth_of_record = 4096;
+
+[[nodiscard]] std::size_t work_of(const write_batch& b) noexcept;
+
+// visit(mailbox, sequence, envelope) for each message that a batch writes, always in the same order.
+template <class Visit>
+void each_message(const write_batch& b, Visit visit) {
+  for (const auto& a : b.batch.appends) visit(b.mailbox, a.at, *a.message);
+  if (!b.with) return;
+  for (const auto& t : b.with->writes.transfers) visit(t.to, t.at, *t.message);
+}
+
+// Large messages are stored in parts, of a page each. So many are one commit's work.
+inline constexpr std::size_t parts_at_once = commit_share::work_max / (4096 + commit_share::record_work);
+[[nodiscard]] std::size_t part_count_of(const write_batch& b) noexcept;
+
+}  // namespace posthorn

@@ -1,0 +1,268 @@
+// The state that all actors of a node share. The broker makes it before the first actor, and it outlives the last.
+//
+// Threads   everything here may be used from any thread.
+#pragma once
+
+#include "actors/node_clock.hpp"
+#include "actors/supervisor_state.hpp"
+#include "actors/worker.hpp"
+#include "base/line_budget.hpp"
+#include "broker/durable/trace_context.hpp"
+#include "broker/journal.hpp"
+#include "broker/message_tracer.hpp"
+#include "broker/messages.hpp"
+#include "broker/node_figures.hpp"
+#include "broker/other_nodes.hpp"
+#include "broker/problems.hpp"
+#include "broker/queues/bin.hpp"
+#include "broker/queues/publish_budget.hpp"
+#include "mailbox/queue/mailbox.hpp"
+#include "persist/store.hpp"
+
+#include <caf/telemetry/counter.hpp>
+#include <caf/telemetry/histogram.hpp>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <cstdlib>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+namespace posthorn {
+
+// Deliberate defects, by which the crash tests prove that they notice. The shipped program has no way to set them.
+struct fault_plan {
+  bool confirm_before_commit = false;
+  bool skip_fsync = false;
+  std::chrono::milliseconds commit_delay{0};  // passes before each
+  // So much time passes before a queue counts what others or earlier leads stored.
+  std::chrono::milliseconds count_delay{0};
+  bool slow_start = false;   // a tenth of a second passes at each step of reading the store
+  bool split_turn = false;   // state and acknowledgement in one transaction, what was sent in the next
+  std::string crash_at{};    // one of `fault_points`: the process ends there
+  unsigned crash_on = 1;     // 1: the first time that it comes there; 2: the second time, …
+  std::string in_cluster{};  // the name of a defect of replication: docs/testing.md
+
+  void delay_count() const {
+    if (count_delay.count() != 0) [[unlikely]]
+      std::this_thread::sleep_for(count_delay);
+  }
+};
+
+// A publish to a durable actor passes these points, and so does the turn that follows from it, in this order.
+inline constexpr std::string_view fault_points[] = {
+    "publish.received",         // the mailbox's actor has it, the mailbox does not
+    "publish.accepted",         // the mailbox has it
+    "batch.sent",               // the committer has the batch
+    "commit.begun",             // nothing is written
+    "commit.topology_written",  // inside of the transaction
+    "commit.messages_written",
+    "commit.actors_written",
+    "commit.all_written",
+    "commit.done",         // it is on disk, and nobody knows
+    "commit.handed_over",  // the receivers of what was sent have heard, the sender has not
+    "commit.answered",     // the sender's mailbox has heard
+    "turn.taken",          // before the handler
+    "turn.handled",        // after it
+    "turn.finished",       // state and sent messages wait for the next batch
+    "arrived",             // a message of another actor stands in the mailbox
+};
+
+struct node_context;
+
+struct node_counters {
+  explicit node_counters(caf::actor_system& system);
+
+  caf::telemetry::int_counter* published;  // messages that reached a queue, once for each queue
+  caf::telemetry::int_counter* delivered;
+  caf::telemetry::int_counter* acknowledged;
+  caf::telemetry::int_counter* confirmed;      // publishes answered
+  caf::telemetry::int_counter* dead_lettered;  // messages that a queue gave up
+  caf::telemetry::int_counter* consumer_timeouts;
+  caf::telemetry::int_counter* dead_letter_retries;  // found no way, and were kept to be tried again
+  caf::telemetry::int_counter* headers_oversized;    // deliveries that do not fit a frame of their client
+  caf::telemetry::int_counter* unroutable;           // publishes that reached no queue
+  caf::telemetry::int_counter* deduplicated;         // publishes that an exchange had seen before
+  caf::telemetry::int_counter* connections_opened;
+  caf::telemetry::int_counter* connections_closed;
+  caf::telemetry::int_counter* commits;
+  caf::telemetry::int_counter* commit_failures;
+  caf::telemetry::int_counter* messages_written;
+  caf::telemetry::int_counter* bytes_written;
+  caf::telemetry::dbl_histogram* commit_seconds;
+  caf::telemetry::int_counter* actor_events[8];  // by supervisor_effects::event_kind
+
+  void count(supervisor_effects::event_kind kind) noexcept {
+    actor_events[static_cast<std::size_t>(kind)]->inc();
+  }
+};
+
+struct supervision_event;
+class direct_answers;
+class simulation;
+class actor_registry;
+class committer_logic;
+class schema_log;
+class quota_book;
+class replication;
+class unread_queues;
+
+// The committer's address, with the messages that wait for it (actors/worker.hpp).
+struct committer_port {
+  static constexpr const char* kind = "posthorn.committer";
+
+  explicit committer_port(node_context& node);
+  ~committer_port();
+  // In the source, as with all ports: who includes this need not compile the inbox.
+  void post(committer_message message);
+  [[nodiscard]] committer_logic& logic() noexcept { return *state; }
+
+  inbox<committer_message> in;
+  actor_status status;
+  std::unique_ptr<committer_logic> state;  // used by its actor only
+};
+
+struct node_context {
+  // `clocks`: those of a test; none: the machine's.
+  explicit node_context(caf::actor_system& s, posthorn::store& st, node_clock::source clocks = {})
+      : system{s}, store{st}, counters{s}, clock{std::move(clocks)} {}
+
+  caf::actor_system& system;
+  posthorn::store& store;                      // only the committer writes to it
+  std::unique_ptr<posthorn::journal> journal;  // of every mailbox; fixed before the first one
+  node_counters counters;
+  node_figures figures;
+  fault_plan faults;
+  mailbox_limits limits;                     // resident_max is for all mailboxes together
+  std::atomic<std::int64_t> resident{0};     // bytes of memory that messages take
+  std::atomic<std::int64_t> resident_in{0};  // mailboxes that hold them
+  // Says how many bytes of messages a mailbox may keep in memory. It has `mine` now, and had `counted` when it last asked.
+  // When all mailboxes together exceed the budget, each keeps a little, and all of them no more than the budget once again.
+  [[nodiscard]] std::size_t share_memory(std::size_t mine, std::int64_t& counted) noexcept {
+    constexpr std::size_t little = std::size_t{256} << 10, least = std::size_t{4} << 10;
+    const auto change = static_cast<std::int64_t>(mine) - counted;
+    const auto all = resident.fetch_add(change, std::memory_order_relaxed) + change;
+    if ((mine == 0) != (counted == 0)) [[unlikely]]
+      resident_in.fetch_add(mine == 0 ? -1 : 1, std::memory_order_relaxed);
+    counted += change;
+    if (all <= static_cast<std::int64_t>(limits.resident_max)) return limits.resident_max;
+    const auto mailboxes = std::max<std::int64_t>(1, resident_in.load(std::memory_order_relaxed));
+    const auto share = limits.resident_max / static_cast<std::size_t>(mailboxes);
+    return std::min(limits.resident_max, std::clamp(share, least, little));
+  }
+  void forget_share(std::int64_t counted) noexcept { (void)share_memory(0, counted); }
+  publish_budget publishes;                   // on their way to their queues
+  publish_budget uploads;                     // large ones, of which parts have come
+  std::atomic<std::int64_t> transactions{0};  // bytes that uncommitted transactions of clients hold
+  std::uint64_t disk_free_min = 0;            // bytes
+  std::atomic<bool> disk_low{false};
+  std::atomic<bool> removals_wait{false};  // acknowledgements and the like found no room on the disk
+  std::shared_ptr<committer_port> committer;
+  message_bin bin;
+  unread_queues* unread = nullptr;  // fixed before the first queue
+  quota_book* quotas = nullptr;     // the same
+  // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
+  // none waits long for another's commit.
+  std::atomic<bool> is_store_shared{false};
+  // Any thread: to the committer.
+  void to_committer(committer_message message) { committer->post(std::move(message)); }
+
+  // The node's place in its cluster, fixed before the first actor. The pointers of a node alone are null.
+  node_number number{};
+  std::uint64_t incarnation = 0;
+  schema_log* schema = nullptr;
+  other_nodes* others = nullptr;
+  replication* groups = nullptr;
+  // Whether the queue or exchange of this id lives here.
+  [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
+    return others == nullptr || home_of(id) == number;
+  }
+
+  // Users, permissions and policies: broker/access_registry.hpp. Fixed before the first actor.
+  std::shared_ptr<access_port> access;
+
+  // The virtual host that routes messages to durable actors, and the registry of these actors.
+  std::weak_ptr<vhost_port> actors_vhost;
+  std::shared_ptr<actor_registry> actors;
+  std::function<void()> on_reminders;  // some were set or cancelled; in the committer
+
+  // Called for each event of the actors' tree, in the supervisors' actors.
+  std::function<void(const supervision_event&)> on_supervision_event;
+  // How often the node's own actors may fail before the node gives up and starts again from disk. Killing them as fast
+  // as an operator can is not often.
+  static constexpr restart_intensity restart_limit{1000, std::chrono::seconds{10}};
+
+  // `now` is what durations are counted by, in milliseconds since 1970; what people are shown is `clock.date`.
+  node_clock clock;
+  [[nodiscard]] std::int64_t now() const { return clock.now(); }
+
+  // The last id of its kind that was given out. Those of consumers and connections need not survive a restart.
+  std::atomic<std::uint64_t> last_event{0};  // of the record of the tree; the committer's
+  std::atomic<std::uint64_t> last_mailbox{0}, last_binding{0}, last_connection{0}, last_consumer{0};
+  template <class Id>
+  [[nodiscard]] static Id next_id(std::atomic<std::uint64_t>& last) noexcept {
+    return {last.fetch_add(1, std::memory_order_relaxed) + 1};
+  }
+
+  // For exchanges that choose by chance: see passage.
+  std::atomic<std::uint64_t> last_chance{0};
+  [[nodiscard]] std::uint64_t next_chance() noexcept {
+    return last_chance.fetch_add(1, std::memory_order_relaxed);
+  }
+
+  // Marks a message that goes to so many queues, if they are several: see `fanned_out`.
+  void mark_fan_out(envelope_ptr& message, std::size_t queue_count) {
+    if (queue_count > 1)
+      message = fanned_out(std::move(message), last_fan_out.fetch_add(1, std::memory_order_relaxed) + 1);
+  }
+  std::atomic<std::uint32_t> last_fan_out{0};
+
+  // Set by the AMQP door while it is open.
+  std::atomic<std::shared_ptr<const direct_answers>> answers;
+
+  problem_list problems;  // with the actors
+  // A door that has a certificate says here when that ends, in milliseconds since 1970; 0: none has.
+  std::atomic<std::int64_t> certificate_ends_at{0};
+  std::atomic<std::int64_t> cluster_certificate_ends_at{0};  // the same for the links between nodes
+  // The program's tracer; may be null. Called for each turn of a durable actor that belongs to a trace, in its actor. Set
+  // before the first kind of actors.
+  std::function<void(const trace_span&)> on_span;
+
+  // Every publish reads its flags, so it stands apart from the counters that are written all the time.
+  message_tracer tracer{system};
+
+  // The broker stops: no actor that ends now comes back before the next start.
+  std::atomic<bool> stopping{false};
+
+  // A point at which tests end the process; or only this node, by an exception that its actor does not catch.
+  void reached(std::string_view point) {
+    if (faults.crash_at.empty() && simulated == nullptr) [[likely]]
+      return;
+    at_fault_point(point);
+  }
+  void at_fault_point(std::string_view point);
+  std::atomic<unsigned> times_reached{0};
+
+  // Set for a test's node: everything runs on the thread that drives it, in virtual time. Null otherwise.
+  simulation* simulated = nullptr;
+
+  // Logs one line; any thread.
+  enum class severity : std::uint8_t { debug, info, warning, error };
+  std::function<void(severity, const std::string&)> log;
+  // For turns that fail, and for messages that durable actors give up: there may be many at a time.
+  line_budget failures, deaths;
+  // The store cannot be trusted any more: logs it and ends the process. Does not return.
+  std::function<void(const std::string&)> on_fatal;
+  // The disk has become low, or is no longer.
+  std::function<void(bool)> on_disk_low;
+  // Once a second, in the committer, so that it must not take long. May be none.
+  std::function<void()> on_watch;
+};
+
+}  // namespace posthorn

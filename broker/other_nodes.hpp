@@ -1,0 +1,60 @@
+// The other nodes of a cluster, as far as actors need to know them. cluster/ stands behind this interface; a node alone has none.
+//
+// A mailbox of another node has a *proxy port* here. The messages of clients go from there to the mailbox's home. Messages that
+// become durable together with a batch of this node wait in the port's *outbox*, which is stored under the mailbox's own id.
+//
+// Threads   any, unless a function says otherwise.
+#pragma once
+
+#include "broker/messages.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+class mailbox_logic;
+struct node_context;
+struct problem;
+struct recovered_store;
+
+// This file stands in the data directory of a node that belongs to a cluster.
+inline constexpr std::string_view member_file = "cluster/member";
+
+struct proxied_message {
+  std::shared_ptr<queue_port> to;
+  queue_message what;
+};
+
+class other_nodes {
+public:
+  other_nodes() = default;
+  virtual ~other_nodes() = default;
+  other_nodes(const other_nodes&) = delete;
+  other_nodes& operator=(const other_nodes&) = delete;
+
+  // The broker calls these two on the thread that starts and stops it. The first waits until the node is a member, and fills in
+  // the node's number, incarnation and schema. After the second, nothing reaches another node or comes from one.
+  virtual result<void> join(node_context& node, const recovered_store& recovered) = 0;
+  virtual void stop() = 0;
+  // No actor runs any more, and their system is about to end: the last ports are let go.
+  virtual void let_go() = 0;
+
+  // Empty: it is no member.
+  [[nodiscard]] virtual std::string name_of(node_number node) const = 0;
+  [[nodiscard]] virtual bool is_up(node_number node) const = 0;
+
+  // Sends messages of one client on, in order. An envelope that several of them have crosses a link once.
+  virtual void forward(std::vector<proxied_message> messages) = 0;
+  // Sends a direct reply to the node of the client that waits at this address.
+  virtual void answer(node_number at, std::string address, envelope_ptr message) = 0;
+  [[nodiscard]] virtual std::unique_ptr<mailbox_logic> make_outbox(queue_port& port,
+                                                                   const recovered_mailbox& recovered) = 0;
+  // Appends a problem for each outbox of this node whose receiver does not keep up.
+  virtual void find_stalled_outboxes(const node_context&, std::vector<problem>&) const {}
+};
+
+}  // namespace posthorn

@@ -1,0 +1,95 @@
+#include "broker/queues/batch_writer.hpp"
+
+#include "base/fault_injection.hpp"
+#include "base/result.hpp"
+
+#include <chrono>
+#include <stdexcept>
+
+namespace posthorn {
+
+namespace {
+
+// There will be no room a moment later either.
+constexpr auto retry_delay = std::chrono::milliseconds{200};
+
+}  // namespace
+
+void batch_writer::begin(worker_actor::pointer self) noexcept {
+  self_ = self;
+  is_waiting_ = is_finishing_ = false;
+}
+
+void batch_writer::write(journal_batch batch, outgoing with) {
+  expects(!is_writing_, "one batch is under way at a time");
+  if (!with.empty()) under_way_ = std::make_shared<outgoing>(std::move(with));
+  journal().write({port_.shared_from_this(), port_.id, std::move(batch), under_way_});
+  is_writing_ = true;
+  port_.origin->node.reached("batch.sent");
+  fault_site("mailbox.batch_sent", port_.described);
+}
+
+void batch_writer::write_unawaited(journal_batch batch) {
+  is_unawaited_ = true;
+  port_.answer = queue_port::answer_state::not_awaited;
+  write(std::move(batch));
+}
+
+bool batch_writer::await_answer() noexcept {
+  if (!std::exchange(is_unawaited_, false)) return false;
+  if (port_.answer.exchange(queue_port::answer_state::awaited) != queue_port::answer_state::written)
+    return false;
+  is_writing_ = false;
+  return true;
+}
+
+bool batch_writer::on_written() {
+  if (!std::exchange(is_writing_, false)) return false;
+  under_way_.reset();
+  return true;
+}
+
+bool batch_writer::on_unwritten(const journal_unwritten& answer, outgoing& next) {
+  if (!std::exchange(is_writing_, false)) return false;
+  const auto unwritten = std::exchange(under_way_, nullptr);
+  if (unwritten && !answer.with_written) {
+    unwritten->append(std::move(next));
+    next = std::move(*unwritten);
+  }
+  return true;
+}
+
+void batch_writer::on_lead_lost() {
+  is_writing_ = false;
+  under_way_.reset();
+  port_.status.ending = true;
+  port_.close_silently();
+  self_->quit();
+}
+
+void batch_writer::try_later() {
+  is_waiting_ = true;
+  self_->delayed_send(self_, retry_delay, tick{retry_tick});
+}
+
+bool batch_writer::finish(const finish_queue& request) noexcept {
+  if (request.who != self_->address()) return false;
+  is_finishing_ = true;
+  return true;
+}
+
+std::vector<loaded_message> batch_writer::load(const load_request& request) const {
+  auto messages = journal().load(port_.id, request);
+  // No other replica can lead, or the journal would have ended. The rebuild of the mailbox then stops it alone.
+  if (!messages && messages.error().code == errc::corrupted && journal().group() != group_id{})
+    throw std::runtime_error{"its replica is damaged: " + messages.error().text};
+  if (!messages) {
+    port_.origin->node.on_fatal("cannot read from the store: " + port_.described + ": " +
+                                messages.error().text);
+  }
+  fault_site("mailbox.loaded", port_.described);
+  port_.origin->node.tracer.on_loaded(port_.id, *messages);
+  return std::move(*messages);
+}
+
+}  // namespace posthorn

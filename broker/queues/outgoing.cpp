@@ -1,0 +1,147 @@
+#include "broker/queues/outgoing.hpp"
+
+#include "broker/queues/vhost.hpp"
+#include "broker/replication.hpp"
+#include "mailbox/message/addressed_message.hpp"
+#include "mailbox/routing/delayed.hpp"
+#include "mailbox/routing/topology.hpp"
+
+#include <iterator>
+#include <utility>
+
+namespace posthorn {
+
+struct outgoing::capacity_claim {
+  explicit capacity_claim(std::weak_ptr<queue_port> of) : port{std::move(of)} {}
+  capacity_claim(const capacity_claim&) = delete;
+  capacity_claim& operator=(const capacity_claim&) = delete;
+  ~capacity_claim() {
+    const auto alive = port.lock();
+    if (!alive) return;
+    alive->coming -= count;
+    alive->coming_size -= size;
+  }
+
+  std::weak_ptr<queue_port> port;  // The claim may be in this port's inbox, so it must not keep it alive.
+  std::uint64_t count = 0, size = 0;
+};
+
+bool outgoing::add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now) {
+  if (!to.is_forwarding_port() && (from.group() != group_id{} || to.is_replicated())) [[unlikely]] {
+    const auto way = to.origin->node.groups->way_to(from, to, message);
+    return way.port && add_here(*way.port, way.message, now);
+  }
+  if (to.shared_outbox) [[unlikely]]
+    return add_here(*to.shared_outbox, with_address(to.origin->name, *message), now);
+  if (add_here(to, message, now)) [[likely]]
+    return true;
+  if (to.is_replaced) return add_through_outbox(from, to, message, now);
+  const auto successor = to.successor.load().lock();  // it has none in its turn
+  return successor && add(from, *successor, message, now);
+}
+
+bool outgoing::add_through_outbox(const journal& from, const queue_port& to, const envelope_ptr& message,
+                                  std::int64_t now) {
+  const auto way = to.origin->node.groups->way_through_outbox(from, to, message);
+  return way.port && add_here(*way.port, way.message, now);
+}
+
+void outgoing::claim_capacity(const envelope& message) {
+  expects(!parcels.empty(), "a message was just added");
+  auto& last = parcels.back();
+  if (last.claimed == nullptr) {
+    auto made = std::make_shared<capacity_claim>(last.to);
+    last.claimed = made.get();
+    last.messages.claim = std::move(made);
+  }
+  const auto size = message.body().size();
+  ++last.claimed->count;
+  last.claimed->size += size;
+  ++last.to->coming;
+  last.to->coming_size += size;
+}
+
+void outgoing::offer(queue_port& to, const envelope_ptr& message) {
+  expects(!to.is_proxy(), "only the queue itself can decide on an offered message");
+  parcel_for(to).messages.unstored.push_back({message, {}, 0});
+}
+
+outgoing::parcel& outgoing::parcel_for(queue_port& to) {
+  if (!parcels.empty() && parcels.back().to.get() == &to) return parcels.back();
+  return parcels.emplace_back(parcel{to.shared_from_this(), {}});
+}
+
+bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_t now) {
+  // A stream stores every message, with the time at which it came; an exchange stores each that waits in it, with the time at
+  // which it is due. An outbox stores all, so that they have one order and take no memory while they wait.
+  const bool to_be_stored = to.is_proxy() || to.is_replicated() ||
+                            (to.durable && (message->persistent() || to.stream || to.delays));
+  std::optional<sequence> at;
+  if (to_be_stored) {
+    at = to.reserve();
+    if (!at) return false;
+  }
+  auto& last = parcel_for(to);
+  if (!to_be_stored) {
+    last.messages.unstored.push_back({message, {}, 0});
+    return true;
+  }
+  const auto expires_at = to.stream   ? now
+                          : to.delays ? due_time_of(*message, now)
+                                      : expiry_of(to.rules().get(), *message, now);
+  writes.transfers.push_back({to.id, *at, message, expires_at});
+  last.messages.stored.push_back({*at, message, expires_at});
+  return true;
+}
+
+void outgoing::append(outgoing&& later) {
+  const auto move_all = [](auto& to, auto& from) {
+    to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
+    from.clear();
+  };
+  move_all(writes.transfers, later.writes.transfers);
+  move_all(writes.states, later.writes.states);
+  move_all(writes.timers, later.writes.timers);
+  move_all(writes.events, later.writes.events);
+  move_all(writes.prune_events, later.writes.prune_events);
+  move_all(writes.uses, later.writes.uses);
+  move_all(writes.seen, later.writes.seen);
+  move_all(writes.binned, later.writes.binned);
+  move_all(writes.unbinned, later.writes.unbinned);
+  move_all(writes.receipts, later.writes.receipts);
+  move_all(writes.records, later.writes.records);
+  move_all(parcels, later.parcels);
+  move_all(passed, later.passed);
+  move_all(answers, later.answers);
+  if (!answers_to) answers_to = std::move(later.answers_to);
+  if (histories.expired()) histories = std::move(later.histories);
+}
+
+void outgoing::note_passage(const std::shared_ptr<vhost_port>& vhost,
+                            std::span<const std::string_view> exchanges, const envelope_ptr& message) {
+  if (exchanges.empty()) return;
+  histories = vhost;
+  for (const auto name : exchanges) passed.push_back({std::string{name}, message});
+}
+
+void outgoing::hand_over() {
+  for (auto& p : parcels) p.to->post(std::move(p.messages));
+  parcels.clear();
+  for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer->routing_key(), answer);
+  if (passed.empty()) return;
+  if (const auto vhost = histories.lock()) vhost->post(remember{std::exchange(passed, {})});
+}
+
+std::vector<queue_ptr> route_of(const topology& where, const envelope& message, const passage& with) {
+  std::vector<queue_ptr> out;
+  if (const auto* exchange = where.find_exchange(message.exchange())) {
+    auto through = with;
+    through.by_key_alone = message.by_key_alone();
+    through.is_first = true;
+    where.route(*exchange, message.routing_key(), message.properties(), out, through);
+    std::erase_if(out, [](const queue_ptr& queue) { return queue->port == nullptr; });
+  }
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,86 @@
+// Messages and records that become durable together with a mailbox's own batch, in one transaction or not at all: the dead
+// letters of a queue, and everything that the turns of a durable actor send and change.
+//
+// Each message gets its sequence in the mailbox it goes to before it is written; that mailbox hears of it when it is
+// durable, from the journal. A sequence whose message is never written stays unused, which does no harm.
+//
+// Ownership   a plain value of the actor that sends; shared with the committer, and not changed, while it is written.
+#pragma once
+
+#include "broker/queues/queue_port.hpp"
+#include "persist/tables/actor_records.hpp"
+
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+// Clients of a door that wait for answers without a queue.
+class direct_answers {
+public:
+  direct_answers() = default;
+  virtual ~direct_answers() = default;
+  direct_answers(const direct_answers&) = delete;
+  direct_answers& operator=(const direct_answers&) = delete;
+
+  // Any thread.
+  [[nodiscard]] virtual bool is_address(std::string_view name) const noexcept = 0;
+  // A client that is gone gets nothing.
+  virtual void answer(std::string_view address, const envelope_ptr& message) const = 0;
+};
+
+struct outgoing {
+  struct capacity_claim;
+  struct parcel {
+    std::shared_ptr<queue_port> to;
+    arrived messages;
+    capacity_claim* claimed = nullptr;  // `messages.claim` owns it.
+  };
+
+  atomic_writes writes;
+  std::vector<parcel> parcels;
+  // Messages that passed exchanges with a recent history; these exchanges belong to `histories`.
+  std::vector<remember::passage_of> passed;
+  std::weak_ptr<vhost_port> histories;
+  // Answers to clients that wait for them without a queue, and who takes these.
+  std::vector<envelope_ptr> answers;
+  std::shared_ptr<const direct_answers> answers_to;
+
+  [[nodiscard]] bool empty() const noexcept {
+    return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&
+           writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
+           writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
+           writes.receipts.empty() && writes.records.empty();
+  }
+  // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
+  // for a mailbox of another journal goes into an outbox.
+  [[nodiscard]] bool add(const journal& from, queue_port& to, const envelope_ptr& message, std::int64_t now);
+  // Like `add`, but the message goes through an outbox even within one journal. Only for a node of a cluster.
+  [[nodiscard]] bool add_through_outbox(const journal& from, const queue_port& to,
+                                        const envelope_ptr& message, std::int64_t now);
+  // Counts the message that was just added as `coming` in the mailbox or outbox that gets it, until it arrives.
+  void claim_capacity(const envelope& message);
+  // The queue gets the message like a publish after the batch is durable, and may reject it. It is not
+  // stored with the batch. `to` must not be a proxy.
+  void offer(queue_port& to, const envelope_ptr& message);
+  // The message passed these exchanges, which have a recent history: they hear of it when it is durable.
+  void note_passage(const std::shared_ptr<vhost_port>& vhost, std::span<const std::string_view> exchanges,
+                    const envelope_ptr& message);
+  // Puts everything in `later` behind what is here.
+  void append(outgoing&& later);
+  // Everything is durable: tells the mailboxes and exchanges that it is for.
+  void hand_over();
+
+private:
+  parcel& parcel_for(queue_port& to);
+  [[nodiscard]] bool add_here(queue_port& to, const envelope_ptr& message, std::int64_t now);
+};
+
+// The queues to which a message goes from the exchange that it names, with its own routing key. None if there is no such
+// exchange.
+[[nodiscard]] std::vector<queue_ptr> route_of(const topology& where, const envelope& message,
+                                              const passage& with);
+
+}  // namespace posthorn

@@ -1,0 +1,530 @@
+#include "broker/queues/queue.hpp"
+
+#include "actors/simulation.hpp"
+#include "base/fault_injection.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/claims.hpp"
+#include "broker/queues/led_requests.hpp"
+#include "broker/queues/mailbox_actor.hpp"
+#include "broker/queues/succession.hpp"
+#include "broker/queues/vhost.hpp"
+#include "persist/replicas/replicas.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+namespace {
+
+class queue_actor final : public mailbox_actor {
+public:
+  queue_actor(queue_port& port, const recovered_mailbox& recovered) : mailbox_actor{port, recovered} {
+    if (!records_) return;
+    requests_ = std::make_unique<led_requests>(port);
+    had_consumer_ = records_->had_consumer();
+    if (!recovered.binned.empty()) list_bin();
+    if (recovered.count != 0 && rules_->delivery_limit)
+      recovered_ = std::make_unique<recovered_mailbox>(recovered);
+  }
+
+  void begin(worker_actor::pointer self, bool) override {
+    if (!begin_work(self)) return;
+    peers_.watch_all(self_);
+    if (is_open()) run();
+  }
+
+  void on(queue_message& message) override {
+    if (!requests_) [[likely]]
+      return handle_any(message);
+    if (!requests_->holds_back(message, first_awaited())) handle_any(message);
+    while (auto* next = requests_->take_next(first_awaited())) handle_any(*next);
+  }
+  void on_idle() override {
+    if (!ended_.empty()) [[unlikely]]
+      release_ended();
+    if (is_retiring() && !removed_) [[unlikely]]
+      retire();
+  }
+  void on_tick(const tick& t) override {
+    if (t.number == batch_writer::retry_tick) {
+      writer_.on_tick();
+    } else if (t.number == linger_tick) {
+      is_linger_armed_ = false;
+    } else if (t.number == expiry_tick) {
+      on_expiry_tick();
+      if (const auto unused = unused_at(); unused && node_.now() >= *unused) ask_for_removal();
+    }
+    run();
+    on_idle();  // a retirement may have waited only for the end of the writer's pause
+  }
+  // The news of a connection's end does not pass through the inbox, where its last answers may still wait.
+  void on_down(const caf::down_msg& down) override {
+    ended_.push_back({down, port_.status.handled + port_.in.depth()});
+    on_idle();
+  }
+
+  void salvage(failure_remains& into) override {
+    mailbox_actor::salvage(into);
+    if (requests_) requests_->salvage(into);
+    answer_cancellations();
+    for (const auto id : late_) tell_timeout(id);
+    std::erase_if(into.consumers, [this](const claims::holder& one) {
+      return std::find(late_.begin(), late_.end(), one.as.consumer.id) != late_.end();
+    });
+    for (const auto& w : deletions_) into.accepted.emplace_back(delete_queue{w.from, w.token});
+    // The rebuilt queue would not know that it has had a consumer.
+    if (origin_.auto_delete && had_consumer_ && into.is_open && !is_retiring())
+      into.waiting.emplace_back(delete_queue{.from = {}, .if_unused = true});
+  }
+
+private:
+  using mailbox_actor::handle;
+  using mailbox_actor::run;
+
+  void handle_any(queue_message& message) {
+    if (box_.observes()) [[unlikely]]
+      box_.observe(clock_now(), next_random());
+    std::visit([this](auto& m) { handle(m); }, message);
+  }
+
+  void take_effects(std::int64_t now) override {
+    limits_.give_room_back();
+    if (!fx().deliveries.empty()) watch(fx().deliveries.front());
+    if (!fx().timeouts.empty()) [[unlikely]]
+      late_ = std::exchange(fx().timeouts, {});
+    for (auto& d : fx().dead_letters) {
+      dead_letters_.send(d, *rules_, next_, fx(), now);
+      letters_.note(next_, d.at);
+    }
+  }
+
+  void end_run(std::int64_t) override {
+    // They hear of it behind all that they still got.
+    if (!late_.empty()) [[unlikely]] {
+      for (const auto id : std::exchange(late_, {})) tell_timeout(id);
+    }
+    constexpr std::uint64_t few = 8;
+    const bool hands_out_little = box_.ready_count() <= few || box_.consumer_count() == 0;
+    port_.is_brief.store(hands_out_little && !box_.may_load(), std::memory_order_relaxed);
+  }
+
+  void hand_over() override {
+    if (records_) records_->answer(self_, fx().settlements, removed_);
+    node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
+    peers_.send(self_, fx(), &port_.figures());
+  }
+
+  // Dead letters wait for room together with the erasures of their messages. A move into the bin is written whole, and so is
+  // the batch of a replicated queue.
+  outgoing take_outgoing(journal_batch& batch) override {
+    return node_.disk_low && !records_ && next_.writes.binned.empty()
+               ? letters_.take_some(next_, batch.erasures)
+               : letters_.take_all(next_, batch.erasures);
+  }
+
+  // --- consumers answer ---
+
+  void handle(answer_held& message) {
+    node_.tracer.on_answers(message);
+    for (const auto& a : message.answers) {
+      if (a.holder == watched_.by) look_for_watched(a);
+      switch (a.how) {
+        case outcome::acknowledged:
+          box_.acknowledge(a.holder, a.which, fx());
+          if (records_ && peers_.is_answered_by_proxy(a.holder)) break;
+          for (const auto& r : a.which)
+            port_.figures().add(queue_event::acknowledged, r.last.value - r.first.value + 1);
+          break;
+        case outcome::rejected: box_.reject(a.holder, a.which, fx(), blame::yes); break;
+        case outcome::discarded: box_.reject(a.holder, a.which, fx()); break;
+        case outcome::returned: box_.give_back(a.holder, a.which, fx(), blame::yes, node_.now()); break;
+        case outcome::released: box_.give_back(a.holder, a.which, fx(), blame::no, node_.now()); break;
+      }
+      // As in RabbitMQ, what one consumer gave back goes out again before another one's comes back.
+      if (comes_back(a.how) && &a != &message.answers.back()) dispatch(node_.now());
+    }
+    fault_site("mailbox.answered", port_.described);
+    for (const auto& g : message.grants) box_.grant(g.to, g.bytes);
+    run();
+  }
+
+  // The response time is that of one message at a time, so that it costs a look for a batch.
+  void watch(const delivery& d) {
+    if (watched_.by != consumer_id{} || !box_.holds(d.to, d.at)) return;
+    if (records_ && peers_.is_answered_by_proxy(d.to)) return;
+    const auto came = arrivals_.time_of(d.at);
+    watched_ = {d.to, d.at, actor_status::now(),
+                came == 0 ? 0 : std::max<std::int64_t>(0, node_.now() - came)};
+  }
+  void look_for_watched(const held_answer& answer) {
+    const bool is_there = std::any_of(
+        answer.which.begin(), answer.which.end(),
+        [this](const sequence_range& r) { return r.first <= watched_.at && watched_.at <= r.last; });
+    if (!is_there) return;
+    const auto took = actor_status::now() - watched_.since;
+    if (!comes_back(answer.how)) port_.response.note(took);
+    if (answer.how == outcome::acknowledged)
+      node_.figures.until_acknowledged.note(took + watched_.waited * 1'000'000);
+    watched_ = {};
+  }
+
+  void handle(fetch_message& request) {
+    if (port_.is_quorum && rules_->single_active) {  // [amqp 43]
+      refuse(request, refusal::kind::resource_locked,
+             "cannot obtain access to locked " + port_.described +
+                 ". basic.get operations are not supported by <<\"quorum\">> queues with single active "
+                 "consumer");
+      return;
+    }
+    peers_.consumer_of(peer_of(request.by, request.from), request.holder).acknowledges = request.acknowledges;
+    // The answer may be lost with the lead, so a replicated queue keeps the message until the client's proxy has it.
+    const bool holds = request.acknowledges || records_;
+    fetched answer;
+    last_used_ = node_.now();
+    while (!box_.fetch(request.holder, holds, fx(), last_used_) && fx().load) load();
+    if (fx().deliveries.empty()) {
+      port_.figures().add(queue_event::found_empty);
+    } else {
+      answer.message = std::move(fx().deliveries.back());
+      fx().deliveries.pop_back();
+      node_.counters.delivered->inc();
+      port_.figures().add(request.acknowledges ? queue_event::fetched : queue_event::fetched_no_ack);
+      if (answer.message->redelivered) port_.figures().add(queue_event::redelivered);
+    }
+    answer.remaining = box_.ready_count();
+    if (!box_.known(request.holder)) peers_.forget(request.holder);
+    publish_lengths();
+    fault_site("mailbox.fetched", port_.described);
+    self_->send(std::exchange(request.from, {}), reply{request.token, std::move(answer)});
+    run();
+  }
+
+  void handle(purge_queue& request) { purge(request); }
+
+  // --- consumers come and go ---
+
+  // The rules by which consumers are chosen may ask for a steady clock, and for chance. On a test's node, both repeat
+  // themselves.
+  [[nodiscard]] std::chrono::nanoseconds clock_now() const {
+    if (node_.simulated != nullptr) return std::chrono::milliseconds{node_.now()};
+    return std::chrono::nanoseconds{actor_status::now()};
+  }
+  [[nodiscard]] std::uint64_t next_random() const {
+    if (node_.simulated != nullptr) return node_.simulated->choose(UINT64_MAX);
+    thread_local std::mt19937_64 random{std::random_device{}()};
+    return random();
+  }
+
+  void handle(consume& request) {
+    if (!enter(request))
+      return refuse(request, refusal::kind::access_refused, port_.described + " in exclusive use");
+    fault_site("mailbox.consumer_added", port_.described);
+    self_->send(std::exchange(request.from, {}), reply{request.token, done{}});
+    run();
+  }
+
+  // False: the queue is in exclusive use.
+  bool enter(consume& request) {
+    const bool exclusive = request.exclusive && !port_.is_quorum;  // a quorum queue ignores it [amqp 38]
+    const bool taken =
+        exclusive_consumer_ || (exclusive && (box_.consumer_count() > 0 || rules_->single_active));
+    if (taken) return false;
+    if (exclusive) exclusive_consumer_ = request.consumer.id;
+    auto& consumer = peers_.enter(self_, request);
+    consumer.acknowledges = request.consumer.acknowledges && !request.consumer.is_answered_by_proxy;
+    had_consumer_ = true;
+    if (records_ && origin_.auto_delete) records_->note_consumer();
+    if (request.limit) request.consumer.group = limits_.group_of(request.limit);
+    box_.add_consumer(request.consumer);
+    return true;
+  }
+
+  void handle(share_limit& request) {
+    const auto group = limits_.group_of(request.limit);
+    for (const auto id : request.consumers) {
+      request.limit->enter(box_.join_group(id, group));
+      if (auto* found = peers_.find(id); found != nullptr && found->request)
+        found->request->limit = request.limit;
+    }
+    self_->send(std::exchange(request.from, {}), reply{request.token, done{}});
+    run();
+  }
+
+  void handle(cancel_consumer& request) {
+    noted_.give_back(request.consumer, box_);
+    box_.cancel_consumer(request.consumer);
+    forget_consumer(request.consumer);
+    fault_site("mailbox.consumer_cancelled", port_.described);
+    const auto from = std::exchange(request.from, {});
+    // Who hears that the last consumer is gone finds no auto-delete queue any more [amqp 16].
+    if (is_unused()) {
+      cancellations_.push_back({from, request.token});
+    } else {
+      self_->send(from, reply{request.token, done{}});
+    }
+    run();
+    remove_if_unused();
+  }
+
+  void handle(release_holders& message) {
+    for (const auto id : message.holders) release(id);
+    run();
+    remove_if_unused();
+  }
+
+  void release_ended() {
+    const bool is_drained = port_.in.depth() == 0;
+    for (const auto& one : std::exchange(ended_, {})) {
+      if (is_drained || port_.status.handled >= one.behind)
+        release_connection(one.down);
+      else
+        ended_.push_back(one);
+    }
+  }
+
+  void release_connection(const caf::down_msg& down) {
+    // A replicated queue may have held its last answers back.
+    if (requests_) {
+      while (auto* next = requests_->take_next(sequence_end)) handle_any(*next);
+    }
+    const auto consumers = peers_.remove(down);
+    if (!consumers) return;
+    for (const auto id : *consumers) release(id);
+    run();
+    remove_if_unused();
+  }
+
+  void release(consumer_id id) {
+    noted_.give_back(id, box_);
+    box_.release(id, fx(), blame::yes, node_.now());
+    forget_consumer(id);
+    peers_.forget(id);
+  }
+
+  void forget_consumer(consumer_id id) {
+    if (watched_.by == id) watched_ = {};
+    last_used_ = node_.now();
+    if (exclusive_consumer_ == id) exclusive_consumer_.reset();
+    if (auto* found = peers_.find(id)) {
+      found->consuming = false;
+      if (!box_.known(id)) peers_.forget(id);
+    }
+  }
+
+  void tell_timeout(consumer_id id) {
+    node_.counters.consumer_timeouts->inc();
+    if (const auto* found = peers_.find(id)) self_->send(found->of->handle, consumer_cancelled{id, true});
+    forget_consumer(id);
+  }
+
+  // --- removal ---
+
+  void handle(delete_queue& request) {
+    if (port_.is_quorum && (request.if_unused || request.if_empty)) {  // [amqp 13]
+      refuse(request, refusal::kind::not_implemented,
+             "cannot delete " + port_.described + ". queue.delete operations with " +
+                 (request.if_unused ? "if-unused" : "if-empty") +
+                 " flag set are not supported by quorum queues");
+      return;
+    }
+    constexpr auto failed = refusal::kind::precondition_failed;
+    if (request.if_unused && box_.consumer_count() > 0)
+      return refuse(request, failed, port_.described + " in use");
+    if (request.if_empty && box_.ready_count() > 0)
+      return refuse(request, failed, port_.described + " not empty");
+    deletions_.push_back({std::exchange(request.from, {}), request.token});
+    ask_for_removal();
+  }
+
+  // An auto-delete queue goes with its last consumer, once it had one [amqp 16].
+  [[nodiscard]] bool is_unused() const noexcept {
+    return origin_.auto_delete && had_consumer_ && box_.consumer_count() == 0 && !is_retiring();
+  }
+  void remove_if_unused() {
+    if (is_unused()) ask_for_removal();
+  }
+  // When the queue will have been without use for as long as its rules allow.
+  [[nodiscard]] std::optional<std::int64_t> unused_at() const override {
+    if (!rules_->expires || box_.consumer_count() != 0 || removal_asked_ || is_retiring())
+      return std::nullopt;
+    return last_used_ + rules_->expires->count();
+  }
+  void answer_cancellations() {
+    for (const auto& w : std::exchange(cancellations_, {})) self_->send(w.from, reply{w.token, done{}});
+  }
+
+  void ask_for_removal() {
+    if (std::exchange(removal_asked_, true)) return;
+    if (const auto vhost = origin_.vhost.lock()) {
+      vhost->post(queue_removal{port_.shared_from_this(), {port_.id, origin_.name}});
+    }
+  }
+
+  // A connection may still route by an older snapshot, or have asked before it heard. From here on, the port answers.
+  void handle(queue_removed_now& message) {
+    const auto until_done = std::move(message.self);
+    removed_ = true;
+    port_.close_to_others();  // before anybody hears of it
+    const auto count = box_.ready_count();
+    for (const auto& w : std::exchange(deletions_, {}))
+      self_->send(w.from, reply{w.token, messages_removed{count}});
+    answer_cancellations();
+    if (requests_) requests_->answer_as_removed();
+    unlist_bin();
+    remove();
+  }
+
+  void handle(queue_not_removed& message) {
+    removal_asked_ = false;
+    for (const auto& w : std::exchange(deletions_, {})) self_->send(w.from, reply{w.token, message.why});
+    answer_cancellations();
+    if (node_.schema != nullptr) remove_if_unused();  // until the cluster has a majority again
+  }
+
+  // --- a group adopts the queue: succession.hpp ---
+
+  [[nodiscard]] bool is_retiring() const noexcept { return port_.retires != queue_port::retirement::none; }
+
+  void retire() {
+    const auto consumers = peers_.consumer_ids();
+    noted_.give_all_back(box_);
+    for (const auto id : consumers) box_.cancel_consumer(id);
+    // Acknowledgements that wait in the inbox still count.
+    if (port_.retires == queue_port::retirement::announced || port_.in.depth() != 0) return run();
+    for (const auto id : consumers) {
+      box_.release(id);
+      peers_.send_to_successor(self_, id);
+    }
+    box_.store_ready();
+    box_.store_parked();
+    run();
+    if (!writer_.is_free() || box_.has_unsent() || removal_asked_ || !end_retirement(port_)) return;
+    removed_ = true;
+    remove();
+  }
+
+  // --- a replicated queue gets its lead, and loses it ---
+
+  [[nodiscard]] bool is_open() const noexcept { return !requests_ || requests_->is_open(); }
+  // No request waits for messages that find no room on the disk.
+  [[nodiscard]] sequence first_awaited() const noexcept {
+    return writer_.is_waiting() ? sequence_end : box_.first_unwritten();
+  }
+
+  void handle(take_over& message) {
+    if (const auto recovered = std::move(recovered_)) weigh_notes(*recovered, message.of.get());
+    if (message.of) {
+      auto& holders = message.of->holders;
+      if (rules_->single_active)
+        std::stable_partition(holders.begin(), holders.end(), [](const auto& h) { return !h.held.empty(); });
+      for (auto& holder : holders) take_on(holder);
+      for (const auto& answer : message.of->answers) take_on(answer);
+      message.of.reset();
+    }
+    run();
+    remove_if_unused();
+  }
+
+  // A message may have ended its consumer's machine, and the leader with it [amqp 49]. So if no consumer is left, the first
+  // deliveries are noted as after a crash; consumers that go on wait for no note. A noted delivery has not failed if it is claimed.
+  void weigh_notes(recovered_mailbox& recovered, const claims* claimed) {
+    const bool is_deserted = claimed == nullptr || claimed->holders.empty();
+    if (!is_deserted) {
+      if (!recovered.deliveries) return;
+      sequence_set held;
+      for (const auto& holder : claimed->holders) {
+        for (const auto& range : holder.held) held.add(range);
+      }
+      auto known = std::make_shared<past_deliveries>(*recovered.deliveries);
+      for (auto& one : known->returned) one.out = one.out && !held.contains(one.at);
+      recovered.deliveries = std::move(known);
+    }
+    box_ = mailbox{port_.durable, node_.limits, recovered, *rules_};
+    box_.replicate(/*may_end_node=*/is_deserted);
+  }
+
+  void take_on(claims::holder& holder) {
+    auto& request = holder.as;
+    const auto id = request.consumer.id;
+    // Its node was cut off, and is back before the queue has heard of the end of its earlier connection.
+    if (peers_.find(id) != nullptr) release(id);
+    if (holder.consumes && !enter(request)) self_->send(request.from, consumer_cancelled{id});
+    claim(id, holder.held);
+    if (box_.known(id)) peers_.consumer_of(peer_of(request.by, request.from), id);
+    if (!request.limit || request.consumer.is_answered_by_proxy) return;
+    for (const auto& r : holder.held) request.limit->enter(r.last.value - r.first.value + 1);
+  }
+
+  void take_on(const held_answer& answer) {
+    if (comes_back(answer.how)) return;
+    constexpr consumer_id nobody{};
+    claim(nobody, answer.which);
+    if (answer.how == outcome::acknowledged) return box_.acknowledge(nobody, answer.which, fx());
+    box_.reject(nobody, answer.which, fx(), answer.how == outcome::rejected ? blame::yes : blame::no);
+  }
+
+  void claim(consumer_id holder, const std::vector<sequence_range>& which) {
+    box_.claim(
+        holder, which, [this](const load_request& request) { return writer_.load(request); }, node_.now());
+  }
+
+  // The node's bin lists the entries of the queues that it leads.
+  void list_bin() {
+    const auto entries = node_.store.replicas().bin_of(port_.id);
+    if (!entries)
+      return node_.on_fatal("cannot read from the store: " + port_.described + ": " + entries.error().text);
+    node_.bin.remove_all_of(port_.id);
+    for (const auto& entry : *entries) node_.bin.add(entry);
+    has_listed_bin_ = true;
+  }
+  void unlist_bin() {
+    if (records_ && (has_listed_bin_ || repairs_)) node_.bin.remove_all_of(port_.id);
+  }
+
+  void handle(finish_queue& message) {
+    if (is_open()) return mailbox_actor::handle(message);
+    if (writer_.finish(message)) self_->quit();
+  }
+
+  void handle(journal_lead_lost& message) {
+    if (requests_) requests_->drop();
+    unlist_bin();
+    mailbox_actor::handle(message);
+  }
+
+  std::unique_ptr<led_requests> requests_;  // null: the queue is not replicated
+  // A replicated queue with a delivery limit keeps this until its claims come.
+  std::unique_ptr<recovered_mailbox> recovered_;
+  std::optional<consumer_id> exclusive_consumer_;
+  std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
+  bool had_consumer_ = false, has_listed_bin_ = false;
+  struct watched_delivery {
+    consumer_id by{};  // none: nothing is watched
+    sequence at{};
+    std::int64_t since = 0;   // steady clock, nanoseconds
+    std::int64_t waited = 0;  // before it was handed out, in milliseconds
+  };
+  watched_delivery watched_;
+  struct ended_connection {
+    caf::down_msg down;
+    std::uint64_t behind = 0;  // it counts when the actor has handled so many messages
+  };
+  std::vector<ended_connection> ended_;
+  std::vector<waiting_request> deletions_, cancellations_;
+  bool removal_asked_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<mailbox_logic> make_queue_logic(queue_port& port, const recovered_mailbox& recovered) {
+  return std::make_unique<queue_actor>(port, recovered);
+}
+
+}  // namespace posthorn

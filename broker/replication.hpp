@@ -1,0 +1,46 @@
+// The journal groups of a cluster, as far as actors need to know them. cluster/leads/ stands behind this interface.
+//
+// Each time that this node leads a group is a *lead*, and has a journal of its own. When the lead is over, that journal writes
+// nothing any more, and its ports are thrown away with all that they know. They answer nobody: proxies ask the next leader.
+//
+// Threads   any.
+#pragma once
+
+#include "broker/journal.hpp"
+
+#include <memory>
+#include <optional>
+
+namespace posthorn {
+
+class replication {
+public:
+  replication() = default;
+  virtual ~replication() = default;
+  replication(const replication&) = delete;
+  replication& operator=(const replication&) = delete;
+
+  // Nothing: this node knows of none just now.
+  [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
+  // Null: this node has no open lead of the group.
+  [[nodiscard]] virtual std::shared_ptr<journal> journal_of(group_id group) const = 0;
+
+  // A replicated queue or exchange has got its proxy port, or a policy has changed its rules there.
+  virtual void on_defined(const std::shared_ptr<queue_port>& proxy) = 0;
+  // The schema has removed the queue.
+  virtual void on_removed(const std::shared_ptr<queue_port>& proxy) = 0;
+
+  struct way {
+    std::shared_ptr<queue_port> port;  // null: the lead of the sender is over
+    envelope_ptr message;
+  };
+  // Says where a batch of `from` puts a message for `to`: into that mailbox, or into an outbox together with its address.
+  [[nodiscard]] virtual way way_to(const journal& from, queue_port& to, const envelope_ptr& message) = 0;
+  // Like `way_to`, but always chooses the outbox, which waits while `to` is full and follows it to a new id.
+  [[nodiscard]] virtual way way_through_outbox(const journal& from, const queue_port& to,
+                                               const envelope_ptr& message) = 0;
+  // Returns the outbox that `way_through_outbox` would choose, or null if it does not exist yet.
+  [[nodiscard]] virtual std::shared_ptr<queue_port> outbox_for(const journal& from, const queue_port& to) = 0;
+};
+
+}  // namespace posthorn

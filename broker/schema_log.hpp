@@ -1,0 +1,60 @@
+// In a cluster, the actors of virtual hosts and of the access registry decide nothing: they ask for changes here, and get
+// `follow_topology` and `follow_access` for what the cluster has decided, whoever asked (docs/adr/0015-one-schema-that-nodes-follow.md).
+//
+// Proposals are decided and answered in the order of the calls. The answer comes when this node's snapshots show the decision,
+// and those of the other nodes do, or their leases have ended. After an error the change may still be made; the error takes long
+// enough to come that the asker may ask again at once.
+//
+// Threads   any. Answers come on the cluster's thread, and none comes when that has stopped.
+#pragma once
+
+#include "access/topology_rules.hpp"
+#include "broker/messages.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+// Says whether this node's snapshots show every declaration that any node has answered.
+enum class lease_state : std::uint8_t {
+  held,     // they do
+  awaited,  // the node is catching up: a publish waits, and asks again after `lease_poll_interval`
+  lost,     // it has not caught up in time: a publish is routed, and is rejected if it reaches no queue
+};
+inline constexpr std::chrono::milliseconds lease_poll_interval{20};
+
+class schema_log {
+public:
+  schema_log() = default;
+  virtual ~schema_log() = default;
+  schema_log(const schema_log&) = delete;
+  schema_log& operator=(const schema_log&) = delete;
+
+  using answer = std::function<void(result<std::vector<command_outcome>>)>;
+
+  // The answer has an outcome for each command. An empty proposal is answered in its turn, without a majority;
+  // like any other, it waits for the nodes that do not show the latest declaration yet.
+  virtual void propose(topology_proposal what, answer told) = 0;
+  // The answer has one outcome. It has changed nothing if the records are no longer of the version `built_on`.
+  virtual void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) = 0;
+  // Returns the member protocol that all members are known to have; 0 while one of them may be older than 4.
+  [[nodiscard]] virtual std::uint16_t protocol() const noexcept = 0;
+  // The other nodes remember these messages too, as far as the links have room.
+  virtual void share(std::string vhost, remember passed) = 0;
+
+  // Call this after a request has arrived, and before reading the snapshot for it.
+  [[nodiscard]] virtual lease_state lease() const noexcept = 0;
+  // Returns false while this node may show a declaration that another node with a lease does not show.
+  [[nodiscard]] virtual bool is_shown_everywhere() const noexcept = 0;
+};
+
+// A standalone node has no schema log, and its metadata is always current.
+[[nodiscard]] inline lease_state lease_of(const schema_log* schema) noexcept {
+  return schema != nullptr ? schema->lease() : lease_state::held;
+}
+
+}  // namespace posthorn

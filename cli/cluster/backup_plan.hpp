@@ -1,0 +1,41 @@
+// Decides which node gives which part of a cluster's backup, and names what none can give.
+//
+// Threads   plain values.
+#pragma once
+
+#include "persist/tools/merged_store.hpp"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+// A member of the cluster, and what its snapshot has.
+struct backup_member {
+  struct replica {
+    std::uint64_t index = 0;
+    bool leads = false;  // it has all that was confirmed
+  };
+  std::string name;
+  node_number number{};
+  bool has_snapshot = false;
+  std::uint64_t schema_index = 0;
+  std::int64_t clock_ahead = 0;
+  std::map<group_id, replica> replicas{};
+};
+
+struct backup_plan {
+  std::vector<std::vector<std::string>> parts;  // of each member, in the members' order
+  std::size_t group_count = 0;
+  // Each node or group that is out of reach, and has anything, gets one sentence.
+  std::vector<std::string> gaps;
+  std::vector<group_id> leaderless;  // an election would close the gaps of these
+};
+
+// `corrupted`: a record of the access registry is none.
+[[nodiscard]] result<backup_plan> plan_backup(const std::vector<backup_member>& members,
+                                              const copied_definitions& definitions);
+
+}  // namespace posthorn

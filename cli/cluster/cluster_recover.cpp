@@ -1,0 +1,117 @@
+#include "cli/cluster/cluster_recover.hpp"
+
+#include "base/answer_field.hpp"
+#include "base/readable_text.hpp"
+#include "cli/cluster/cluster_bring_in.hpp"
+#include "cli/cluster/recovery_note.hpp"
+#include "cli/cluster/standby.hpp"
+#include "cli/order.hpp"
+#include "cli/verb.hpp"
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
+#include <algorithm>
+
+namespace posthorn {
+namespace {
+
+struct recovery_order {
+  std::string vhost = "/", queue, from, directory;
+  bool is_forced = false;
+};
+
+result<boost::json::value> ask_about_recovery(const command_context& context, const http_order& asked) {
+  const auto answer = http_order_ok(context.access, asked);
+  if (!answer) return answer.error();
+  boost::system::error_code ignored;
+  return boost::json::parse(answer->body, ignored);
+}
+
+exit_code show_recoveries(const command_context& context) {
+  const auto now = ask_about_recovery(context, {"GET", "/api/cluster/recover"});
+  if (!now) return context.fail(now.error());
+  if (context.is_json) return show_json(context, *now);
+  const auto &standing = items_at(*now, "standing"), &recovered = items_at(*now, "recovered");
+  if (standing.empty()) {
+    context.out << "no queue stands still\n";
+  } else {
+    context.out << "these queues stand still, because they have no leader:\n";
+    show_list(
+        context, standing,
+        {{"vhost", "vhost"}, {"queue", "queue"}, {"group", "group"}, {"can be recovered from", "survivors"}});
+  }
+  if (recovered.empty()) return exit_code::ok;
+  context.out << "these are recovered, and nodes may still have more of their messages:\n";
+  return show_list(context, recovered, {{"vhost", "vhost"}, {"queue", "queue"}, {"waits for", "awaited"}});
+}
+
+// The queue could be recovered from that node, if only the cluster had a majority.
+bool needs_new_cluster(const command_context& context, const recovery_order& given) {
+  const auto now = ask_about_recovery(context, {"GET", "/api/cluster/recover"});
+  if (!now || part(*now, "majority") != false) return false;
+  const auto& standing = items_at(*now, "standing");
+  return std::any_of(standing.begin(), standing.end(), [&given](const auto& one) {
+    const auto& survivors = items_at(one, "survivors");
+    return text_at(one, "vhost") == given.vhost && text_at(one, "queue") == utf8_text(given.queue) &&
+           std::count(survivors.begin(), survivors.end(), boost::json::value(given.from)) != 0;
+  });
+}
+
+exit_code found_new_cluster(const command_context& context, const recovery_order& given) {
+  const auto held = ask_about_recovery(context, {"GET", "/api/cluster/recover/held"});
+  if (!held) return context.fail(held.error());
+  if (text_at(*held, "node") != given.from) {
+    return context.fail(refused("the node of --url is " + in_quotes(text_at(*held, "node")) +
+                                ": a new cluster is made of that one, so give the --url of " +
+                                in_quotes(given.from)));
+  }
+  if (const auto code = promote_by_force(context); code != exit_code::ok) return code;
+  if (const auto noted = recovery_note{text_at(*held, "cluster"), *held}.put(context.access); !noted)
+    context.err << "posthorn: --from-dir will double what this node had: " << noted.error().text << '\n';
+  if (!context.is_json && !context.is_quiet)
+    context.out << "If the disk of one turns up, `posthorn cluster recover --from-dir DIR` brings in what it "
+                   "still has.\n";
+  return exit_code::ok;
+}
+
+exit_code recover_a_queue(const command_context& context, const recovery_order& given) {
+  if (!given.directory.empty()) return bring_in(context, given.directory, given.vhost, given.queue);
+  if (given.queue.empty()) return show_recoveries(context);
+  if (given.is_forced && needs_new_cluster(context, given)) return found_new_cluster(context, given);
+  boost::json::object body{{"vhost", given.vhost}, {"queue", given.queue}};
+  if (!given.from.empty()) body["node"] = given.from;
+  const auto done =
+      ask_about_recovery(context, {"POST", "/api/cluster/recover", boost::json::serialize(body)});
+  if (!done) return context.fail(done.error());
+  if (context.is_json) return show_json(context, *done);
+  if (context.is_quiet) return exit_code::ok;
+  const auto queue = printable(given.queue), from = printable(given.from);
+  if (part(*done, "messages").is_null()) {
+    context.out << queue << " goes on as soon as " << from << " has copied its messages; its log says when\n";
+  } else {
+    context.out << queue << " goes on with the " << number_at(*done, "messages") << " messages that " << from
+                << " had\n";
+  }
+  context.out << "if a lost node comes back with more, they are kept in " << queue << ".recovered\n";
+  return exit_code::ok;
+}
+
+}  // namespace
+
+void add_cluster_recover(CLI::App& group, command_context& context) {
+  const auto [verb, given] =
+      add_verb(group, context, "recover", "Let a queue go on from its last replica", recover_a_queue);
+  auto* const queue = verb->add_option("QUEUE", given->queue, "Without one, it lists those that stand still")
+                          ->option_text(" ");
+  auto* const from = verb->add_option("--from", given->from, "The node whose replica counts")
+                         ->option_text("NODE")
+                         ->needs(queue);
+  verb->add_flag("--force", given->is_forced, "Without a majority: found a new cluster there")->needs(from);
+  verb->add_option("--from-dir", given->directory, "Brings in what a former member's data directory has")
+      ->option_text("DIR")
+      ->excludes(from);
+  verb->add_option("--vhost", given->vhost, "The virtual host (/)")->option_text("NAME");
+}
+
+}  // namespace posthorn

@@ -1,0 +1,65 @@
+// The state that all sub-commands of `posthorn` share. Each of them adds itself to the command line, and sets `action` when
+// it was asked for; `run_command_line` then runs it.
+#pragma once
+
+#include "base/result.hpp"
+#include "cli/http_client.hpp"
+#include "cli/terminal/terminal.hpp"
+#include "node/exit_code.hpp"
+
+#include <functional>
+#include <ostream>
+#include <string>
+
+namespace CLI {
+class App;
+}
+
+namespace posthorn {
+
+struct command_context {
+  node_access access;
+  bool is_json = false, is_quiet = false;
+  std::ostream& out;
+  std::ostream& err;
+  terminal screen;  // that `out` is shown on
+  std::function<exit_code()> action;
+  std::string* last_failure = nullptr;  // `fail` leaves its sentence there
+  std::string named_node{};             // from -n; empty if the option is absent
+
+  // One line to `err`; the exit code that fits the error.
+  [[nodiscard]] exit_code fail(const error& failure) const;
+};
+
+void add_status(CLI::App& app, command_context& context);
+void add_list(CLI::App& app, command_context& context);
+void add_top(CLI::App& app, command_context& context);
+void add_actors(CLI::App& app, command_context& context);
+void add_messages(CLI::App& app, command_context& context);
+void add_alarms(CLI::App& app, command_context& context);
+void add_cluster(CLI::App& app, command_context& context);
+void add_events(CLI::App& app, command_context& context);
+void add_declarations(CLI::App& app, command_context& context);
+// These three add verbs to the groups of `add_actors` and `add_declarations`, and are called after them.
+void add_durable(CLI::App& app, command_context& context);
+void add_streams(CLI::App& app, command_context& context);
+void add_trace(CLI::App& app, command_context& context);
+void add_delayed(CLI::App& app, command_context& context);
+void add_administration(CLI::App& app, command_context& context);
+void add_backup(CLI::App& app, command_context& context);
+void add_verify(CLI::App& app, command_context& context);
+void add_bench(CLI::App& app, command_context& context);
+void add_new(CLI::App& app, command_context& context);
+void add_health(CLI::App& app, command_context& context);
+void add_familiar_checks(CLI::App& app, command_context& context);
+void add_familiar_cluster(CLI::App& app, command_context& context);
+void add_familiar_life(CLI::App& app, command_context& context);
+void add_familiar_lists(CLI::App& app, command_context& context);
+void add_familiar_plugins(CLI::App& app, command_context& context);
+void add_familiar_setup(CLI::App& app, command_context& context);
+void add_familiar_orders(CLI::App& app, command_context& context);
+void add_familiar_settings(CLI::App& app, command_context& context);
+void add_import_config(CLI::App& app, command_context& context);
+void add_init(CLI::App& app, command_context& context);
+
+}  // namespace posthorn

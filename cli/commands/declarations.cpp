@@ -1,0 +1,196 @@
+// posthorn queues, exchanges and bindings: declares and deletes them, as a client would.
+#include "base/answer_field.hpp"
+#include "cli/command.hpp"
+#include "cli/order.hpp"
+#include "cli/terminal/text_table.hpp"
+
+#include <CLI/CLI.hpp>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/parse.hpp>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+namespace json = boost::json;
+
+struct declaration_options {
+  std::string vhost = "/", name, type, exchange, key, arguments;
+  bool is_transient = false, if_unused = false, if_empty = false, to_exchange = false;
+};
+
+class command_maker {
+public:
+  command_maker(CLI::App& app, command_context& context, const char* group, const char* help)
+      : context_{context}, app_{app.add_subcommand(group, help)} {
+    app_->require_subcommand(1);
+    app_->fallthrough();
+  }
+
+  using run_function = exit_code (*)(const command_context&, const declaration_options&);
+  std::pair<CLI::App*, std::shared_ptr<declaration_options>> add(const char* name, const char* help,
+                                                                 run_function run) {
+    auto* command = app_->add_subcommand(name, help);
+    const auto options = std::make_shared<declaration_options>();
+    command->fallthrough();
+    command->add_option("--vhost", options->vhost, "The virtual host (/)")->option_text("NAME");
+    command->callback([&context = context_, options, run] {
+      context.action = [&context, options, run] { return run(context, *options); };
+    });
+    return {command, options};
+  }
+
+private:
+  command_context& context_;
+  CLI::App* app_;
+};
+
+std::string path_of(const char* kind, const declaration_options& o) {
+  return std::string{"/api/"} + kind + '/' + percent_encoded(o.vhost) + '/' + percent_encoded(o.name);
+}
+
+std::string conditions_of(const declaration_options& o) {
+  return std::string{"?if-unused="} + (o.if_unused ? "true" : "false") +
+         "&if-empty=" + (o.if_empty ? "true" : "false");
+}
+
+// Nothing: --arguments is no JSON object, and the user was told.
+std::optional<json::object> body_of(const command_context& c, const declaration_options& o) {
+  boost::system::error_code wrong;
+  const auto arguments = o.arguments.empty() ? json::value(json::object{}) : json::parse(o.arguments, wrong);
+  if (wrong || !arguments.is_object()) {
+    c.err << "posthorn: --arguments is a JSON object, such as '{\"x-max-length\": 1000}'\n";
+    return std::nullopt;
+  }
+  return json::object{{"durable", !o.is_transient}, {"arguments", arguments}};
+}
+
+exit_code declare_queue_of(const command_context& c, const declaration_options& o) {
+  auto body = body_of(c, o);
+  if (!body) return exit_code::wrong_usage;
+  if (!o.type.empty()) (*body)["arguments"].get_object()["x-queue-type"] = o.type;
+  return order(c, "PUT", path_of("queues", o), body, "the queue " + o.name + " is there");
+}
+
+exit_code declare_exchange_of(const command_context& c, const declaration_options& o) {
+  auto body = body_of(c, o);
+  if (!body) return exit_code::wrong_usage;
+  (*body)["type"] = o.type;
+  return order(c, "PUT", path_of("exchanges", o), body, "the exchange " + o.name + " is there");
+}
+
+std::string path_between(const declaration_options& o) {
+  return "/api/bindings/" + percent_encoded(o.vhost) + "/e/" + percent_encoded(o.exchange) +
+         (o.to_exchange ? "/e/" : "/q/") + percent_encoded(o.name);
+}
+
+exit_code bind_to(const command_context& c, const declaration_options& o) {
+  auto body = body_of(c, o);
+  if (!body) return exit_code::wrong_usage;
+  (*body)["routing_key"] = o.key;
+  return order(c, "POST", path_between(o), body, o.exchange + " leads to " + o.name);
+}
+
+// All that have this key, whatever their arguments.
+exit_code unbind_from(const command_context& c, const declaration_options& o) {
+  const auto found = http_get_list(c.access, path_between(o));
+  if (!found) return c.fail(found.error());
+  std::size_t gone = 0;
+  for (const auto& each : *found) {
+    if (text_at(each, "routing_key") != o.key) continue;
+    const auto path = path_between(o) + '/' + percent_encoded(text_at(each, "properties_key"));
+    if (const auto done = http_order_ok(c.access, {"DELETE", path, {}, {}}); !done)
+      return c.fail(done.error());
+    ++gone;
+  }
+  if (gone == 0)
+    return c.fail(refused(o.exchange + " does not lead to " + o.name + " with the key '" + o.key + "'"));
+  if (!c.is_json) c.out << printable(o.exchange + " leads to " + o.name + " by that key no more") << '\n';
+  return exit_code::ok;
+}
+
+void add_queues(CLI::App& app, command_context& context) {
+  command_maker queues{app, context, "queues", "Declare, purge and delete queues"};
+  const auto [declared, how] = queues.add("declare", "Make one, unless it is there", declare_queue_of);
+  declared->add_option("NAME", how->name, "Of the queue")->required()->option_text(" ");
+  declared->add_option("--type", how->type, "classic, quorum or stream")->option_text("TYPE");
+  declared->add_flag("--transient", how->is_transient, "It and its messages end with the node");
+  declared->add_option("--arguments", how->arguments, "Such as {\"x-max-length\": 1000}")
+      ->option_text("JSON");
+  const auto [purged, whose] = queues.add("purge", "Delete the messages that wait",
+                                          [](const command_context& c, const declaration_options& o) {
+                                            return order(c, "DELETE", path_of("queues", o) + "/contents",
+                                                         std::nullopt, "no message waits in " + o.name);
+                                          });
+  purged->add_option("NAME", whose->name, "Of the queue")->required()->option_text(" ");
+  const auto [deleted, when] = queues.add("delete", "Delete a queue with its messages",
+                                          [](const command_context& c, const declaration_options& o) {
+                                            return order(c, "DELETE", path_of("queues", o) + conditions_of(o),
+                                                         std::nullopt, "deleted the queue " + o.name);
+                                          });
+  deleted->add_option("NAME", when->name, "Of the queue")->required()->option_text(" ");
+  deleted->add_flag("--if-empty", when->if_empty, "Only if no message waits there");
+  deleted->add_flag("--if-unused", when->if_unused, "Only if it has no consumer");
+}
+
+void add_exchanges(CLI::App& app, command_context& context) {
+  command_maker exchanges{app, context, "exchanges", "List, declare and delete exchanges"};
+  exchanges.add(
+      "list", "All exchanges of a virtual host", [](const command_context& c, const declaration_options& o) {
+        return list(c, "/api/exchanges/" + percent_encoded(o.vhost),
+                    {{"NAME", "name"}, {"TYPE", "type"}, {"DURABLE", "durable"}, {"ARGUMENTS", "arguments"}});
+      });
+  const auto [declared, how] = exchanges.add("declare", "Make one, unless it is there", declare_exchange_of);
+  declared->add_option("NAME", how->name, "Of the exchange")->required()->option_text(" ");
+  declared->add_option("TYPE", how->type, "direct, fanout, topic, headers, …")->required()->option_text(" ");
+  declared->add_flag("--transient", how->is_transient, "It ends with the node");
+  declared->add_option("--arguments", how->arguments, "Such as {\"alternate-exchange\": \"rest\"}")
+      ->option_text("JSON");
+  const auto [deleted, when] =
+      exchanges.add("delete", "Delete an exchange and its bindings",
+                    [](const command_context& c, const declaration_options& o) {
+                      return order(c, "DELETE", path_of("exchanges", o) + conditions_of(o), std::nullopt,
+                                   "deleted the exchange " + o.name);
+                    });
+  deleted->add_option("NAME", when->name, "Of the exchange")->required()->option_text(" ");
+  deleted->add_flag("--if-unused", when->if_unused, "Only if it leads nowhere");
+}
+
+void add_bindings(CLI::App& app, command_context& context) {
+  command_maker bindings{app, context, "bindings", "Where exchanges lead to"};
+  bindings.add("list", "All bindings of a virtual host",
+               [](const command_context& c, const declaration_options& o) {
+                 return list(c, "/api/bindings/" + percent_encoded(o.vhost),
+                             {{"FROM", "source"},
+                              {"KEY", "routing_key"},
+                              {"TO", "destination"},
+                              {"KIND", "destination_type"},
+                              {"ARGUMENTS", "arguments"}});
+               });
+  for (const bool is_new : {true, false}) {
+    const auto [command, which] =
+        is_new ? bindings.add("add", "Lead messages of an exchange to a queue", bind_to)
+               : bindings.add("delete", "Lead them there no more", unbind_from);
+    command->add_option("EXCHANGE", which->exchange, "Where they come from")->required()->option_text(" ");
+    command->add_option("QUEUE", which->name, "Where they go to")->required()->option_text(" ");
+    command->add_option("KEY", which->key, "The routing key, or its pattern (none)")->option_text(" ");
+    command->add_flag("--to-exchange", which->to_exchange, "QUEUE is an exchange");
+    if (is_new)
+      command->add_option("--arguments", which->arguments, "For a headers exchange")->option_text("JSON");
+  }
+}
+
+}  // namespace
+
+void add_declarations(CLI::App& app, command_context& context) {
+  add_queues(app, context);
+  add_exchanges(app, context);
+  add_bindings(app, context);
+}
+
+}  // namespace posthorn

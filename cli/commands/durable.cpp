@@ -1,0 +1,177 @@
+// The verbs of posthorn actors that list durable actors, look inside of one, and send it messages.
+#include "base/answer_field.hpp"
+#include "base/json_text.hpp"
+#include "base/quantity.hpp"
+#include "cli/order.hpp"
+#include "cli/terminal/human_time.hpp"
+#include "cli/terminal/text_table.hpp"
+#include "cli/verb.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace posthorn {
+namespace {
+
+namespace json = boost::json;
+
+struct durable_options {
+  std::string name, after, type, body = "{}", timeout = "5 s";
+  std::uint64_t count = 100, events_before = 0;
+};
+
+std::string date_cell(const json::value& from, std::string_view key) {
+  const auto at = number_at(from, key);
+  return at == 0 ? "-" : human_time(static_cast<std::int64_t>(at));
+}
+
+std::string typed_line(const json::value& message) {
+  return printable(text_at(message, "type") + ' ' + json_text(part(message, "body")));
+}
+
+// Kinds and actors have the same columns.
+void print_durable(const command_context& c, const json::array& rows, const char* size_title,
+                   const char* size) {
+  constexpr auto right = text_table::align::right;
+  text_table table{{{"NAME"},
+                    {"AWAKE", right},
+                    {"WAITING", right},
+                    {"LAST TURN"},
+                    {"FAILURES", right},
+                    {size_title, right}}};
+  for (const auto& row : rows) {
+    table.add_row({text_at(row, "name"), cell_of(part(row, "awake")),
+                   with_thousands(number_at(row, "waiting")), date_cell(row, "last_turn_at"),
+                   with_thousands(number_at(row, "failures")), cell_of(part(row, size))});
+  }
+  c.out << table.to_string(c.screen);
+}
+
+exit_code show_kinds(const command_context& c, const durable_options&) {
+  const auto kinds = http_get_list(c.access, "/api/actors/kinds");
+  if (!kinds) return c.fail(kinds.error());
+  if (c.is_json) return show_json(c, *kinds);
+  if (kinds->empty()) {
+    c.out << "this node has no kind of durable actors: they live in programs on libposthorn\n";
+    return exit_code::ok;
+  }
+  print_durable(c, *kinds, "BYTES IN MEMORY", "memory_bytes");
+  for (const auto& kind : *kinds) {
+    const auto& forms = part(kind, "messages");
+    if (!forms.is_object()) continue;
+    c.out << '\n' << printable(text_at(kind, "name")) << " handles\n";
+    for (const auto& form : forms.get_object()) {
+      std::string fields;
+      for (const auto& field : items_at(forms, form.key()))
+        fields += (fields.empty() ? "" : ", ") + text_at(field, "name") + ": " + text_at(field, "type");
+      c.out << "  " << printable(std::string{form.key()} + " {" + fields + '}') << '\n';
+    }
+  }
+  return exit_code::ok;
+}
+
+exit_code list_durable(const command_context& c, const durable_options& o) {
+  const auto found = http_get_json(
+      c.access, "/api/actors/durable?prefix=" + percent_encoded(o.name) +
+                    "&count=" + std::to_string(o.count) +
+                    (o.after.empty() ? "&first=waiting" : "&after=" + percent_encoded(o.after)));
+  if (!found) return c.fail(found.error());
+  if (c.is_json) return show_json(c, *found);
+  print_durable(c, items_at(*found, "actors"), "BYTES OF STATE", "state_bytes");
+  if (const auto next = text_at(*found, "next"); !next.empty())
+    c.out << "there are more: --after " << printable(next) << '\n';
+  return exit_code::ok;
+}
+
+exit_code show_inside(const command_context& c, const durable_options& o) {
+  const auto found = http_get_json(
+      c.access, "/api/actors/inside?name=" + percent_encoded(o.name) +
+                    (o.events_before == 0 ? "" : "&events_before=" + std::to_string(o.events_before)));
+  if (!found) return c.fail(found.error());
+  if (c.is_json) return show_json(c, *found);
+  print_durable(c, json::array(1, *found), "BYTES OF STATE", "state_bytes");
+  c.out << "\nstate";
+  if (const auto as_of = number_at(*found, "state_event"); as_of < number_at(*found, "last_event"))
+    c.out << " after event " << as_of;
+  c.out << ": " << printable(cell_of(part(*found, "state"))) << '\n';
+  for (const auto& event : items_at(*found, "events"))
+    c.out << "event " << number_at(event, "number") << ": " << typed_line(event) << '\n';
+  for (const auto* const which : {"reminder", "timer"}) {
+    for (const auto& timer : items_at(*found, std::string{which} + 's')) {
+      const std::chrono::milliseconds period{static_cast<std::int64_t>(number_at(timer, "period_ms"))};
+      c.out << which << " '" << printable(text_at(timer, "name")) << "' at " << date_cell(timer, "due_at")
+            << (period.count() == 0 ? "" : ", every " + human_duration(period)) << ": " << typed_line(timer)
+            << '\n';
+    }
+  }
+  return exit_code::ok;
+}
+
+// Gives nothing if the fields are no JSON object, and tells the user so.
+std::optional<json::object> message_to_actor(const command_context& c, const durable_options& o) {
+  const auto body = json_value(o.body);
+  if (body && body->is_object()) return json::object{{"name", o.name}, {"type", o.type}, {"body", *body}};
+  c.err << "posthorn: FIELDS is a JSON object, such as '{\"amount\": 5}'\n";
+  return std::nullopt;
+}
+
+exit_code send_typed(const command_context& c, const durable_options& o) {
+  const auto message = message_to_actor(c, o);
+  if (!message) return exit_code::wrong_usage;
+  return order(c, "POST", "/api/actors/send", message, o.name + " has the message");
+}
+
+exit_code ask_typed(const command_context& c, const durable_options& o) {
+  auto message = message_to_actor(c, o);
+  if (!message) return exit_code::wrong_usage;
+  const auto timeout = duration_from(o.timeout);
+  if (!timeout || timeout->count() == 0 || *timeout > std::chrono::seconds{20}) {
+    c.err << "posthorn: --within is a duration from 1ms to 20s\n";
+    return exit_code::wrong_usage;
+  }
+  (*message)["timeout_ms"] = timeout->count();
+  const auto came = http_order_ok(c.access, {"POST", "/api/actors/ask", json_text(*message)});
+  if (!came) return c.fail(came.error());
+  const auto answer = json_value(came->body);
+  if (!answer) return c.fail(answer.error());
+  if (part(*answer, "answered") != true) {
+    return c.fail(overloaded(o.name + " has not answered within " + duration_text(*timeout) +
+                             "; the message is sent all the same"));
+  }
+  if (c.is_json) return show_json(c, *answer);
+  c.out << typed_line(*answer) << '\n';
+  return exit_code::ok;
+}
+
+}  // namespace
+
+void add_durable(CLI::App& app, command_context& context) {
+  auto& group = *app.get_subcommand("actors");
+  add_verb(group, context, "kinds", "Kinds of durable actors, and their messages", show_kinds);
+  const auto [listing, listed] =
+      add_verb(group, context, "list", "Durable actors with figures, the busiest first", list_durable);
+  listing->add_option("PREFIX", listed->name, "Such as order/2026 (all)")->option_text(" ");
+  listing->add_option("--after", listed->after, "Go on behind this one")->option_text("NAME");
+  listing->add_option("--count", listed->count, "How many (100)")
+      ->check(CLI::Range(1, 1000))
+      ->option_text("N");
+  const auto [inside, whose] =
+      add_verb(group, context, "inside", "State, events, reminders and timers of one", show_inside);
+  inside->add_option("NAME", whose->name, "Such as order/7")->required()->option_text(" ");
+  inside->add_option("--events-before", whose->events_before, "Older events than this one")->option_text("N");
+  for (const bool asks : {false, true}) {
+    const auto [command, message] =
+        asks ? add_verb(group, context, "ask", "Send one, and print the answer", ask_typed)
+             : add_verb(group, context, "send", "Send a durable actor a message", send_typed);
+    command->add_option("NAME", message->name, "Such as order/7")->required()->option_text(" ");
+    command->add_option("TYPE", message->type, "As `posthorn actors kinds` lists it")
+        ->required()
+        ->option_text(" ");
+    command->add_option("FIELDS", message->body, "Such as {\"amount\": 5}")->option_text(" ");
+    if (asks) command->add_option("--within", message->timeout, "How long to wait (5s)")->option_text("TIME");
+  }
+}
+
+}  // namespace posthorn

@@ -1,0 +1,175 @@
+// posthorn new: a small service of one's own to begin with, which builds, and has a test.
+#include "cli/command.hpp"
+
+#include <CLI/CLI.hpp>
+
+#include <algorithm>
+#include <cctype>
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+namespace fs = std::filesystem;
+
+// NAME stands for the name of the service.
+constexpr std::pair<std::string_view, std::string_view> files[] = {
+    {"messages.capnp", R"(@0xf1d2c3b4a5968701;  # one of your own: capnp id
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("messages");
+
+struct Add { amount @0 :Int64; }
+struct Show {}
+
+# What a counter knows. New fields come at the end.
+struct Counter { sum @0 :Int64; }
+)"},
+    {"service.hpp", R"(// What the actors of this service do: shared by the program and its test.
+#pragma once
+
+#include "messages.capnp.h"
+
+#include <posthorn/durable.hpp>
+
+inline auto counters() {
+  return posthorn::durable<messages::Counter>("counter")
+      .on<messages::Add>([](posthorn::turn<messages::Counter>& turn, messages::Add::Reader add) {
+        turn.state().setSum(turn.state().getSum() + add.getAmount());
+      })
+      .on<messages::Show>([](posthorn::turn<messages::Counter>& turn, messages::Show::Reader) {
+        turn.reply(turn.state());
+      });
+}
+)"},
+    {"main.cpp", R"(// NAME: adds 1 to a durable counter, and prints it. Run it twice.
+#include "service.hpp"
+
+#include <posthorn/node.hpp>
+
+#include <chrono>
+#include <iostream>
+
+int main() {
+  using namespace std::chrono_literals;
+  auto started = posthorn::node::start({.data_directory = "data"});
+  if (!started) {
+    std::cerr << "NAME: " << started.error().text << '\n';
+    return 1;
+  }
+  auto& node = **started;
+  if (auto added = node.add(counters()); !added) {
+    std::cerr << "NAME: " << added.error().text << '\n';
+    return 1;
+  }
+  if (auto sent = node.send<messages::Add>("counter/runs", [](auto add) { add.setAmount(1); }).get(); !sent) {
+    std::cerr << "NAME: " << sent.error().text << '\n';
+    return 1;
+  }
+  auto counter = node.ask<messages::Show, messages::Counter>("counter/runs", 5s, [](auto) {});
+  if (!counter) {
+    std::cerr << "NAME: " << counter.error().text << '\n';
+    return 1;
+  }
+  std::cout << "this is run " << (*counter)->get().getSum() << '\n';
+}
+)"},
+    {"test.cpp",
+     R"(// On a node with virtual time, which crashes when it is told to. What is not as it should be throws.
+#include "service.hpp"
+
+#include <posthorn/testing.hpp>
+
+#include <iostream>
+
+int main() try {
+  posthorn::test_node node;
+  node.add(counters());
+  for (int n = 1; n <= 3; ++n) (void)node.send<messages::Add>("counter/a", [&](auto add) { add.setAmount(n); });
+  node.run();
+  node.crash_and_restart();
+  const auto sum = node.ask<messages::Show, messages::Counter>("counter/a", [](auto) {})->getSum();
+  if (sum != 6) throw posthorn::test_failure{"the sum is " + std::to_string(sum) + ", not 6"};
+  std::cout << "passed\n";
+} catch (const std::exception& e) {
+  std::cerr << "failed: " << e.what() << '\n';
+  return 1;
+}
+)"},
+    {"pch/posthorn.hpp", R"(#include <posthorn/node.hpp>
+#include <posthorn/testing.hpp>
+)"},
+    {"meson.build", R"(project('NAME', 'cpp', default_options: ['cpp_std=c++20', 'buildtype=debugoptimized'])
+posthorn = dependency('posthorn')
+# The library's headers are compiled once, so that a change of yours takes a second or two.
+add_project_arguments(meson.get_compiler('cpp').get_supported_arguments('-fpch-instantiate-templates'), language: 'cpp')
+capnp = generator(find_program('capnp'), output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
+  arguments: ['compile', '-oc++:@BUILD_DIR@', '--src-prefix=@CURRENT_SOURCE_DIR@', '@INPUT@'])
+messages = capnp.process('messages.capnp')
+executable('NAME', 'main.cpp', messages, dependencies: posthorn, cpp_pch: 'pch/posthorn.hpp')
+test('NAME', executable('NAME-test', 'test.cpp', messages, dependencies: posthorn, cpp_pch: 'pch/posthorn.hpp'))
+)"},
+    {"README.md", R"(# NAME
+
+    meson setup build && ninja -C build test && ./build/NAME
+
+`messages.capnp` has the messages and what an actor knows, `service.hpp` what it does.
+)"},
+};
+
+std::string filled(std::string_view text, const std::string& name) {
+  std::string out;
+  for (std::size_t at = 0;;) {
+    const auto next = text.find("NAME", at);
+    // @PLAINNAME@ is Meson's.
+    const bool is_ours = next == 0 || (next != std::string_view::npos &&
+                                       std::isupper(static_cast<unsigned char>(text[next - 1])) == 0);
+    out += text.substr(at, next - at);
+    if (next == std::string_view::npos) return out;
+    out += is_ours ? name : "NAME";
+    at = next + 4;
+  }
+}
+
+exit_code make_service(const command_context& context, const fs::path& place) {
+  const auto wrong = [&](const std::string& why) {
+    context.err << "posthorn: " << why << '\n';
+    return exit_code::wrong_usage;
+  };
+  const auto name = (place.has_filename() ? place : place.parent_path()).filename().string();
+  const auto is_fit = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; };
+  if (name.empty() || std::isalpha(static_cast<unsigned char>(name.front())) == 0 ||
+      !std::all_of(name.begin(), name.end(), is_fit))
+    return wrong("'" + printable(name) +
+                 "' cannot be the name of a program: use letters, digits, '-' and '_'");
+  std::error_code failed;
+  if (fs::exists(place, failed) && !fs::is_empty(place, failed))
+    return wrong(printable(place.string()) + " is there already, and is not empty: name a new directory");
+  for (const auto& [file, text] : files) {
+    fs::create_directories((place / file).parent_path(), failed);
+    std::ofstream out{place / file, std::ios::binary};
+    out << filled(text, name);
+    if (!out.flush()) return context.fail(refused("cannot write " + (place / file).string()));
+  }
+  context.out << "A service is in " << printable(place.string()) << ". It builds and runs like this:\n\n  cd "
+              << printable(place.string()) << "\n  meson setup build && ninja -C build test && ./build/"
+              << name << '\n';
+  return exit_code::ok;
+}
+
+}  // namespace
+
+void add_new(CLI::App& app, command_context& context) {
+  auto* command = app.add_subcommand("new", "A small service in C++ to begin with, and its test");
+  const auto place = std::make_shared<std::string>();
+  command->add_option("DIR", *place, "A new directory, named as the service")->required()->option_text(" ");
+  command->callback(
+      [&context, place] { context.action = [&context, place] { return make_service(context, *place); }; });
+}
+
+}  // namespace posthorn

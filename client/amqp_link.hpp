@@ -1,0 +1,19 @@
+// An actor_link over AMQP 0-9-1: one connection, which is made again when it was lost.
+//
+// Owns      a thread, and what waits for confirms and answers.
+// Limits    `waiting_max` messages may be on their way; further ones are refused as `overloaded`.
+#pragma once
+
+#include "client/actor_link.hpp"
+#include "client/amqp_client.hpp"
+
+#include <memory>
+
+namespace posthorn {
+
+inline constexpr std::size_t link_waiting_max = 10'000;
+
+// Connects before it returns. The error says why it could not.
+[[nodiscard]] result<std::unique_ptr<actor_link>> connect_by_amqp(const amqp_address& to);
+
+}  // namespace posthorn

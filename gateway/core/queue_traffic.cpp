@@ -1,0 +1,183 @@
+#include "gateway/core/queue_traffic.hpp"
+
+#include "actors/woken_together.hpp"
+
+#include <algorithm>
+
+namespace posthorn::amqp091 {
+
+namespace {
+
+// Bytes that may be on their way to one consumer; less when a connection has many.
+constexpr std::int64_t window_max = std::int64_t{1} << 20;
+constexpr std::int64_t window_min = std::int64_t{32} << 10;
+constexpr std::int64_t window_all = std::int64_t{8} << 20;
+
+}  // namespace
+
+// --- channels -----------------------------------------------------------------------------------------------------
+
+void queue_traffic::open(channel_traffic& c) {
+  while (channels_.contains(++last_incarnation_)) {
+  }
+  c.incarnation = last_incarnation_;
+  channels_.emplace(c.incarnation, &c);
+}
+
+void queue_traffic::close(channel_traffic& c) {
+  std::unordered_map<mailbox_id, std::pair<queue_ptr, release_holders>> by_queue;
+  for (auto& h : c.holders) {
+    if (!h.in_use || h.takes_replies()) continue;
+    auto& entry = by_queue[port_key(*h.queue)];
+    entry.first = h.queue;
+    entry.second.holders.push_back(h.id);
+    holders_.erase(h.id);
+  }
+  for (auto& [id, entry] : by_queue) port_of(*entry.first).post(std::move(entry.second));
+  c.holders.clear();
+  channels_.erase(c.incarnation);
+  count_in_flight();
+  const auto left = std::min(in_flight_, c.published.size());
+  in_flight_counted_ = in_flight_ -= left;
+  budget_.leave(left);
+  c.published = {};
+  look_for_room();
+}
+
+// --- consumers ----------------------------------------------------------------------------------------------------
+
+std::int64_t queue_traffic::next_window() const noexcept {
+  return std::clamp(window_all / static_cast<std::int64_t>(holders_.size() + 1), window_min, window_max);
+}
+
+std::uint32_t queue_traffic::add(channel_traffic& c, channel_holder made) {
+  made.in_use = true;
+  const auto free =
+      std::find_if(c.holders.begin(), c.holders.end(), [](const channel_holder& h) { return !h.in_use; });
+  const auto index = static_cast<std::uint32_t>(free - c.holders.begin());
+  holders_.emplace(made.id, holder_position{&c, index});
+  if (free == c.holders.end()) {
+    c.holders.push_back(std::move(made));
+  } else {
+    *free = std::move(made);
+  }
+  return index;
+}
+
+void queue_traffic::remove(channel_traffic& c, std::uint32_t index) {
+  holders_.erase(c.holders[index].id);
+  c.holders[index] = {};
+}
+
+// --- deliveries ---------------------------------------------------------------------------------------------------
+
+std::optional<std::size_t> queue_traffic::answer(channel_traffic& c, std::uint64_t tag, bool multiple,
+                                                 outcome how) {
+  std::size_t count = 0;
+  if (!multiple || !comes_back(how)) [[likely]] {
+    const bool known = c.delivered.answer(tag, multiple, [&](const delivery_ledger::entry& e) {
+      ++count;
+      answer(c, e, how);
+    });
+    return known ? std::optional{count} : std::nullopt;
+  }
+  // Deliveries come back consumer by consumer, in the order of their tags, as in RabbitMQ; those of one consumer in the
+  // order in which they were delivered.
+  std::vector<delivery_ledger::entry> back;
+  const bool known =
+      c.delivered.answer(tag, true, [&](const delivery_ledger::entry& e) { back.push_back(e); });
+  if (!known) return std::nullopt;
+  const auto tag_of = [&](const delivery_ledger::entry& e) -> const std::string& {
+    return c.holders[e.holder].tag;
+  };
+  std::stable_sort(back.begin(), back.end(),
+                   [&](const auto& a, const auto& b) { return tag_of(a) < tag_of(b); });
+  for (const auto& e : back) answer(c, e, how);
+  return back.size();
+}
+
+void queue_traffic::answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how) {
+  auto& holder = c.holders[e.holder];
+  --holder.held_count;
+  if (holder.shares_limit && c.answered++ == 0) answering_.push_back(c.incarnation);
+  auto& answers = parcel_for(holder.queue).answers.answers;
+  if (answers.empty() || answers.back().holder != holder.id || answers.back().how != how) {
+    answers.push_back({holder.id, how, {}});
+  }
+  auto& which = answers.back().which;
+  if (!which.empty() && which.back().last.value + 1 == e.at.value) {
+    which.back().last = e.at;
+  } else {
+    which.push_back({e.at, e.at});
+  }
+  remove_if_idle(c, e.holder);
+}
+
+void queue_traffic::return_unsent(const delivery& d) {
+  const auto* to = find(d.to);
+  if (to == nullptr) return;
+  auto& holder = to->channel->holders[to->index];
+  owe_credit(holder, d.message->footprint());
+  ++holder.held_count;
+  answer(*to->channel, {.holder = to->index, .at = d.at}, outcome::released);
+}
+
+// --- sending ------------------------------------------------------------------------------------------------------
+
+queue_traffic::parcel& queue_traffic::find_parcel(const queue_ptr& queue) {
+  const auto [found, added] = parcel_index_.try_emplace(port_key(*queue).value, parcel_count_);
+  if (!added) return parcels_[found->second];
+  if (parcel_count_ == parcels_.size()) parcels_.emplace_back();
+  auto& p = parcels_[parcel_count_++];
+  p.queue = queue;
+  return p;
+}
+
+void queue_traffic::drop_gathered() noexcept {
+  parcels_.clear();
+  parcel_count_ = turns_gathered_ = 0;
+  parcel_index_.clear();
+  answering_.clear();
+}
+
+void queue_traffic::leave_budget() {
+  count_in_flight();
+  budget_.leave(std::exchange(in_flight_, 0));
+  in_flight_counted_ = 0;
+}
+
+void queue_traffic::send() {
+  if (parcel_count_ == 0) return;
+  const woken_together queues;
+  std::vector<proxied_message> for_others;
+  const auto post = [&](queue_port& queue, auto& message) {
+    if (!queue.is_proxy()) return queue.post(std::exchange(message, {}));
+    for_others.push_back({queue.shared_from_this(), std::exchange(message, {})});
+  };
+  for (std::size_t i = 0; i < parcel_count_; ++i) {
+    auto& p = parcels_[i];
+    auto& queue = port_of(*p.queue);
+    if (!p.publishes.messages.empty()) {
+      p.publishes.from = self_;
+      p.publishes.by = client_;
+      post(queue, p.publishes);
+    }
+    if (!p.answers.answers.empty() || !p.answers.grants.empty()) post(queue, p.answers);
+    p.queue.reset();
+  }
+  if (!for_others.empty()) {
+    auto& others = *for_others.front().to->origin->node.others;
+    others.forward(std::move(for_others));
+  }
+  parcel_count_ = turns_gathered_ = 0;
+  parcel_index_.clear();
+  // The limits hear of the answers behind the queues, which are the first that may use the room.
+  for (const auto incarnation : std::exchange(answering_, {})) {
+    const auto found = channels_.find(incarnation);
+    if (found == channels_.end()) continue;
+    auto& c = *found->second;
+    if (c.limit != nullptr) c.limit->on_answered(std::exchange(c.answered, 0));
+  }
+}
+
+}  // namespace posthorn::amqp091

@@ -1,0 +1,264 @@
+// The traffic between one client and queues, in both directions.
+//
+//   to queues    publishes, answers to deliveries, and credit: gathered for each queue, and sent as one message when
+//                somebody says `send`
+//   from queues  settlements of publishes; deliveries, which are held until the client answers them
+//
+// It knows neither a socket nor the methods of AMQP, and needs no connection: whoever speaks for a client of queues can use
+// it. A queue whose actor was restarted needs nothing from here: its port keeps what was sent, and hands it to the successor.
+//
+// Ownership   a channel's part (`channel_traffic`) is owned by the channel, and known here from `open` to `close`.
+// Threads     plain values, of one connection's thread.
+// Limits      `in_flight_max` bytes of publishes that are not settled, and one large one: the caller takes no more while `is_full`.
+//             Deliveries: a queue sends a consumer no more than the credit that it was granted.
+#pragma once
+
+#include "broker/messages.hpp"
+#include "broker/queues/channel_limit.hpp"
+#include "broker/queues/publish_budget.hpp"
+#include "broker/queues/queue.hpp"
+#include "gateway/core/ledgers.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/routing/topology.hpp"
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+namespace posthorn::amqp091 {
+
+// A queue that becomes replicated keeps its id, and has two ports for a while. This key tells them apart.
+[[nodiscard]] inline mailbox_id port_key(const queue_definition& queue) noexcept {
+  return {queue.id.value | std::uint64_t{queue.group != group_id{}} << 63U};
+}
+
+// A consumer, or all that a channel fetched from one queue with basic.get.
+struct channel_holder {
+  consumer_id id{};
+  std::string tag;  // of a consumer; empty for a fetcher
+  queue_ptr queue;
+  bool no_ack = false;
+  bool consuming = false;
+  bool cancels = false;     // the client has asked for its end, and hears of it by `basic.cancel-ok` alone
+  bool is_revoked = false;  // its user may no longer read the queue, and the queue was asked to cancel it
+  bool in_use = false;
+  bool is_lost = false;  // its queue's node was down: what it holds went back, whatever the client answers
+  bool counts = false;   // its queue is a quorum queue, which says how often a message came back [amqp 48]
+  bool tells_offsets = false;  // its queue is a stream [amqp 55]
+  bool shares_limit = false;   // what it holds counts in the limit of its channel [amqp 44]
+  bool exclusive = false;
+  std::uint16_t prefetch = 0;
+  std::string arguments;  // of a consumer: a field table, encoded without its length
+  std::uint32_t held_count = 0;
+  std::int64_t window = 0;       // bytes that may be on their way to the socket
+  std::int64_t credit_owed = 0;  // bytes that were handed to the socket, and not granted again yet
+
+  // It waits for direct replies [amqp 56]: its queue is the pseudo queue, which has no port.
+  [[nodiscard]] bool takes_replies() const noexcept { return queue->port == nullptr; }
+  // The credit that it is owed is worth a message to the queue.
+  [[nodiscard]] bool is_owed_credit() const noexcept { return credit_owed > 0 && credit_owed >= window / 4; }
+};
+
+// One channel's publishes that are not settled, its consumers, and the deliveries that they hold.
+struct channel_traffic {
+  std::uint16_t incarnation = 0;  // tells publishers apart when a channel's number is used again
+  publish_ledger published;
+  delivery_ledger delivered;
+  std::vector<channel_holder> holders;  // the index is what the ledger of deliveries knows
+  // All consumers of classic queues share this limit. Null: there never was one.
+  std::shared_ptr<channel_limit> limit;
+  std::uint64_t answered = 0;  // deliveries that count in the limit, which has not heard of the answers yet
+};
+
+class queue_traffic {
+public:
+  struct holder_position {
+    channel_traffic* channel = nullptr;
+    std::uint32_t index = 0;  // among the channel's holders
+  };
+
+  // Queues send their answers to `self`. In `publishes`, the node's budget, the client's publishes count until they are
+  // settled.
+  queue_traffic(connection_id client, connection_actor self, publish_budget& publishes)
+      : client_{client}, self_{std::move(self)}, budget_{publishes} {}
+
+  // --- channels ---
+
+  void open(channel_traffic& c);
+  // The deliveries that the channel holds go back to their queues at once [amqp 51], its consumers end, and nobody waits for
+  // its publishes any more. The caller has sent everything that was gathered.
+  void close(channel_traffic& c);
+
+  // --- publishes ---
+
+  // Gathers a message for its queues, and gives its number in the channel's ledger. A message without queues is settled.
+  std::uint64_t publish(channel_traffic& c, const envelope_ptr& message,
+                        const std::vector<queue_ptr>& queues) {
+    const auto size =
+        message->footprint() + publish_budget::message_cost + queues.size() * publish_budget::place_cost;
+    const auto number = c.published.enter(static_cast<std::uint32_t>(queues.size()), size);
+    if (queues.empty()) return number;
+    in_flight_ += size;
+    large_size_ = size > in_flight_max / 2 ? size : 0;
+    if (in_flight_ > in_flight_max + large_size_) is_full_ = true;
+    const publisher_id from{(client_.value << 16) | c.incarnation};
+    for (const auto& queue : queues) parcel_for(queue).publishes.messages.push_back({message, from, number});
+    return number;
+  }
+  // Queues have settled publishes. Calls `on_progress(channel, count)` for each settlement.
+  template <class OnProgress>
+  void settle(const settled& message, OnProgress&& on_progress) {
+    for (const auto& s : message.settlements) {
+      const auto found = channels_.find(static_cast<std::uint16_t>(s.by.value & 0xffff));
+      if (found == channels_.end()) continue;  // the channel is closed, and its bytes were taken off then
+      auto& c = *found->second;
+      in_flight_ -= std::min(in_flight_, c.published.settle(s.first, s.last, s.rejected));
+      on_progress(c, s.last - s.first + 1);
+    }
+    look_for_room();
+  }
+  // True from when more than `in_flight_max` is on its way until half of that is settled.
+  [[nodiscard]] bool is_full() const noexcept { return is_full_; }
+  // Bytes of publishes that some queue has not settled.
+  [[nodiscard]] std::size_t in_flight() const noexcept { return in_flight_; }
+  // Tells the node's budget what has changed: once for a chunk of input, not for each message.
+  void count_in_flight() {
+    const auto change = static_cast<std::int64_t>(in_flight_) - static_cast<std::int64_t>(in_flight_counted_);
+    if (change == 0) return;
+    in_flight_counted_ = in_flight_;
+    budget_.count(change);
+  }
+
+  // --- consumers ---
+
+  // Bytes that may be on their way to the next consumer's socket.
+  [[nodiscard]] std::int64_t next_window() const noexcept;
+  // Gives its index among the channel's holders.
+  std::uint32_t add(channel_traffic& c, channel_holder made);
+  void remove(channel_traffic& c, std::uint32_t index);
+  // A holder that neither consumes nor holds anything is removed.
+  void remove_if_idle(channel_traffic& c, std::uint32_t index) {
+    const auto& h = c.holders[index];
+    if (h.in_use && !h.consuming && h.held_count == 0) remove(c, index);
+  }
+  // Null: there is none, or its channel is closed.
+  [[nodiscard]] const holder_position* find(consumer_id id) const {
+    const auto found = holders_.find(id);
+    return found == holders_.end() ? nullptr : &found->second;
+  }
+
+  // --- deliveries ---
+
+  // Gives the delivery's tag.
+  static std::uint64_t enter_delivery(channel_traffic& c, std::uint32_t index, const delivery& d) {
+    auto& holder = c.holders[index];
+    if (holder.no_ack) return c.delivered.pass();
+    ++holder.held_count;
+    return c.delivered.enter(index, d.at);
+  }
+  // Gathers the client's answer to one delivery or, with `multiple`, to all up to it. Gives their count; nothing if the client
+  // may not answer this tag [amqp 41].
+  [[nodiscard]] std::optional<std::size_t> answer(channel_traffic& c, std::uint64_t tag, bool multiple,
+                                                  outcome how);
+  // Gathers the answer to a delivery that has left the ledger.
+  void answer(channel_traffic& c, const delivery_ledger::entry& e, outcome how);
+  // Gathers the return of a delivery that the client has not got, and of its credit.
+  void return_unsent(const delivery& d);
+
+  // So many bytes for this consumer were handed to the socket.
+  void owe_credit(channel_holder& holder, std::size_t bytes) {
+    const bool was_owed = holder.is_owed_credit();
+    holder.credit_owed += static_cast<std::int64_t>(bytes);
+    if (!was_owed && holder.is_owed_credit()) owed_.push_back(holder.id);
+  }
+  [[nodiscard]] bool owes_credit() const noexcept { return !owed_.empty(); }
+  // All that was handed to the socket has left: as much may follow. Calls `grant_reply(channel, bytes)` for a consumer of
+  // direct replies, which has no queue.
+  template <class GrantReply>
+  void grant_credit(GrantReply&& grant_reply) {
+    for (const auto id : owed_) {
+      const auto* found = find(id);
+      if (found == nullptr) continue;
+      auto& holder = found->channel->holders[found->index];
+      const auto bytes = std::exchange(holder.credit_owed, 0);
+      if (holder.takes_replies()) [[unlikely]] {
+        grant_reply(*found->channel, bytes);
+      } else {
+        parcel_for(holder.queue).answers.grants.push_back({id, bytes});
+      }
+    }
+    owed_.clear();
+  }
+
+  // --- sending ---
+
+  // Sends all that was gathered.
+  void send();
+  // Discards all that was gathered.
+  void drop_gathered() noexcept;
+  // Returns to the node's budget what the publishes of channels that could not be closed still take of it.
+  void leave_budget();
+  // Whether sending costs little beside the time in which this was gathered. Asked once after each part of a chunk of input
+  // that is taken in several turns.
+  [[nodiscard]] bool is_worth_sending() noexcept {
+    return parcel_count_ <= parcels_per_turn * ++turns_gathered_;
+  }
+
+private:
+  // A parcel holds all that was gathered for one queue.
+  struct parcel {
+    queue_ptr queue;
+    publish_batch publishes;
+    answer_held answers;
+  };
+
+  // Beyond it, no more is taken until half of it is settled.
+  static constexpr std::size_t in_flight_max = std::size_t{16} << 20;
+  // A parcel takes about a microsecond to send, however full it is. While a chunk is taken in turns, parcels are sent when
+  // that takes an eighth of the time in which they were filled: sent after each turn, those of a fan-out to 1,000 queues
+  // would hold thirty messages instead of hundreds, and cost half of the throughput.
+  static constexpr std::size_t parcels_per_turn = 128;
+
+  parcel& parcel_for(const queue_ptr& queue) {
+    if (parcel_count_ != 0 && port_key(*parcels_[parcel_count_ - 1].queue) == port_key(*queue))
+      return parcels_[parcel_count_ - 1];
+    return find_parcel(queue);
+  }
+  parcel& find_parcel(const queue_ptr& queue);
+  void look_for_room() noexcept {
+    if (is_full_ && in_flight_ <= in_flight_max / 2 + large_size_) is_full_ = false;
+  }
+
+  // fixed after start
+  const connection_id client_;
+  const connection_actor self_;
+  publish_budget& budget_;
+
+  std::unordered_map<std::uint16_t, channel_traffic*> channels_;  // by incarnation
+  std::uint16_t last_incarnation_ = 0;
+  std::unordered_map<consumer_id, holder_position> holders_;
+  std::vector<consumer_id> owed_;  // consumers that are owed credit
+  // The limits of these incarnations of channels have not heard of all answers.
+  std::vector<std::uint16_t> answering_;
+
+  std::vector<parcel> parcels_;  // the first `parcel_count_` are filled; the others keep their memory
+  std::size_t parcel_count_ = 0;
+  boost::unordered_flat_map<std::uint64_t, std::size_t> parcel_index_;  // by `port_key`
+  std::size_t turns_gathered_ = 0;                                      // since parcels were sent
+
+  std::size_t in_flight_ = 0;          // bytes of publishes that some queue has not settled
+  std::size_t in_flight_counted_ = 0;  // the part of them that the node's budget knows
+  // The last publish does not count if it would fill the room alone, so that the next one is read while it is written.
+  std::size_t large_size_ = 0;
+  bool is_full_ = false;
+};
+
+}  // namespace posthorn::amqp091

@@ -1,0 +1,48 @@
+// The messages and consumers that a mailbox is given. mailbox.hpp has the commands that take them.
+#pragma once
+
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/message/ids.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+namespace posthorn {
+
+// A message as it is published.
+struct arrival {
+  envelope_ptr message;
+  publisher_id from{};
+  std::uint64_t number = 0;  // the publisher's own count; comes back in the settlement
+};
+
+struct consumer_spec {
+  consumer_id id{};
+  std::uint32_t prefetch = 0;  // how many it may hold; 0: no limit
+  bool acknowledges = true;    // false: a delivery is gone as soon as it is handed out
+  std::int64_t credit = 0;     // bytes that may be on their way to it; one message may exceed it
+  // Consumers of a higher priority are served first, as long as they can take more [amqp 53].
+  std::int64_t priority = 0;
+  std::uint32_t weight = 1;  // for the rules of dispatch that know weights
+  // In a quorum queue, it may leave a delivery unanswered so long, whatever the queue says; 0: for ever [amqp 54].
+  std::optional<std::chrono::milliseconds> timeout{};
+  // The consumers of one group get no more than there is room for all of them together (`set_room`); 0: it has no group.
+  std::uint32_t group = 0;
+  // Its work on a message may end the node: so each that failed before is noted when it goes out again, and what may have
+  // ended the node is handed out one by one.
+  bool may_end_node = false;
+  bool is_answered_by_proxy = false;  // its client does not acknowledge, and it is shown and counted so
+};
+
+// A message read back from the store.
+struct loaded_message {
+  sequence at{};
+  envelope_ptr message;
+  std::int64_t expires_at = 0;  // milliseconds since 1970; 0: never
+};
+
+// `yes`: a message that comes back counts this as a failed delivery.
+enum class blame : bool { no, yes };
+
+}  // namespace posthorn

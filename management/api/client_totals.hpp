@@ -1,0 +1,24 @@
+// Sums up the channels of a connection, and says what keeps it from going faster.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "gateway/core/client_report.hpp"
+
+#include <cstdint>
+#include <string>
+
+namespace posthorn::http {
+
+struct client_totals {
+  double publish_rate = 0, deliver_rate = 0;  // messages per second
+  std::uint64_t unacknowledged = 0;
+  std::string waits_for;  // "disk", "its own reading", "prefetch 1"; empty: nothing
+};
+
+[[nodiscard]] client_totals totals_of(const client_report& client);
+
+// RabbitMQ names a connection so: "127.0.0.1:53644 -> 127.0.0.1:5672".
+[[nodiscard]] std::string connection_name_of(const client_report& client);
+
+}  // namespace posthorn::http

@@ -1,0 +1,31 @@
+// A file of definitions, taken into a node: first users, virtual hosts, permissions and policies, then exchanges, queues and
+// bindings.
+//
+// All that can be taken is taken, and what is there and not in the file, stays. What was left out is named with its reason, in
+// the answer and in the node's log; what is no mistake but means nothing here is kept, and given back by exports.
+//
+// Threads   never waits; the answer comes on any thread, or at once.
+#pragma once
+
+#include "access/definitions/definitions.hpp"
+#include "base/result.hpp"
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace posthorn::http {
+
+class administration;
+struct import_progress;
+
+// `octets` is the file as it was saved, in any encoding of Unicode. `vhost`: what is in it is for this virtual host, whatever
+// the file says. The answer is an error when the file is of no use as a whole, with a sentence, and then nothing has changed; or
+// when not all of it could be made durable. `node` outlives the answer.
+void import_file(administration& node, std::string_view octets, std::optional<std::string> vhost,
+                 std::function<void(const result<import_report>&)> answer,
+                 std::shared_ptr<import_progress> progress = nullptr);
+
+}  // namespace posthorn::http

@@ -1,0 +1,209 @@
+// Durable actors: their kinds, what one of them knows, and messages to it.
+//
+//   GET  /api/actors/kinds                                    with the messages that each handles, and their fields
+//   GET  /api/actors/durable?prefix=order/&after=NAME&count=100&first=waiting
+//   GET  /api/actors/inside?name=order/7&events_before=N      state, events, reminders, timers
+//   POST /api/actors/send   {"name": "order/7", "type": "Charge", "body": {"amount": 5}}
+//   POST /api/actors/ask    the same, with "timeout_ms"
+//
+// Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
+#include "base/json_text.hpp"
+#include "management/api/durable_json.hpp"
+#include "management/api/given_values.hpp"
+#include "management/api/handlers.hpp"
+#include "management/api/json_answer.hpp"
+#include "management/api/topology_order.hpp"
+#include "management/views/cluster_view.hpp"
+
+#include <boost/json/array.hpp>
+#include <boost/json/parse.hpp>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <variant>
+
+namespace posthorn::http {
+namespace {
+
+namespace json = boost::json;
+
+// Gives null for a text that is no JSON.
+json::value printed_value(const std::string& text) {
+  boost::system::error_code failed;
+  return json::parse(text, failed, {}, {.max_depth = 1100});
+}
+
+json::value known_date(std::int64_t at) { return at == 0 ? json::value(nullptr) : json::value(at); }
+
+json::object typed_as_json(const typed_json& message) {
+  json::object out;
+  out["type"] = text_of(message.type);
+  out["body"] = printed_value(message.json);
+  return out;
+}
+
+json::object durable_as_json(const durable_summary& actor) {
+  json::object out;
+  out["name"] = text_of(actor.name);
+  out["awake"] = actor.is_awake;
+  out["waiting"] = actor.waiting;
+  out["last_turn_at"] = known_date(actor.last_turn_at);
+  out["failures"] = actor.failures;
+  out["state_bytes"] = actor.state_size ? json::value(*actor.state_size) : json::value(nullptr);
+  return out;
+}
+
+json::array timers_as_json(const std::vector<durable_inside::timer>& all) {
+  json::array out;
+  for (const auto& timer : all) {
+    auto one = typed_as_json(timer.message);
+    one["name"] = text_of(timer.name);
+    one["due_at"] = timer.due_at;
+    one["period_ms"] = timer.period;
+    out.push_back(std::move(one));
+  }
+  return out;
+}
+
+// The caller has read its own fields of `given`.
+std::variant<publish_order, response> actor_message_of(const call& asked, given_values& given) {
+  if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
+  const auto name = given.text("name"), type = given.text("type");
+  const auto* const body = given.find("body");
+  if (const auto wrong = given.fault()) return error_response(*wrong);
+  if (!name || !type || (body != nullptr && !body->is_object()))
+    return error_response(
+        400, R"(a message is such as {"name": "order/7", "type": "Charge", "body": {"amount": 5}})");
+  const vhost_access permissions{asked.access->users().permissions(asked.who->name, "/")};
+  if (const auto no = permissions.publish("")) return error_response(401, no->text);
+  publish_order out{"/", asked.who->name, "", *name, {}, body == nullptr ? "{}" : json_text(*body)};
+  if (const auto checked = asked.node.durable->check_message(*name, {*type, out.body}); !checked)
+    return error_response(checked.error());
+  out.properties.type = *type;
+  out.properties.content_type = "application/json";
+  out.properties.delivery_mode = std::uint8_t{2};
+  return out;
+}
+
+std::optional<response> why_not_sent(const std::variant<bool, refusal>& outcome) {
+  if (const auto* const no = std::get_if<refusal>(&outcome)) return refusal_response(*no);
+  if (!std::get<bool>(outcome)) return error_response(404, "no actor can have this name");
+  return std::nullopt;
+}
+
+}  // namespace
+
+json::object kind_as_json(const kind_summary& kind) {
+  json::object out;
+  out["name"] = text_of(kind.name);
+  out["awake"] = kind.awake;
+  out["waiting"] = kind.waiting;
+  out["turns"] = kind.turns;
+  out["last_turn_at"] = known_date(kind.last_turn_at);
+  out["failures"] = kind.failures;
+  out["memory_bytes"] = kind.memory;
+  return out;
+}
+
+response list_actor_kinds(const call& asked) {
+  if (asked.node.durable == nullptr) return nothing_here(asked);
+  json::array out;
+  for (const auto& kind : asked.node.durable->list_kinds()) {
+    // Several programs of a cluster may know a kind, and only its home lists it.
+    const auto* const cluster = if_member(asked.node.cluster);
+    if (cluster != nullptr && cluster->home_of_actor(kind.name + "/0") != cluster->self()) continue;
+    json::object forms;
+    for (const auto& form : asked.node.durable->list_forms(kind.name))
+      forms[form.type] = printed_value(form.json);
+    auto one = kind_as_json(kind);
+    one["messages"] = std::move(forms);
+    out.push_back(std::move(one));
+  }
+  return json_response(out);
+}
+
+response list_durable_actors(const call& asked) {
+  // They stand in the order of durable_range::figure.
+  constexpr std::array<std::string_view, 4> figures{"", "waiting", "failures", "last_turn_at"};
+  if (asked.node.durable == nullptr) return nothing_here(asked);
+  auto given = given_values::in_query(asked.request);
+  durable_range which;
+  which.prefix = given.text("prefix").value_or("");
+  which.after = given.text("after").value_or("");
+  which.count_max = given.number("count", 1, 1000).value_or(which.count_max);
+  const auto first = std::find(figures.begin(), figures.end(), given.text("first").value_or(""));
+  if (const auto wrong = given.fault()) return error_response(*wrong);
+  if (first == figures.end()) return error_response(400, "first is waiting, failures or last_turn_at");
+  which.first = static_cast<durable_range::figure>(first - figures.begin());
+  const auto found = asked.node.durable->list_actors(which);
+  if (!found) return error_response(found.error());
+  json::array actors;
+  for (const auto& actor : found->actors) actors.push_back(durable_as_json(actor));
+  json::object out;
+  out["actors"] = std::move(actors);
+  out["next"] = found->next.empty() ? json::value(nullptr) : json::value(text_of(found->next));
+  return json_response(out);
+}
+
+response show_actor_inside(const call& asked) {
+  if (asked.node.durable == nullptr) return nothing_here(asked);
+  auto given = given_values::in_query(asked.request);
+  const auto name = given.text("name");
+  const auto before = given.number("events_before", 1, SIZE_MAX).value_or(SIZE_MAX);
+  if (const auto wrong = given.fault()) return error_response(*wrong);
+  if (!name) return error_response(400, "which actor? Give its name in the query, such as ?name=order/7");
+  if (auto no = refusal_to_see(asked, "/", *name)) return *no;
+  const auto found = asked.node.durable->look_inside(*name, before);
+  if (!found) return error_response(found.error());
+  json::array events;
+  for (const auto& event : found->events) {
+    auto one = typed_as_json(event.what);
+    one["number"] = event.number;
+    events.push_back(std::move(one));
+  }
+  auto out = durable_as_json(found->summary);
+  out["schema_version"] = found->schema_version;
+  out["state"] = printed_value(found->state);
+  out["state_event"] = found->state_event;
+  out["last_event"] = found->last_event;
+  out["events"] = found->has_journal ? json::value(std::move(events)) : json::value(nullptr);
+  out["reminders"] = timers_as_json(found->reminders);
+  out["timers"] = timers_as_json(found->timers);
+  return json_response(out);
+}
+
+void send_to_actor(const call& asked, const responder& answer) {
+  auto given = given_values::in_body(asked.request);
+  auto order = actor_message_of(asked, given);
+  if (const auto* const no = std::get_if<response>(&order)) return answer(*no);
+  asked.node.mail->publish(std::get<publish_order>(std::move(order)),
+                           [answer](const std::variant<bool, refusal>& outcome) {
+                             answer(why_not_sent(outcome).value_or(done()));
+                           });
+}
+
+void ask_actor(const call& asked, const responder& answer) {
+  constexpr std::size_t timeout_default = 5000, timeout_max = 20'000;
+  auto given = given_values::in_body(asked.request);
+  const auto timeout = given.number("timeout_ms", 1, timeout_max).value_or(timeout_default);
+  auto made = actor_message_of(asked, given);
+  if (const auto* const no = std::get_if<response>(&made)) return answer(*no);
+  auto& order = std::get<publish_order>(made);
+  if (auto no = refusal_to_see(asked, "/", order.routing_key)) return answer(*no);
+  auto* const actors = asked.node.durable;
+  const auto mailbox = actors->await_answer(std::chrono::milliseconds{static_cast<std::int64_t>(timeout)},
+                                            [answer](const std::optional<typed_json>& came) {
+                                              auto out = came ? typed_as_json(*came) : json::object{};
+                                              out["answered"] = came.has_value();
+                                              answer(json_response(out));
+                                            });
+  if (!mailbox) return answer(error_response(mailbox.error()));
+  order.properties.reply_to = *mailbox;
+  asked.node.mail->publish(std::move(order),
+                           [answer, actors, name = *mailbox](const std::variant<bool, refusal>& outcome) {
+                             if (auto no = why_not_sent(outcome); no && actors->give_up(name)) answer(*no);
+                           });
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,12 @@
+// A kind of durable actors looks the same in the management API and over `/live`.
+#pragma once
+
+#include "management/views/durable_view.hpp"
+
+#include <boost/json/object.hpp>
+
+namespace posthorn::http {
+
+[[nodiscard]] boost::json::object kind_as_json(const kind_summary& kind);
+
+}  // namespace posthorn::http

@@ -1,0 +1,28 @@
+// The journal groups of a cluster, for the handlers that speak of them.
+//
+// Threads   any.
+#pragma once
+
+#include "management/api/call.hpp"
+#include "management/views/cluster_view.hpp"
+
+#include <boost/json/object.hpp>
+
+#include <vector>
+
+namespace posthorn::http {
+
+// Shows each group as its leader has told it in the last survey.
+void take_leaders_word(cluster_summary& cluster);
+[[nodiscard]] boost::json::object group_as_json(const group_summary& group, const cluster_summary& cluster,
+                                                std::uint64_t queues);
+// Fills in the replicas of a replicated queue.
+void add_replicas(queue_summary& queue, const cluster_summary& cluster);
+// Lists the groups that have no leader, and those that lack replicas.
+[[nodiscard]] std::vector<problem_summary> problems_of_groups(const cluster_summary& cluster);
+// Finds the group that the body of a call names, by its id or by one of its queues. The node is a member of a cluster.
+[[nodiscard]] result<group_summary> group_named_by(const call& asked);
+// Says whether the node that the call names as the next leader runs, and a majority of the group, so that waiting may help.
+[[nodiscard]] bool can_hand_over_soon(const group_summary& group, const call& asked);
+
+}  // namespace posthorn::http

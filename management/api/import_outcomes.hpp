@@ -1,0 +1,32 @@
+// Says what an import has made of each object in its file, by comparing the node's definitions before and after it.
+//
+// Threads   a plain value.
+#pragma once
+
+#include "access/definitions/definitions.hpp"
+
+#include <boost/json/array.hpp>
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace posthorn::http {
+
+class import_outcomes {
+public:
+  // With `vhost`, the exchanges, queues and bindings of the file are for that virtual host, whatever the file says.
+  import_outcomes(definitions file, const std::optional<std::string>& vhost, definitions before);
+
+  // Each entry has a `kind`, the fields that name the object, and its `outcome`: created, changed, unchanged or left_out.
+  [[nodiscard]] boost::json::array list(definitions after) const;
+
+private:
+  // An object is known by the JSON text of the fields that name it.
+  std::vector<std::string> wanted_;
+  std::unordered_map<std::string, std::size_t> before_;  // with a hash of all that is said about it
+};
+
+}  // namespace posthorn::http

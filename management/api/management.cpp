@@ -1,0 +1,388 @@
+#include "management/api/management.hpp"
+
+#include "access/directory_admin.hpp"
+#include "base/json_text.hpp"
+#include "base/readable_text.hpp"
+#include "management/api/login.hpp"
+#include "management/api/pages.hpp"
+#include "management/api/placement.hpp"
+#include "management/api/routes.hpp"
+#include "management/api/running_imports.hpp"
+#include "management/api/samples.hpp"
+#include "management/api/sign_in.hpp"
+#include "management/api/topology_order.hpp"
+#include "management/views/json_body.hpp"
+#include "net/http/compression.hpp"
+#include "net/http/form.hpp"
+#include "net/http/query.hpp"
+
+#include <boost/json/parse.hpp>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace posthorn::http {
+
+namespace {
+
+struct management {
+  management(const node_parts& parts, run_later run, allowed_origins from)
+      : node{parts}, later{std::move(run)}, origins{std::move(from)} {}
+
+  node_parts node;
+  run_later later;
+  allowed_origins origins;
+  mutable sample_book samples{};
+  mutable running_imports imports{};
+
+  [[nodiscard]] bool is_refused(const request& asked) const {
+    return !asked.is_read() && is_from_elsewhere(asked, origins);
+  }
+};
+
+// Also those without a login hear whether the path and the method are there.
+bool tells_all(who_may who) noexcept { return who == who_may::operators || who == who_may::any_tag_openly; }
+
+// Why nobody gets an answer to this request, if that is so: the path or the method is not there, or a body that no one reads is.
+std::optional<response> refusal_of(const route_match& found, const request& asked) {
+  if (found.line == nullptr) {
+    if (found.allowed.empty()) return error_response(404, "nothing is here");
+    const bool is_for_all = found.who == who_may::anybody || tells_all(found.who);
+    const bool is_only_read = is_for_all && found.allowed == "GET, HEAD";
+    return wrong_method(found.allowed, is_only_read ? "GET and HEAD" : found.allowed);
+  }
+  if (found.line->body == body_rule::none && !asked.body.empty()) {
+    return error_response(400, "no body is expected here: the path stands in the query");
+  }
+  return std::nullopt;
+}
+
+response refusal_without_login(const management& m, const route_match& found, const request& asked) {
+  constexpr std::string_view needed = "a user and a password are needed";
+  if (!tells_all(found.who)) return unauthorized(needed);
+  if (found.line != nullptr && m.is_refused(asked)) return refusal_from_elsewhere(asked);
+  if (auto refused = refusal_of(found, asked)) return std::move(*refused);
+  return unauthorized(asked.authorization.empty() ? needed : "the authorization is not of the kind Basic");
+}
+
+// Leaves nothing in the request but the file that a form brings, and does not copy it: it may be large.
+result<void> take_file_of_form(request& asked) {
+  const auto file = file_of_form(asked.content_type, asked.body);
+  if (!file) return file.error();
+  const auto begin = static_cast<std::size_t>(file->data() - asked.body.data());
+  asked.body.resize(begin + file->size());
+  asked.body.erase(0, begin);
+  return {};
+}
+
+// An order with a broken body is not carried out, even if its handler needs nothing of the body.
+std::optional<response> refusal_of_body(const route& line, const request& asked) {
+  if (line.body != body_rule::any || (line.method != "PUT" && line.method != "POST")) return std::nullopt;
+  const auto fields = json_body(asked);
+  return fields ? std::nullopt : std::optional{error_response(fields.error())};
+}
+
+// Plans change nothing, and the messages that programs send and fetch are traffic. Only the routes named here are believed
+// to be plans, so that `?plan` hides no other order.
+bool is_action(const route_match& found, const request& asked) {
+  if (asked.is_read() || found.line == nullptr) return false;
+  const auto last = found.line->pattern.substr(found.line->pattern.rfind('/') + 1);
+  const bool is_of_program = !asked.authorization.empty() || asked.origin.empty();
+  if (is_of_program && (last == "publish" || last == "get" || last == "send" || last == "ask")) return false;
+  const bool has_plan =
+      last == "{policy}" || last == "publish" || last == "send-back" || last == "move" || last == "park";
+  return !(has_plan && parse_query(asked.query) && parameter_in(asked.query, "plan"));
+}
+
+// Each action is an event, with its user and address.
+responder kept_as_event(const management& m, const std::string& name, const request& asked,
+                        responder answer) {
+  auto what = asked.method + ' ' + asked.path;
+  if (const auto actor = parameter_in(asked.query, "path")) what += ' ' + *actor;
+  return [&to = m.node.administration, answer = std::move(answer), what = std::move(what),
+          source = asked.method + name,
+          who = "user " + in_quotes(name) + " from " + asked.remote.to_string()](response told) {
+    if (told.status < 400) {
+      to.keep("action", what, who, source);
+    } else {
+      to.keep("action_refused", what, who + ": status " + std::to_string(told.status), source);
+    }
+    answer(std::move(told));
+  };
+}
+
+// A fenced node still answers operators, but takes and hands out no messages.
+std::optional<response> refusal_while_fenced(const management& m, const route& line) {
+  const auto last = line.pattern.substr(line.pattern.rfind('/') + 1);
+  const bool is_traffic = last == "publish" || last == "get" || last == "send" || last == "ask";
+  if (!is_traffic || m.node.cluster == nullptr) return std::nullopt;
+  const auto reason = m.node.cluster->own_service().fenced_because;
+  return reason.empty() ? std::nullopt : std::optional{error_response(503, reason)};
+}
+
+enum class asked_at : std::uint8_t { this_node, another_node };
+
+// The user `name` has shown who it is. The node that was asked keeps the event, and chooses who answers.
+void run(const management& m, const std::string& name, route_match& found, request& asked,
+         const responder& told, asked_at door) {
+  const auto answer =
+      door == asked_at::this_node && is_action(found, asked) ? kept_as_event(m, name, asked, told) : told;
+  auto access = m.node.administration.access();
+  auto who = access ? find_caller(access->users(), name) : nullptr;
+  if (!who) return answer(unauthorized("wrong user or password"));
+  const bool takes_file = found.line != nullptr && found.line->body == body_rule::file;
+  if (takes_file && is_form(asked.content_type)) {
+    if (const auto taken = take_file_of_form(asked); !taken) return answer(error_response(taken.error()));
+  }
+  const call one{m.node,     asked,     std::move(found.values), std::move(who), std::move(access), &m.later,
+                 &m.samples, &m.imports};
+  if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
+  if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
+  if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
+  if (auto refused = refusal_while_fenced(m, *found.line)) return answer(std::move(*refused));
+  if (door == asked_at::another_node) return found.line->run(one, answer);
+  run_in_its_place(*found.line, one, answer);
+}
+
+void run_passed(const management& m, passed_call& passed, const responder& answer) {
+  const auto path = path_segments(passed.asked.path).value_or(std::vector<std::string>{});
+  auto found = find_route(all_routes(), passed.asked.method, path);
+  if (found.line == nullptr || found.line->where == answered::here)
+    return answer(error_response(501, "the node that has to answer this is of another version"));
+  run(m, passed.user, found, passed.asked, answer, asked_at::another_node);
+}
+
+void serve(const std::shared_ptr<const management>& m, const request& asked, responder answer) {
+  if (m->node.pages != nullptr && dashboard_pages::is_page(asked.path))
+    return answer(m->node.pages->show(asked));
+  answer = without_question(asked, std::move(answer));
+  const auto path = path_segments(asked.path);
+  if (!path) return answer(error_response(400, "the path is not percent-encoded correctly"));
+  auto found = find_route(all_routes(), asked.method, *path);
+  // A node that reads its store knows no cookie yet, and a 401 would sign the browser out.
+  const bool needs_user = found.who != who_may::anybody || asked.path == "/api/session";
+  if (needs_user && !asked.cookie.empty() && !m->node.administration.access())
+    return answer(error_response(503, "the node is starting"));
+  if (found.who == who_may::anybody) {
+    if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
+    return found.line->run(call{m->node, asked, std::move(found.values)}, answer);
+  }
+  const auto access = m->node.administration.access();
+  const auto pass = asked.authorization.empty() ? pass_of(access.get(), asked) : std::nullopt;
+  const auto who = pass ? claim{pass->user} : claim_of(asked);
+  if (!who) return answer(refusal_without_login(*m, found, asked));
+  answer = audited(m->node.administration, who->user, asked, std::move(answer));
+  if (pass) {
+    if (auto refused = refusal_of_page(asked)) return answer(std::move(*refused));
+    answer = renewing(access.get(), *pass, asked, std::move(answer));
+  } else if (m->is_refused(asked)) {
+    return answer(refusal_from_elsewhere(asked));
+  }
+  log_in(m->node.broker, *who, asked,
+         [m, name = who->user, found = std::move(found), asked = asked,
+          answer = answer](std::optional<response> refused) mutable {
+           if (refused) return answer(std::move(*refused));
+           m->later([m, name = std::move(name), found = std::move(found), asked = std::move(asked),
+                     answer = std::move(answer)]() mutable {
+             run(*m, name, found, asked, answer, asked_at::this_node);
+           });
+         });
+}
+
+// An answer still depends on these parts of a request when the handler is done with it.
+struct asked_head {
+  request head;  // without its body
+  bool is_for_tools = false;
+
+  explicit asked_head(const request& asked)
+      : head{.method = asked.method,
+             .path = asked.path,
+             .query = asked.query,
+             .origin = asked.origin,
+             .accept_encoding = asked.accept_encoding},
+        is_for_tools{asked.path.starts_with("/api/") || asked.path.starts_with("/metrics")} {}
+};
+
+// Adds the samples that the query asks for. What is no JSON stays as it is.
+void add_samples(const management& m, const request& asked, response& told) {
+  if (!asked.is_read() || told.status != 200 || told.content_type != "application/json") return;
+  const auto wanted = ranges_of(asked.query);
+  if (!wanted) {
+    told = error_response(wanted.error());
+    return;
+  }
+  if (!*wanted) return;
+  boost::system::error_code failed;
+  auto shown = boost::json::parse(told.body, failed);
+  if (failed) return;
+  const auto segments = path_segments(asked.path);  // "api", "queues", …
+  const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
+      std::chrono::system_clock::now().time_since_epoch());
+  m.samples.add_samples(shown, segments->size() > 1 ? (*segments)[1] : "", **wanted, now.count());
+  told.body = json_text(shown);
+}
+
+// Programs in Go compare the whole reason of a 404 to tell a missing object from an error. So on RabbitMQ's paths
+// the reason is "Not Found", and the field `detail` says what is missing.
+void shorten_not_found(const request& asked, response& told) {
+  constexpr auto resources = std::to_array<std::string_view>(
+      {"users", "vhosts", "queues", "exchanges", "bindings", "policies", "operator-policies", "permissions",
+       "topic-permissions", "parameters", "global-parameters", "vhost-limits", "user-limits", "connections",
+       "channels", "consumers", "nodes"});
+  if (told.status != 404 || (!asked.is_read() && asked.method != "DELETE")) return;
+  const auto path = path_segments(asked.path).value_or(std::vector<std::string>{});
+  if (path.size() < 2 || std::find(resources.begin(), resources.end(), path[1]) == resources.end()) return;
+  if (path[1] == "queues" && path.size() == 5 && (path[4] == "messages" || path[4] == "reasons")) return;
+  boost::system::error_code ignored;
+  auto body = boost::json::parse(told.body, ignored);
+  auto* const fields = body.if_object();
+  if (fields == nullptr || !fields->contains("reason")) return;
+  auto detail = std::exchange(fields->at("reason"), "Not Found");
+  (*fields)["detail"] = std::move(detail);
+  told.body = json_text(body);
+}
+
+// RabbitMQ tells a thing that is not there from one that something new would need; and OPTIONS is answered everywhere.
+void say_as_rabbitmq(const request& asked, response& told) {
+  constexpr std::string_view not_there = R"({"error":"Object Not Found")", needed = R"({"error":"not_found")";
+  if (told.status == 404 && (asked.method == "PUT" || asked.method == "POST") &&
+      told.body.starts_with(not_there))
+    told.body.replace(0, not_there.size(), needed);
+  if (told.status != 405 || !asked.path.starts_with("/api/")) return;
+  for (auto& [name, value] : told.headers) {
+    if (name == "Allow") value += ", OPTIONS";
+  }
+}
+
+// The last steps of every answer.
+void finish(const management& m, const asked_head& asked, response told, const responder& answer) {
+  say_as_rabbitmq(asked.head, told);
+  shorten_not_found(asked.head, told);
+  add_samples(m, asked.head, told);
+  add_cors_headers(told, asked.head, m.origins);
+  told.headers.emplace_back("Vary", "accept, accept-encoding, origin");
+  told.headers.emplace_back("Cache-Control", "no-cache");
+  told.headers.emplace_back("X-Content-Type-Options", "nosniff");
+  compress(told, asked.head.accept_encoding);
+  answer(std::move(told));
+}
+
+// Much may have to be done for a long answer, and whoever gives it has other work.
+responder finished(const std::shared_ptr<const management>& m, const request& asked, responder answer) {
+  asked_head head{asked};
+  if (!head.is_for_tools) return answer;
+  return [m, head = std::move(head), answer = std::move(answer)](response told) {
+    constexpr std::size_t little = 4096;
+    if (told.body.size() <= little) return finish(*m, head, std::move(told), answer);
+    m->later(
+        [m, head, told = std::move(told), answer]() mutable { finish(*m, head, std::move(told), answer); });
+  };
+}
+
+// A browser asks before it lets a page of another site ask, and has no user to show: it hears which methods the path has.
+response methods_of(const request& asked) {
+  const auto path = path_segments(asked.path);
+  if (!path) return error_response(400, "the path is not percent-encoded correctly");
+  std::string allowed;
+  for (const std::string_view method : {"GET", "PUT", "POST", "DELETE"}) {
+    const auto found = find_route(all_routes(), method, *path);
+    if (found.line == nullptr || found.line->method != method) continue;
+    allowed += method == "GET" ? "GET, HEAD, " : std::string{method} + ", ";
+  }
+  if (allowed.empty()) return error_response(404, "nothing is here");
+  return {204, {}, {}, {{"Allow", allowed + "OPTIONS"}}};
+}
+
+// Checks the permissions that the path alone asks for, so that only a permitted user makes the node read a large body.
+admission admission_of(const node_parts& node, const std::string& name, const route_match& found,
+                       const request& head) {
+  auto access = node.administration.access();
+  auto who = access ? access->users().find(name) : nullptr;
+  if (!who) return {.refusal = unauthorized("wrong user or password")};
+  if (found.line->body == body_rule::file) {
+    if (who->may_administer()) return {.may_be_large = true};
+    return {.refusal = error_response(401, "not allowed: the user has not the tag administrator")};
+  }
+  const call one{node, head, found.values, std::move(who), std::move(access)};
+  auto refused = refusal_of(found.who, one);
+  if (const auto* const queue = one.find("queue"); !refused && queue != nullptr)
+    refused = refusal_to_see(one, one["vhost"], *queue);
+  if (const auto* const exchange = one.find("exchange"); !refused && exchange != nullptr) {
+    const vhost_access may{one.access->users().permissions(name, one["vhost"])};
+    if (const auto no = may.publish(exchange_in_path(*exchange))) {
+      if (parameter_in(head.query, "plan")) return {};  // A plan needs no permission to write.
+      refused = refusal_response(*no);
+    }
+  }
+  return {.may_be_large = !refused, .refusal = std::move(refused)};
+}
+
+}  // namespace
+
+deferring_handler make_management(const node_parts& node, run_later later, allowed_origins origins,
+                                  passed_handler* for_other_nodes) {
+  const auto m = std::make_shared<const management>(node, std::move(later), std::move(origins));
+  if (for_other_nodes != nullptr) {
+    *for_other_nodes = [m](passed_call passed, const responder& answer) {
+      m->later([m, passed = std::move(passed), answer]() mutable { run_passed(*m, passed, answer); });
+    };
+  }
+  return [m](const request& asked, responder answer) {
+    const auto told = finished(m, asked, std::move(answer));
+    if (asked.method == "OPTIONS" && asked.path.starts_with("/api/")) return told(methods_of(asked));
+    serve(m, asked, told);
+  };
+}
+
+deferring_handler metrics_of(deferring_handler management) {
+  return [management = std::move(management)](const request& asked, const responder& answer) {
+    if (asked.path == "/metrics" || asked.path.starts_with("/metrics/")) return management(asked, answer);
+    answer(error_response(404, "only /metrics is here: everything else is on the port of http.listen"));
+  };
+}
+
+body_gate make_body_gate(const node_parts& node, run_later later, allowed_origins origins) {
+  return [node, later = std::move(later), origins = std::move(origins)](
+             const request& head, const std::function<void(admission)>& answer) {
+    const auto path = path_segments(head.path);
+    if (!path || path->empty() || path->front() != "api") return answer({});
+    const auto found = find_route(all_routes(), head.method, *path);
+    if (found.who == who_may::anybody) return answer({});
+    const auto rule = found.line == nullptr ? body_rule::any : found.line->body;
+    const bool takes_file = rule == body_rule::file;
+    const auto by_post = find_route(all_routes(), "POST", *path);
+    if (!takes_file && by_post.line != nullptr && by_post.line->body == body_rule::file) {
+      auto refused = error_response(405, "definitions are sent with POST: curl -X POST -T FILE");
+      refused.headers.emplace_back("Allow", "GET, HEAD, POST");
+      return answer({.refusal = std::move(refused)});
+    }
+    const auto access = node.administration.access();
+    const auto pass = head.authorization.empty() ? pass_of(access.get(), head) : std::nullopt;
+    const auto who = pass ? claim{pass->user} : claim_of(head);
+    if (!who) return answer({.refusal = unauthorized("a user and a password are needed")});
+    const auto refuse = audited(node.administration, who->user, head,
+                                [answer](response why) { answer({.refusal = std::move(why)}); });
+    if (is_from_elsewhere(head, origins)) return refuse(refusal_from_elsewhere(head));
+    log_in(
+        node.broker, *who, head,
+        [node, later, name = who->user, rule, found, head, answer, refuse](std::optional<response> refused) {
+          if (refused) return refuse(std::move(*refused));
+          if (rule != body_rule::file && rule != body_rule::large) return answer({});
+          later([node, name, found, head, answer, refuse] {
+            auto given = admission_of(node, name, found, head);
+            if (given.refusal) return refuse(std::move(*given.refusal));
+            answer(std::move(given));
+          });
+        });
+  };
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,15 @@
+// Metrics go out in Prometheus' text format, or as OpenMetrics 1.0 to a client that asks for it. The series are the same in both.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "net/http/message.hpp"
+
+#include <string>
+
+namespace posthorn::http {
+
+// `text` is in Prometheus' format, with the help of each family in the line before its type.
+[[nodiscard]] response metrics_response(const request& asked, std::string text);
+
+}  // namespace posthorn::http

@@ -1,0 +1,311 @@
+#include "management/api/placement.hpp"
+
+#include "access/directory_admin.hpp"
+#include "base/readable_text.hpp"
+#include "management/api/groups.hpp"
+#include "management/api/json_answer.hpp"
+#include "management/api/members.hpp"
+#include "management/api/object_list.hpp"
+#include "management/api/topology_order.hpp"
+#include "management/views/json_body.hpp"
+#include "net/http/query.hpp"
+
+#include <boost/json/parse.hpp>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace posthorn::http {
+namespace {
+
+namespace json = boost::json;
+
+// The order for a group's leader is repeated with this pause, and so long. The command line waits 30 s for an answer.
+constexpr std::chrono::milliseconds repeat_pause{500}, repeat_time_max{15'000};
+
+// Keeps a copy of the call. The result runs the handler on the HTTP server's threads, and may be called on any.
+template <class Handler>
+std::function<void(responder)> postponed(Handler run, const call& asked) {
+  return [run, &node = asked.node, kept = std::make_shared<const request>(asked.request),
+          values = asked.values, who = asked.who, later = asked.later, samples = asked.samples,
+          imports = asked.imports](responder answer) {
+    (*later)([run, &node, kept, values, who, later, samples, imports, answer = std::move(answer)] {
+      run({node, *kept, values, who, node.administration.access(), later, samples, imports}, answer);
+    });
+  };
+}
+
+// A node of an older version does not know the data directory's administrator, and answers 401 without doing
+// anything. It is then asked again in the name of a user who is an administrator.
+void pass_call(const call& asked, node_number to, const request& what, std::chrono::milliseconds within,
+               std::function<void(result<response>)> answer) {
+  auto& cluster = *asked.node.cluster;
+  passed_call passed{asked.who->name, what};
+  std::string substitute;
+  if (passed.user == directory_admin_name) {
+    asked.access->users().for_each_user([&](const user& each) {
+      if (each.may_administer() && (substitute.empty() || each.name == "guest")) substitute = each.name;
+    });
+  }
+  if (substitute.empty()) return cluster.pass(to, std::move(passed), within, std::move(answer));
+  cluster.pass(to, std::move(passed), within,
+               [&cluster, to, within, again = passed_call{substitute, what}, later = asked.later,
+                answer = std::move(answer)](result<response> told) {
+                 if (!told || told->status != 401) return answer(std::move(told));
+                 (*later)([&cluster, to, within, again, answer] { cluster.pass(to, again, within, answer); });
+               });
+}
+
+void run_after_survey(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
+  cluster.survey([&cluster, run = postponed(line.run, asked), answer] {
+    std::vector<std::string> missing;
+    for (const auto& one : cluster.summary().members) {
+      if (one.report) continue;
+      missing.push_back("the node " + in_quotes(one.name) +
+                        (one.is_running ? " does not answer" : " is down"));
+    }
+    run([answer, missing = std::move(missing)](response told) {
+      add_warnings(told, missing);
+      answer(std::move(told));
+    });
+  });
+}
+
+// --- one node -----------------------------------------------------------------------------------------------------
+
+using found_home = std::optional<node_number>;
+
+found_home node_running(const call& asked, const queue_definition& mailbox) {
+  if (mailbox.group == group_id{}) return home_of(mailbox.id);
+  const auto now = asked.node.cluster->summary();
+  const auto* const group = now.find(mailbox.group);
+  return group != nullptr ? group->home() : std::nullopt;
+}
+
+found_home home_of_queue(const call& asked, const std::string& vhost, const std::string& name) {
+  const auto where = find_topology(asked, vhost);
+  const auto* const queue = where ? where->find_queue(name) : nullptr;
+  if (queue == nullptr || (*queue)->of_actor)
+    return vhost == "/" ? asked.node.cluster->home_of_actor(name) : std::nullopt;
+  return node_running(asked, **queue);
+}
+
+found_home home_of_exchange(const call& asked, const std::string& vhost, const std::string& name) {
+  const auto where = find_topology(asked, vhost);
+  const auto* const exchange = where ? where->find_exchange(name) : nullptr;
+  if (exchange == nullptr || !exchange->own_mailbox) return std::nullopt;
+  return node_running(asked, *exchange->own_mailbox);
+}
+
+// The path is that of an actor in the tree: "/vhosts/%2F/queues/orders", "/actors/order/7".
+found_home home_of_path(const call& asked, const std::string& path) {
+  const auto parts = path_segments(path).value_or(std::vector<std::string>{});
+  if (parts.size() == 3 && parts[0] == "actors")
+    return asked.node.cluster->home_of_actor(parts[1] + '/' + parts[2]);
+  if (parts.size() != 4 || parts[0] != "vhosts") return std::nullopt;
+  // This node's outbox for another node's queue has the path of that queue.
+  for (const auto& one : asked.node.broker.list_actor_problems()) {
+    if (one.code == "given_up" && one.path == path) return std::nullopt;
+  }
+  return (parts[2] == "queues" ? home_of_queue : home_of_exchange)(asked, parts[1], parts[3]);
+}
+
+std::optional<std::string> text_in_body(const call& asked, std::string_view key) {
+  const auto fields = json_body(asked.request);
+  return fields ? text_in(*fields, key) : std::nullopt;
+}
+
+// Nothing: the call names nothing that is there, which this node can say as well as any.
+found_home home_named_by(const call& asked) {
+  for (const auto* name : {asked.find("queue"), asked.find("stream")}) {
+    if (name != nullptr) return home_of_queue(asked, asked["vhost"], *name);
+  }
+  if (const auto* name = asked.find("exchange")) return home_of_exchange(asked, asked["vhost"], *name);
+  const auto& query = asked.request.query;
+  if (const auto path = parameter_in(query, "path")) return home_of_path(asked, *path);
+  // All actors of a kind have one home.
+  if (const auto prefix = parameter_in(query, "prefix"))
+    return asked.node.cluster->home_of_actor(*prefix + '0');
+  const auto name = asked.request.is_read() ? parameter_in(query, "name") : text_in_body(asked, "name");
+  return name ? asked.node.cluster->home_of_actor(*name) : std::nullopt;
+}
+
+void run_at(found_home home, const route& line, const call& asked, const responder& answer) {
+  auto& cluster = *asked.node.cluster;
+  if (!home || *home == cluster.self()) return line.run(asked, answer);
+  // The home may itself wait for a third node.
+  const auto within =
+      line.where == answered::home_or_here ? 2 * cluster_view::list_time : cluster_view::order_time;
+  pass_call(asked, *home, asked.request, within,
+            [answer, here = line.where == answered::home_or_here ? postponed(line.run, asked)
+                                                                 : nullptr](result<response> told) {
+              if (told) return answer(std::move(*told));
+              if (!here) return answer(error_response(503, told.error().text));
+              here([answer, why = told.error().text](response own) {
+                add_warnings(own, {why});
+                answer(std::move(own));
+              });
+            });
+}
+
+// One slow sync or an election fails a hand-over. It does no harm to ask twice, so the operator need not.
+void run_at_group_leader(const route& line, std::chrono::steady_clock::time_point give_up_at,
+                         const call& asked, const responder& answer) {
+  const auto group = group_named_by(asked);
+  if (!group) return line.run(asked, answer);
+  if (std::chrono::steady_clock::now() >= give_up_at || !can_hand_over_soon(*group, asked))
+    return run_at(group->leader, line, asked, answer);
+  const auto again = postponed(
+      [&line, give_up_at](const call& same, const responder& told) {
+        run_at_group_leader(line, give_up_at, same, told);
+      },
+      asked);
+  // The pause begins on the server's threads, which no longer run when its door has closed.
+  const auto again_after_pause = postponed(
+      [again](const call& same, const responder& told) {
+        same.node.cluster->after(repeat_pause, [again, told] { again(told); });
+      },
+      asked);
+  run_at(group->leader, line, asked, [again_after_pause, answer](response told) {
+    if (told.status == 503) return again_after_pause(answer);
+    answer(std::move(told));
+  });
+}
+
+// RabbitMQ shows so little of a node that does not answer.
+json::object silent_node_as_json(const member_summary& one) {
+  json::object out;
+  out["name"] = text_of(one.name);
+  out["type"] = "disc";
+  out["running"] = false;
+  out["being_drained"] = one.is_drained;
+  out["cluster_links"] = json::array{};
+  return out;
+}
+
+void run_at_named_node(const route& line, const call& asked, const responder& answer) {
+  const auto* const in_path = asked.find("node");
+  const auto name = in_path != nullptr ? std::optional{*in_path} : text_in_body(asked, "node");
+  if (!name) return line.run(asked, answer);
+  const auto now = asked.node.cluster->summary();
+  const auto* const who = now.find(*name);
+  if (who == nullptr)
+    return answer(error_response(in_path != nullptr ? 404 : 400, no_such_node(asked, *name)));
+  if (!who->is_running && line.pattern == "/api/nodes/{node}")
+    return answer(json_response(silent_node_as_json(*who)));
+  run_at(who->number, line, asked, answer);
+}
+
+// --- all nodes ----------------------------------------------------------------------------------------------------
+
+struct part_of_answer {
+  member_summary from;
+  result<response> told = response{};
+};
+
+// Entries with names stand in their order; of the bin, the newest comes first.
+bool is_listed_before(const json::object& a, const json::object& b) {
+  const auto time = [](const json::object& entry) {
+    const auto* const at = entry.if_contains("at");
+    return at != nullptr && at->is_int64() ? at->get_int64() : 0;
+  };
+  return time(a) != time(b) ? time(a) > time(b) : text_in(a, "name") < text_in(b, "name");
+}
+
+response joined_lists(const route& line, const std::string& query, const std::vector<part_of_answer>& parts) {
+  const bool is_of_nodes = line.pattern == "/api/nodes";
+  std::vector<json::object> entries;
+  std::vector<std::string> missing;
+  for (const auto& [from, told] : parts) {
+    if (from.is_self && told->status != 200) return *told;
+    boost::system::error_code failed;
+    auto list = told ? json::parse(told->body, failed) : json::value(nullptr);
+    if (!list.is_array()) {
+      missing.push_back(told ? "the node " + in_quotes(from.name) + " says " + told->body
+                             : told.error().text);
+      if (is_of_nodes) entries.push_back(silent_node_as_json(from));
+      continue;
+    }
+    for (auto& entry : list.get_array()) {
+      if (!entry.is_object()) continue;
+      entries.push_back(std::move(entry.get_object()));
+      if (!is_of_nodes) entries.back()["node"] = text_of(from.name);
+    }
+  }
+  std::stable_sort(entries.begin(), entries.end(), is_listed_before);
+  auto out = object_list(query, entries);
+  add_warnings(out, missing);
+  return out;
+}
+
+// A failure counts before a success, and both before a node that has no such thing.
+response weightiest_answer(const std::vector<part_of_answer>& parts) {
+  const auto weight = [](const response& one) { return one.status == 404 ? 0 : one.status < 400 ? 1 : 2; };
+  auto out = error_response(404, "nothing is here");
+  std::vector<std::string> missing;
+  std::string unanswered;
+  for (const auto& [from, told] : parts) {
+    if (told && weight(*told) >= weight(out)) out = *told;
+    if (told) continue;
+    missing.push_back(told.error().text);
+    if (from.is_running) unanswered = missing.back();
+  }
+  if (out.status == 404 && !unanswered.empty()) return error_response(503, unanswered);
+  add_warnings(out, missing);
+  return out;
+}
+
+void run_on_all(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
+  struct gathering {
+    std::vector<part_of_answer> parts;  // each is written once, by the thread that brings it
+    std::atomic<std::size_t> left{0};
+  };
+  const auto all = std::make_shared<gathering>();
+  for (auto& one : cluster.summary().members) all->parts.push_back({std::move(one)});
+  all->left = all->parts.size();
+  const bool is_list = line.where == answered::joined;
+  const auto conclude = [all, &line, is_list, query = asked.request.query, answer] {
+    answer(is_list ? joined_lists(line, query, all->parts) : weightiest_answer(all->parts));
+  };
+  // Lists are chosen from, sorted and paged when they are one.
+  auto whole = asked.request;
+  if (is_list) whole.query.clear();
+  for (auto& part : all->parts) {
+    const auto take = [all, &part, conclude, later = asked.later](result<response> told) {
+      part.told = std::move(told);
+      if (--all->left == 0) (*later)(conclude);
+    };
+    if (part.from.is_self) {
+      line.run({asked.node, whole, asked.values, asked.who, asked.access, asked.later, asked.samples,
+                asked.imports},
+               take);
+    } else {
+      pass_call(asked, part.from.number, whole,
+                whole.is_read() ? cluster_view::list_time : cluster_view::order_time, take);
+    }
+  }
+}
+
+}  // namespace
+
+void run_in_its_place(const route& line, const call& asked, const responder& answer) {
+  auto* const cluster = if_member(asked.node.cluster);
+  switch (cluster == nullptr ? answered::here : line.where) {
+    case answered::here: return line.run(asked, answer);
+    case answered::surveyed: return run_after_survey(*cluster, line, asked, answer);
+    case answered::home:
+    case answered::home_or_here: return run_at(home_named_by(asked), line, asked, answer);
+    case answered::group_leader:
+      return run_at_group_leader(line, std::chrono::steady_clock::now() + repeat_time_max, asked, answer);
+    case answered::named_node: return run_at_named_node(line, asked, answer);
+    case answered::everywhere:
+    case answered::joined: return run_on_all(*cluster, line, asked, answer);
+  }
+}
+
+}  // namespace posthorn::http

@@ -1,0 +1,99 @@
+// The tree of actors as a picture: a row for each supervisor, and an octet for each of its children.
+//
+//   bits 0 to 2   the child's state, in the order of `child_state`; one that runs and cannot get on counts as backing off
+//   bits 3 to 5   the class of the figure that is shown: 0, 1 or more, 10, 100, 1,000 or more
+//   bit 6         it has failed within the last minute
+//   bit 7         nobody is there
+//
+// Where there are more children than the browser wants cells, one cell stands for several neighbours, and shows the worst of them.
+// Groups with few children tell them as rows, too: `singles`, by slot.
+//
+// Owns      the numbers of the groups, which stay as long as this does, and the last look at the tree.
+// Threads   its owner's.
+#pragma once
+
+#include "management/live/live_answer.hpp"
+#include "management/live/live_view.hpp"
+#include "management/live/live_want.hpp"
+#include "management/views/actor_tree_view.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+namespace posthorn::http {
+
+[[nodiscard]] std::uint8_t cell_of(const live_child& child, std::uint64_t figure, bool is_unable,
+                                   std::int64_t now) noexcept;
+// One cell for `count` neighbours each.
+[[nodiscard]] std::vector<std::uint8_t> merged_cells(const std::vector<std::uint8_t>& octets,
+                                                     std::size_t count);
+
+class live_tree {
+public:
+  // Groups with more children than this have cells only, and so have those behind the first `singles_max` children.
+  static constexpr std::size_t few = 40, singles_max = 1000;
+  // A group with more slots is not looked at in between, when one of its children has ended.
+  static constexpr std::size_t quick_max = 4096;
+  // While nothing happens to its children, such a group is looked at the more seldom the larger it is: each of them takes a microsecond.
+  static constexpr std::size_t calm_slots_per_ms = 4;
+
+  live_tree(const live_view& node, const actor_tree_view& actors, std::string path, live_figure figure,
+            std::size_t cells_max);
+
+  // Looks at the whole tree. Errors: there is no supervisor of this path.
+  result<void> look(std::int64_t now, const std::set<std::string>& unable);
+  // Looks again at those to whom something has happened.
+  void look_at(const std::set<std::string>& changed, std::int64_t now, const std::set<std::string>& unable);
+
+  [[nodiscard]] std::shared_ptr<const live_picture> picture();
+  // The paths of children that are down, or cannot get on.
+  [[nodiscard]] std::vector<std::string> down() const;
+  // Another number than before when something has changed since.
+  [[nodiscard]] std::uint64_t changes() const noexcept { return changes_; }
+
+private:
+  struct group {
+    live_group what;
+    std::uint32_t number = 0;
+    std::optional<std::uint32_t> parent{};
+    live_child own{};  // as its supervisor sees it
+    std::uint64_t waiting = 0, handled = 0;
+    std::int64_t looked_at = 0;
+    bool has_news = false;  // something has happened to a child since then
+    std::vector<std::uint8_t> octets{};
+    std::vector<std::uint64_t> handled_before{};  // by slot, for rates
+    // Where there are few children that are no groups, their names stand here by slot.
+    std::map<std::uint32_t, std::string> named{};
+    std::set<std::string> down{};      // names
+    std::vector<live_child> groups{};  // those below
+  };
+
+  result<void> look_at_group(group& one, std::int64_t now, const std::set<std::string>& unable);
+  void look_below(const std::string& path, std::optional<std::uint32_t> parent, const live_child& own,
+                  std::int64_t now, const std::set<std::string>& unable, std::vector<std::string>& order);
+  [[nodiscard]] std::uint64_t figure_of(const live_child& child, group& in, double seconds) const;
+  void note_change(std::int64_t now);
+  [[nodiscard]] std::string row_of(const group& one, std::size_t& singles) const;
+
+  const live_view& node_;
+  const actor_tree_view& actors_;
+  const std::string path_;
+  const live_figure figure_;
+  const std::size_t cells_max_;
+
+  std::unordered_map<std::string, group> groups_;  // by path
+  std::vector<std::string> order_;                 // their paths, parents before children
+  std::uint32_t last_number_ = 0;
+  std::uint64_t changes_ = 0;
+  std::shared_ptr<const live_picture> picture_;  // null: something has changed since
+};
+
+}  // namespace posthorn::http

@@ -1,0 +1,162 @@
+#include "management/local/http_door.hpp"
+
+#include "broker/broker.hpp"
+#include "broker/connection_failures.hpp"
+#include "gateway/amqp091/server.hpp"
+#include "management/api/management.hpp"
+#include "management/api/pages.hpp"
+#include "management/live/live_door.hpp"
+#include "management/local/node_administration.hpp"
+#include "management/local/node_clients.hpp"
+#include "management/local/node_cluster.hpp"
+#include "management/local/node_durable.hpp"
+#include "management/local/node_live.hpp"
+#include "management/local/node_mail.hpp"
+#include "management/local/node_messages.hpp"
+#include "management/local/node_status.hpp"
+#include "management/local/node_streams.hpp"
+#include "management/local/node_topology.hpp"
+#include "management/local/node_trace.hpp"
+#include "net/event_loop.hpp"
+#include "net/http/server.hpp"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+
+#include <thread>
+#include <utility>
+
+namespace posthorn {
+
+struct http_door::impl {
+  impl(broker& running, const amqp091::server* amqp, std::shared_ptr<node_cluster> others)
+      : node{running.context()}, peers{std::move(others)}, status{running.node_name()} {
+    status.attach(running, amqp, peers.get());
+    administration.attach(running);
+    messages.attach(running);
+    topology.attach(running);
+    clients.attach(amqp, peers.get());
+    mail.attach(running);
+    trace.attach(running);
+    durable.attach(running);
+    live.attach(running);
+    if (amqp != nullptr) shown.frame_max = amqp->frame_max();
+    shown.trace = &trace;
+    shown.durable = &durable;
+    shown.streams = &streams;
+    shown.cluster = peers ? peers.get() : &alone;
+  }
+  ~impl() {
+    clients.detach();
+    durable.detach();
+    messages.stop();
+    if (live_door) live_door->stop();
+    if (server) server->stop();
+    work.reset();
+    io.stop();
+    if (thread.joinable()) thread.join();
+    if (peers) peers->close(status);
+    if (is_inner) peers->detach();
+  }
+
+  void start_thread() {
+    thread = std::thread{[this] {
+      net::run_event_loop(io, [this](const std::string& what) {
+        report_connection_failure(node, "an HTTP connection", what);
+      });
+    }};
+  }
+
+  // Makes the management API, and lets it answer other nodes, too.
+  http::deferring_handler open(const amqp091::server* amqp) {
+    http::passed_handler passed;
+    auto management = http::make_management(shown, later, {}, &passed);
+    if (peers) peers->open({&status, amqp, passed});
+    return management;
+  }
+
+  node_context& node;
+  const std::shared_ptr<node_cluster> peers;  // null: the node is alone
+  node_cluster alone;                         // lets such a node be drained
+  bool is_inner = false;
+  node_status status;
+  node_administration administration;
+  node_messages messages;
+  node_topology topology;
+  node_clients clients;
+  node_mail mail;
+  node_trace trace;
+  node_durable durable;
+  node_streams streams;
+  node_live live;
+  http::dashboard_pages pages;
+  http::node_parts shown{status,    status,    status,   administration, administration,
+                         &messages, &topology, &clients, &mail,          &pages};
+  boost::asio::io_context io{1};
+  const http::run_later later = [this](std::function<void()> run) { boost::asio::post(io, std::move(run)); };
+  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{io.get_executor()};
+  std::unique_ptr<http::live_door> live_door;
+  std::unique_ptr<http::server> server;
+  std::thread thread;
+};
+
+http_door::http_door(std::unique_ptr<impl> made) : impl_{std::move(made)} {}
+http_door::~http_door() = default;
+
+result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_door_settings& settings,
+                                                     const amqp091::server* amqp, const http_door* inner) {
+  auto made = std::make_unique<impl>(node, amqp, inner == nullptr ? nullptr : inner->impl_->peers);
+  made->live_door =
+      std::make_unique<http::live_door>(made->io, made->shown, made->live, made->pages.version());
+  made->shown.live = made->live_door.get();
+  auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), {},
+                                     http::make_body_gate(made->shown, made->later));
+  if (!server) return server.error();
+  made->server = std::move(*server);
+  const bool has_tls = settings.tls != net::tls_settings{};
+  if (has_tls) {
+    auto loaded = net::tls_context::load(settings.tls);
+    if (!loaded) return loaded.error();
+    made->node.certificate_ends_at = (*loaded)->ends_at();
+    made->server->use_tls(std::move(*loaded));
+  }
+  if (settings.tls_port) {
+    if (!has_tls) return refused("there is a port for HTTPS, but no certificate");
+    if (auto listening = made->server->listen_for_tls(settings.tls_host, *settings.tls_port); !listening) {
+      return listening.error();
+    }
+  }
+  made->start_thread();
+  return std::unique_ptr<http_door>{new http_door{std::move(made)}};
+}
+
+std::unique_ptr<http_door> http_door::for_other_nodes(broker& node, cluster::cluster_node& part) {
+  const auto others = std::make_shared<node_cluster>();
+  others->attach(node, part);
+  auto made = std::make_unique<impl>(node, nullptr, others);
+  made->is_inner = true;
+  made->open(nullptr);
+  made->start_thread();
+  return std::unique_ptr<http_door>{new http_door{std::move(made)}};
+}
+
+std::uint16_t http_door::port() const {
+  const auto endpoints = impl_->server->endpoints();
+  return endpoints.empty() ? std::uint16_t{0} : endpoints.front().port();
+}
+
+std::uint16_t http_door::tls_port() const {
+  const auto endpoints = impl_->server->tls_endpoints();
+  return endpoints.empty() ? std::uint16_t{0} : endpoints.front().port();
+}
+
+result<void> http_door::reload_tls(const net::tls_settings& settings) {
+  auto loaded = net::tls_context::load(settings);
+  if (!loaded) return loaded.error();
+  impl_->node.certificate_ends_at = (*loaded)->ends_at();
+  impl_->server->use_tls(std::move(*loaded));
+  return {};
+}
+
+}  // namespace posthorn

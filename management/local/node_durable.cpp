@@ -1,0 +1,240 @@
+#include "management/local/node_durable.hpp"
+
+#include "base/readable_text.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/history.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "mailbox/message/properties.hpp"
+#include "management/local/node_status.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <map>
+#include <set>
+#include <span>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+// One list reads so many bytes of states to tell their sizes; a state or a message beyond the second limit is not printed.
+constexpr std::size_t states_read_max = std::size_t{32} << 20, printed_size_max = std::size_t{1} << 20;
+
+std::string_view kind_in(std::string_view actor) { return actor.substr(0, actor.find('/')); }
+
+std::uint64_t waiting_in(const queue_port& port) { return port.ready + port.held + port.delayed; }
+
+std::int64_t last_turn_of(const node_context& node, const queue_port& port) {
+  const std::int64_t at = port.turns.last_at;
+  return at == 0 ? 0 : node.clock.date_of(at);
+}
+
+http::durable_summary durable_summary_of(const node_context& node, std::string name) {
+  const auto port = node.actors->find_awake(name);
+  if (!port) return {.name = std::move(name)};
+  return {std::move(name), true, waiting_in(*port), port->turns.failures, last_turn_of(node, *port)};
+}
+
+// Only actors that are awake have these figures.
+std::vector<std::string> foremost_actors(const node_context& node, const http::durable_range& which) {
+  using figure = http::durable_range::figure;
+  if (which.first == figure::none) return {};
+  std::multimap<std::uint64_t, std::string> most;
+  node.actors->each_awake([&which, &most](const std::string& name, const queue_port& port) {
+    const auto value = which.first == figure::waiting    ? waiting_in(port)
+                       : which.first == figure::failures ? port.turns.failures.load()
+                                                         : static_cast<std::uint64_t>(port.turns.last_at);
+    const auto least = most.size() < which.count_max ? 0 : most.begin()->first;
+    if (value <= least || !port.durable || !name.starts_with(which.prefix)) return;
+    most.emplace(value, name);
+    if (most.size() > which.count_max) most.erase(most.begin());
+  });
+  std::vector<std::string> out;
+  for (auto at = most.rbegin(); at != most.rend(); ++at) out.push_back(at->second);
+  return out;
+}
+
+http::typed_json in_words(const node_context& node, const actor_kind* kind, const std::string& type,
+                          std::span<const std::byte> body) {
+  const bool is_named = kind != nullptr && kind->type_names.contains(type);
+  return {is_named ? kind->type_names.at(type) : type,
+          body.size() > printed_size_max ? "" : node.actors->print_message(type, body)};
+}
+
+http::typed_json in_words(const node_context& node, const actor_kind* kind, const envelope_ptr& message) {
+  if (!message) return {};
+  const std::string type{text_property(message->properties(), property::type).value_or("")};
+  const auto body = message->body();
+  if (text_property(message->properties(), property::content_type) != "application/json")
+    return in_words(node, kind, type, body);
+  return {type, {reinterpret_cast<const char*>(body.data()), body.size()}};
+}
+
+// Cap'n Proto puts its source file and its condition before the reason, and its stack into further lines.
+std::string plain_complaint(std::string_view text) {
+  text = text.substr(0, text.find('\n'));
+  constexpr std::string_view unknown = "field.getName() = ", failed = "failed: ", between = "; ";
+  if (const auto at = text.find(unknown); at != text.npos)
+    return "it has no field " + in_quotes(text.substr(at + unknown.size()));
+  if (const auto at = text.find(failed); at != text.npos) text.remove_prefix(at + failed.size());
+  if (const auto at = text.find(between); at != text.npos && text.starts_with("expected "))
+    text.remove_prefix(at + between.size());
+  return std::string{text};
+}
+
+result<void> add_actor_events(const node_context& node, const actor_kind* kind, std::uint64_t before,
+                              http::durable_inside& to) {
+  const auto last = last_event_of(node, to.summary.name, to.state_event);
+  if (!last) return last.error();
+  to.last_event = *last;
+  before = std::min(before, *last + 1);
+  constexpr auto count = http::durable_inside::events_max;
+  const auto events = history_of(node, to.summary.name, before > count ? before - count : 1, count);
+  if (!events) return events.error();
+  for (auto at = events->rbegin(); at != events->rend(); ++at) {
+    if (at->number < before) to.events.push_back({at->number, in_words(node, kind, at->type, at->body)});
+  }
+  return {};
+}
+
+result<void> add_actor_timers(const node_context& node, const actor_kind* kind, http::durable_inside& to) {
+  constexpr auto count = http::durable_inside::timers_max;
+  const auto reminders = node.store.timers_of(actor_registry::path_of(to.summary.name), count);
+  if (!reminders) return reminders.error();
+  for (const auto& one : *reminders) {
+    const auto due = one.due >= by_date ? one.due - by_date : node.clock.date_of(one.due);
+    to.reminders.push_back({one.name, due, one.period, in_words(node, kind, one.message)});
+  }
+  const auto port = node.actors->find_awake(to.summary.name);
+  if (!port) return {};
+  for (const auto& one : port->turns.timers()) {
+    if (to.timers.size() == count) break;
+    to.timers.push_back(
+        {one.name, node.clock.date_of(one.due), one.period, in_words(node, kind, one.message)});
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<http::kind_summary> node_durable::list_kinds() const {
+  std::vector<http::kind_summary> out;
+  const node_context* const node = node_;
+  if (node == nullptr) return out;
+  node->actors->each_kind([&out](const actor_kind& kind, const kind_figures& figures) {
+    out.push_back({.name = kind.name, .turns = figures.turn_count(), .failures = figures.failure_count()});
+  });
+  node->actors->each_awake([node, &out](const std::string& name, const queue_port& port) {
+    const auto kind = kind_in(name);
+    const auto found =
+        std::find_if(out.begin(), out.end(), [kind](const auto& one) { return one.name == kind; });
+    if (found == out.end()) return;
+    ++found->awake;
+    found->waiting += waiting_in(port);
+    found->memory += port.resident;
+    found->last_turn_at = std::max(found->last_turn_at, last_turn_of(*node, port));
+  });
+  return out;
+}
+
+std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) const {
+  std::vector<http::typed_json> out;
+  const node_context* const node = node_;
+  if (const auto found = node == nullptr ? nullptr : node->actors->find_kind(kind)) {
+    for (const auto& [name, form] : found->forms) out.push_back({name, form.fields});
+  }
+  return out;
+}
+
+bool node_durable::knows(std::string_view actor) const {
+  const node_context* const node = node_;
+  return node != nullptr && node->actors->knows(actor);
+}
+
+result<http::durable_list> node_durable::list_actors(const http::durable_range& which) const {
+  const node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  auto in_order = node->actors->names(which.prefix, which.after, which.count_max + 1);
+  if (!in_order) return in_order.error();
+  http::durable_list out;
+  if (in_order->size() > which.count_max) {
+    in_order->pop_back();
+    out.next = in_order->back();
+  }
+  auto names = foremost_actors(*node, which);
+  const std::set<std::string> in_front{names.begin(), names.end()};
+  for (auto& name : *in_order) {
+    if (!in_front.contains(name)) names.push_back(std::move(name));
+  }
+  std::size_t read = 0;
+  for (auto& name : names) {
+    auto& one = out.actors.emplace_back(durable_summary_of(*node, std::move(name)));
+    if (read > states_read_max) continue;
+    const auto state = node->store.read_state(actor_registry::path_of(one.name));
+    if (!state) return state.error();
+    one.state_size = *state ? (*state)->state.size() : 0;
+    read += *one.state_size;
+  }
+  return out;
+}
+
+result<http::durable_inside> node_durable::look_inside(const std::string& actor,
+                                                       std::uint64_t events_before) const {
+  const node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  auto stored = node->store.read_state(actor_registry::path_of(actor));
+  if (!stored) return stored.error();
+  if (!*stored)
+    return error{errc::unreachable,
+                 "there is no actor " + in_quotes(actor) + ": its first message makes one"};
+  const auto kind = node->actors->find_kind(kind_in(actor));
+  const auto state = kind ? with_later_events(*node, *kind, std::move(**stored)) : std::move(**stored);
+  http::durable_inside out;
+  out.summary = durable_summary_of(*node, actor);
+  out.summary.state_size = state.state.size();
+  out.schema_version = state.schema_version;
+  if (state.state.size() <= printed_size_max) out.state = node->actors->print_state(state, false);
+  out.state_event = state.last_event;
+  if (const auto added = add_actor_events(*node, kind.get(), events_before, out); !added)
+    return added.error();
+  if (const auto added = add_actor_timers(*node, kind.get(), out); !added) return added.error();
+  out.has_journal = out.last_event != 0 || (kind && kind->journal.on());
+  return out;
+}
+
+result<void> node_durable::check_message(std::string_view actor, const http::typed_json& message) const {
+  const node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  const auto kind = node->actors->find_kind(kind_in(actor));
+  if (!kind) {
+    return refused(in_quotes(actor) +
+                   " is no name of a durable actor: they are called KIND/ID, and "
+                   "`posthorn actors kinds` lists the kinds");
+  }
+  if (!knows(actor)) return node->actors->why_nowhere(actor);
+  const auto form = kind->forms.find(message.type);
+  if (form == kind->forms.end()) {
+    std::string names;
+    for (const auto& [name, other] : kind->forms) names += (names.empty() ? "" : ", ") + name;
+    return refused("the kind " + in_quotes(kind->name) + " handles no message " + in_quotes(message.type) +
+                   ": there are " + names);
+  }
+  try {
+    form->second.check(std::as_bytes(std::span{message.json}));
+  } catch (const std::exception& failure) {
+    return refused("the fields do not fit " + in_quotes(message.type) + ": " +
+                   plain_complaint(failure.what()) + "; `posthorn actors kinds` lists them");
+  }
+  return {};
+}
+
+result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
+                                               std::function<void(std::optional<http::typed_json>)> take) {
+  node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  return answers_->add(*node, within, [node, take = std::move(take)](const envelope_ptr& message) {
+    take(message ? std::optional{in_words(*node, nullptr, message)} : std::nullopt);
+  });
+}
+
+}  // namespace posthorn

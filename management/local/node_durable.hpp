@@ -1,0 +1,39 @@
+// Shows the management API the durable actors of a broker, from their ports and from the store.
+//
+// Threads   `attach` from the thread that starts the broker; everything else from any.
+#pragma once
+
+#include "broker/broker.hpp"
+#include "gateway/core/awaited_answers.hpp"
+#include "management/views/durable_view.hpp"
+
+#include <atomic>
+#include <memory>
+
+namespace posthorn {
+
+class node_durable final : public http::durable_view {
+public:
+  // The broker stays until the HTTP server no longer calls its handler.
+  void attach(broker& running) noexcept { node_ = &running.context(); }
+  // The HTTP server is about to stop: questions that still wait get no answer.
+  void detach() { answers_->close(); }
+
+  [[nodiscard]] std::vector<http::kind_summary> list_kinds() const override;
+  [[nodiscard]] std::vector<http::typed_json> list_forms(std::string_view kind) const override;
+  [[nodiscard]] bool knows(std::string_view actor) const override;
+  [[nodiscard]] result<http::durable_list> list_actors(const http::durable_range& which) const override;
+  [[nodiscard]] result<http::durable_inside> look_inside(const std::string& actor,
+                                                         std::uint64_t events_before) const override;
+  [[nodiscard]] result<void> check_message(std::string_view actor,
+                                           const http::typed_json& message) const override;
+  result<std::string> await_answer(std::chrono::milliseconds within,
+                                   std::function<void(std::optional<http::typed_json>)> take) override;
+  bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }
+
+private:
+  std::atomic<node_context*> node_ = nullptr;  // null while the store is read
+  const std::shared_ptr<awaited_answers> answers_ = std::make_shared<awaited_answers>();
+};
+
+}  // namespace posthorn

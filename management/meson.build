@@ -1,0 +1,35 @@
+subdir('peers')
+
+# The HTTP API and the WebSocket of the dashboard. They need no CAF, and see the broker only through views/.
+management_api = static_library('management_api',
+  'api/actors.cpp', 'api/alarms.cpp', 'api/backups.cpp', 'api/bindings.cpp', 'api/call.cpp', 'api/care.cpp',
+  'api/client_totals.cpp', 'api/clients.cpp', 'api/cluster_checks.cpp', 'api/definitions.cpp', 'api/definitions_import.cpp',
+  'api/delayed.cpp', 'api/durable.cpp', 'api/errand.cpp', 'api/exchanges.cpp', 'api/given_values.cpp', 'api/groups.cpp',
+  'api/health.cpp', 'api/import_outcomes.cpp', 'api/json_answer.cpp', 'api/json_edit.cpp', 'api/limits.cpp', 'api/listing.cpp',
+  'api/login.cpp', 'api/logins.cpp', 'api/mail.cpp', 'api/management.cpp', 'api/members.cpp', 'api/membership.cpp',
+  'api/messages.cpp', 'api/move_request.cpp', 'api/moves.cpp', 'api/object_list.cpp', 'api/open_metrics.cpp', 'api/overview.cpp',
+  'api/pages.cpp', 'api/parameters.cpp', 'api/permissions.cpp', 'api/placement.cpp', 'api/policies.cpp', 'api/policy_plan.cpp',
+  'api/queues.cpp', 'api/recovery.cpp', 'api/replicas.cpp', 'api/route.cpp', 'api/routes.cpp', 'api/routing_plan.cpp',
+  'api/samples.cpp', 'api/sign_in.cpp', 'api/standby.cpp', 'api/streams.cpp', 'api/topology_order.cpp', 'api/trace.cpp',
+  'api/users.cpp', 'api/vhosts.cpp',
+  'live/live_answer.cpp', 'live/live_client.cpp', 'live/live_door.cpp', 'live/live_pictures.cpp', 'live/live_socket.cpp',
+  'live/live_tree.cpp', 'live/live_want.cpp',
+  'views/audit.cpp', 'views/figure.cpp', 'views/json_body.cpp', 'views/message_filter.cpp',
+  include_directories: root_inc, cpp_args: version_args,
+  dependencies: [dashboard_assets_dep, access_dep, net_dep], cpp_pch: json_pch)
+management_api_dep = declare_dependency(link_with: management_api, include_directories: root_inc,
+  dependencies: [dashboard_assets_dep, access_dep, net_dep])
+
+# The implementations of these views: on this node, and across the cluster.
+management = static_library('management', management_capnp[1],
+  'local/http_door.cpp', 'local/node_actors.cpp', 'local/node_administration.cpp', 'local/node_clients.cpp',
+  'local/node_cluster.cpp', 'local/node_durable.cpp', 'local/node_live.cpp', 'local/node_mail.cpp', 'local/node_messages.cpp',
+  'local/node_metrics.cpp', 'local/node_queues.cpp', 'local/node_repairs.cpp', 'local/node_status.cpp', 'local/node_streams.cpp',
+  'local/node_topology.cpp', 'local/queue_page.cpp',
+  'peers/backup_source.cpp', 'peers/cluster_metrics.cpp', 'peers/desk.cpp', 'peers/group_summaries.cpp', 'peers/member_watch.cpp',
+  'peers/questions.cpp', 'peers/queue_news.cpp', 'peers/surveys.cpp', 'peers/wire_values.cpp',
+  'repair/errands.cpp', 'repair/looking.cpp', 'repair/moved_copy.cpp', 'repair/moving.cpp', 'repair/queue_handle.cpp',
+  'repair/undoing.cpp',
+  include_directories: root_inc, dependencies: [management_api_dep, gateway_dep, cluster_dep], cpp_pch: broker_pch)
+management_dep = declare_dependency(link_with: [management, management_schema], include_directories: root_inc,
+  dependencies: [management_api_dep, gateway_dep, cluster_dep])

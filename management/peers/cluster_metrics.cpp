@@ -1,0 +1,139 @@
+#include "management/peers/cluster_metrics.hpp"
+
+#include "access/group_record.hpp"
+#include "broker/metrics_text.hpp"
+
+namespace posthorn::peers {
+namespace {
+
+void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) {
+  std::uint64_t led = 0, leaderless = 0, lacking = 0, lag_max = 0, terms = 0;
+  for (const auto& group : cluster.groups) {
+    terms += group.term;
+    if (!group.leader) ++leaderless;
+    if (group.lacks_replicas()) ++lacking;
+    if (const auto* const leader = cluster.find(group.leader); leader == nullptr || !leader->is_self)
+      continue;
+    ++led;
+    for (const auto& one : group.replicas) lag_max = std::max(lag_max, one.lag);
+  }
+  out.gauge("posthorn_cluster_groups", "Groups of replicated queues and actors.", cluster.groups.size());
+  out.gauge("posthorn_cluster_groups_led", "Groups that this node leads.", led);
+  out.gauge("posthorn_cluster_groups_without_leader", "Groups of which this node knows no leader.",
+            leaderless);
+  out.gauge("posthorn_cluster_groups_short_of_replicas", "Groups with a voting replica that does not answer.",
+            lacking);
+  out.gauge("posthorn_cluster_group_terms", "Grows with each election of a group's leader.", terms);
+  out.gauge("posthorn_cluster_replica_lag_max",
+            "Entries that the slowest replica lacks, in the groups that this node leads.", lag_max);
+}
+
+}  // namespace
+
+std::string discovery_metrics(const std::optional<cluster::discovery_figures>& found) {
+  if (!found) return {};
+  metrics_text out;
+  out.gauge("posthorn_cluster_discovery_up", "1 while the source of discovery answers.",
+            found->answers ? 1 : 0);
+  out.gauge("posthorn_cluster_discovery_nodes", "Nodes that the source has listed last.",
+            found->listed_count);
+  return out.text();
+}
+
+std::string lease_metrics(bool has_lease) {
+  metrics_text out;
+  out.gauge("posthorn_cluster_metadata_lease",
+            "1 while this node knows that it has every answered declaration.", has_lease ? 1 : 0);
+  return out.text();
+}
+
+std::string cluster_metrics(const http::cluster_summary& cluster, const http::member_report& own) {
+  metrics_text out;
+  const auto* const leader = cluster.leader ? cluster.find(*cluster.leader) : nullptr;
+  out.gauge("posthorn_cluster_members", "Nodes that belong to the cluster.", cluster.members.size());
+  out.begin("posthorn_cluster_member_up", "gauge", "1 while this node reaches the member.");
+  for (const auto& one : cluster.members) out.add(one.is_running ? 1 : 0, {{"member", one.name}});
+  out.begin("posthorn_cluster_member_drained", "gauge", "1 while the member is being drained.");
+  for (const auto& one : cluster.members) out.add(one.is_drained ? 1 : 0, {{"member", one.name}});
+  out.begin("posthorn_cluster_clock_skew_seconds", "gauge",
+            "How far the member's wall clock differs from this node's.");
+  for (const auto& one : cluster.members) {
+    if (!one.clock_skew) continue;
+    out.add_fraction(std::chrono::duration<double>{std::chrono::abs(*one.clock_skew)}.count(),
+                     {{"member", one.name}});
+  }
+  out.gauge("posthorn_cluster_spreading", "1 while leads or replicas may yet move to other nodes.",
+            cluster.is_spreading ? 1 : 0);
+  out.gauge("posthorn_cluster_majority", "1 while this node reaches a majority of the voters.",
+            cluster.spare_voters() >= 0 ? 1 : 0);
+  out.gauge("posthorn_cluster_leader", "1 on the node that leads the schema.",
+            leader != nullptr && leader->is_self ? 1 : 0);
+  out.gauge("posthorn_cluster_term", "Grows with each election of the schema's leader.", cluster.term);
+  out.gauge("posthorn_cluster_schema_index", "How far this node has followed the schema's log.",
+            own.schema_index);
+  out.gauge("posthorn_cluster_outbox_messages",
+            "Messages that wait here for queues and actors of other nodes.", own.outbox);
+  add_group_metrics(cluster, out);
+  using link = http::link_summary;
+  const auto of_links = [&](const char* name, const char* type, const char* help, auto field) {
+    out.begin(name, type, help);
+    for (const auto& one : own.links) out.add(one.*field, {{"peer", one.peer}});
+  };
+  of_links("posthorn_cluster_link_connected", "gauge", "1 while the link has its connections.",
+           &link::is_connected);
+  of_links("posthorn_cluster_link_sent_bytes_total", "counter", "Bytes sent to the peer.", &link::bytes_sent);
+  of_links("posthorn_cluster_link_received_bytes_total", "counter", "Bytes received from the peer.",
+           &link::bytes_received);
+  of_links("posthorn_cluster_link_unacknowledged_bytes", "gauge",
+           "Bytes that are kept until the peer has them.", &link::bytes_unacknowledged);
+  of_links("posthorn_cluster_link_reconnects_total", "counter", "Times that the link was cut and mended.",
+           &link::reconnects);
+  out.begin("posthorn_cluster_link_round_trip_seconds", "gauge", "Time to the peer and back.");
+  for (const auto& one : own.links)
+    out.add_fraction(std::chrono::duration<double>{one.round_trip}.count(), {{"peer", one.peer}});
+  return out.text();
+}
+
+std::string recovery_metrics(const access_registry& access) {
+  std::size_t count = 0;
+  for (const auto& group : access.groups()) count += group->recoveries.size();
+  metrics_text out;
+  out.gauge("posthorn_cluster_recoveries_open",
+            "Recovered queues of which nodes may still have more messages.", count);
+  return out.text();
+}
+
+std::string standby_metrics(const http::cluster_summary& cluster,
+                            const std::optional<cluster::promotion_figures>& promotion) {
+  using seconds = std::chrono::duration<double>;
+  metrics_text out;
+  if (promotion) {
+    out.begin("posthorn_cluster_promotion_seconds", "gauge",
+              "Time from the order to promote this node until it served (RTO).");
+    out.add_fraction(seconds{promotion->took}.count(), {});
+  }
+  if (promotion && promotion->lag) {
+    out.begin("posthorn_cluster_promotion_lag_seconds", "gauge",
+              "The lag of this node when it was promoted (RPO).");
+    out.add_fraction(seconds{*promotion->lag}.count(), {});
+  }
+  if (cluster.standbys.empty()) return out.text();
+  out.begin("posthorn_cluster_standby_up", "gauge", "1 while this node reaches the standby.");
+  for (const auto& one : cluster.standbys) out.add(one.is_running ? 1 : 0, {{"standby", one.name}});
+  out.begin("posthorn_cluster_standby_complete", "gauge",
+            "1 while the standby is known to have a whole copy.");
+  for (const auto& one : cluster.standbys) out.add(one.lag.age ? 1 : 0, {{"standby", one.name}});
+  out.begin("posthorn_cluster_standby_lag_seconds", "gauge",
+            "The standby has all that was confirmed so long ago (RPO).");
+  for (const auto& one : cluster.standbys) {
+    if (one.lag.age) out.add_fraction(seconds{*one.lag.age}.count(), {{"standby", one.name}});
+  }
+  out.begin("posthorn_cluster_standby_lag_entries", "gauge",
+            "Entries of all logs that the standby is known to lack.");
+  for (const auto& one : cluster.standbys) {
+    if (one.lag.entries) out.add(*one.lag.entries, {{"standby", one.name}});
+  }
+  return out.text();
+}
+
+}  // namespace posthorn::peers

@@ -1,0 +1,104 @@
+// Durable actors and their kinds, as the management API shows them to people. Looking wakes nobody.
+//
+// Time      milliseconds since 1970, by the wall clock; 0: nobody knows.
+// Threads   plain values; the interface is called on the HTTP server's threads.
+#pragma once
+
+#include "base/result.hpp"
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn::http {
+
+// A message or an event with the name of its struct.
+struct typed_json {
+  std::string type;
+  std::string json;  // empty: this program cannot read it
+};
+
+struct kind_summary {
+  std::string name;
+  std::uint64_t turns = 0, failures = 0;  // since the node's start
+  std::uint64_t awake = 0, waiting = 0;
+  std::uint64_t memory = 0;  // bytes that waiting messages take
+  std::int64_t last_turn_at = 0;
+};
+
+struct durable_summary {
+  std::string name;
+  bool is_awake = false;
+  std::uint64_t waiting = 0;
+  std::uint64_t failures = 0;  // since it woke
+  std::int64_t last_turn_at = 0;
+  std::optional<std::uint64_t> state_size{};  // nothing: it was not read
+};
+
+struct durable_range {
+  enum class figure : std::uint8_t { none, waiting, failures, last_turn };
+
+  std::string prefix, after;
+  std::size_t count_max = 100;
+  figure first = figure::none;  // up to `count_max` actors that have most of it stand before the others
+};
+
+struct durable_list {
+  std::vector<durable_summary> actors;
+  std::string next;  // the next page begins after this name; empty: there is none
+};
+
+struct durable_inside {
+  static constexpr std::size_t events_max = 20, timers_max = 100;
+
+  struct timer {
+    std::string name;
+    std::int64_t due_at = 0, period = 0;
+    typed_json message;
+  };
+  struct event {
+    std::uint64_t number = 0;
+    typed_json what;
+  };
+
+  durable_summary summary;
+  std::uint64_t schema_version = 0;
+  std::string state;              // JSON; empty: this program cannot read it
+  std::uint64_t state_event = 0;  // the last event that this state contains
+  std::uint64_t last_event = 0;
+  bool has_journal = false;
+  std::vector<event> events;  // the newest first
+  std::vector<timer> reminders, timers;
+};
+
+class durable_view {
+public:
+  virtual ~durable_view() = default;
+
+  [[nodiscard]] virtual std::vector<kind_summary> list_kinds() const = 0;
+  // Gives each message that the kind handles, with its fields as broker/durable/schema_fields.hpp describes them.
+  [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
+  // A message to this name would reach an actor.
+  [[nodiscard]] virtual bool knows(std::string_view actor) const = 0;
+  [[nodiscard]] virtual result<durable_list> list_actors(const durable_range& which) const = 0;
+  // The events are those before this number. `unreachable`: there is no such actor.
+  [[nodiscard]] virtual result<durable_inside> look_inside(const std::string& actor,
+                                                           std::uint64_t events_before) const = 0;
+  // `refused`: the actor could not read this message.
+  [[nodiscard]] virtual result<void> check_message(std::string_view actor,
+                                                   const typed_json& message) const = 0;
+
+  // Makes a mailbox for one answer, and gives its name. `take` is called once, on any thread, unless the wait is given up:
+  // with nothing if no answer has come in time.
+  virtual result<std::string> await_answer(std::chrono::milliseconds within,
+                                           std::function<void(std::optional<typed_json>)> take) = 0;
+  // False: `take` was called already.
+  virtual bool give_up(const std::string& mailbox) = 0;
+};
+
+}  // namespace posthorn::http

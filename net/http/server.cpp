@@ -1,0 +1,318 @@
+#include "net/http/server.hpp"
+
+#include "net/http/session.hpp"
+
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/ip/v6_only.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/strand.hpp>
+#include <boost/beast/core/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace posthorn::http {
+
+namespace asio = boost::asio;
+namespace beast = boost::beast;
+using asio::ip::tcp;
+
+namespace {
+
+// A process without descriptors would only spin, if it accepted again at once.
+constexpr auto accept_retry_delay = std::chrono::milliseconds{100};
+
+error cannot_listen(std::string_view host, std::uint16_t port, bool tls_only,
+                    const beast::error_code& failure) {
+  const std::string text = "cannot listen on " + std::string{host} + ':' + std::to_string(port) +
+                           (tls_only ? " for HTTPS: " : " for HTTP: ");
+  if (failure == asio::error::address_in_use) return {errc::unreachable, text + "the port is in use"};
+  const bool is_forbidden = failure == asio::error::access_denied;
+  return {is_forbidden ? errc::refused : errc::unreachable, text + failure.message()};
+}
+
+std::string name_of(const asio::ip::address& client) {
+  if (client.is_v6() && client.to_v6().is_v4_mapped()) {
+    return asio::ip::make_address_v4(asio::ip::v4_mapped, client.to_v6()).to_string();
+  }
+  return client.to_string();
+}
+
+std::string name_of(const tcp::endpoint& client) {
+  return name_of(client.address()) + ':' + std::to_string(client.port());
+}
+
+}  // namespace
+
+// Shared by the server and what it started, so that a connection never outlives what it needs.
+struct server_state : std::enable_shared_from_this<server_state> {
+  server_state(asio::io_context& context, std::shared_ptr<session_context> s)
+      : io{context}, shared{std::move(s)} {}
+
+  // Touched by its strand only, after it was made.
+  struct listener {
+    asio::strand<asio::io_context::executor_type> strand;
+    tcp::acceptor acceptor;
+    tcp::endpoint endpoint;  // fixed after start
+    bool tls_only;
+    asio::steady_timer pause;  // its own: two that share one would cut each other's short
+  };
+
+  result<void> listen(std::string_view host, std::uint16_t port, bool tls_only);
+  void accept(listener& from);
+  void open(net::transport bytes, session::origin from, std::string_view first);
+  // Evicts a connection if a new one needs its slot. Returns false if the new one has to be a reserve connection.
+  bool make_room();
+  void stop();
+  [[nodiscard]] std::vector<tcp::endpoint> endpoints(bool tls_only) const;
+
+  asio::io_context& io;
+  const std::shared_ptr<session_context> shared;
+  mutable std::mutex mutex;  // guards the list, whose members never move
+  std::list<listener> listeners;
+  // `shared->mutex` guards these two.
+  std::uint64_t opened_count = 0;
+  std::chrono::steady_clock::time_point warns_again_at{};
+};
+
+result<void> server_state::listen(std::string_view host, std::uint16_t port, bool tls_only) {
+  std::vector<tcp::endpoint> wanted;
+  const bool is_any = host == "*";
+  if (is_any) {
+    wanted.emplace_back(tcp::v6(), port);
+  } else {
+    beast::error_code failure;
+    tcp::resolver resolver{io};
+    const auto found = resolver.resolve(std::string{host}, std::to_string(port),
+                                        tcp::resolver::passive | tcp::resolver::numeric_service, failure);
+    if (failure) return cannot_listen(host, port, tls_only, failure);
+    for (const auto& entry : found) {
+      if (std::find(wanted.begin(), wanted.end(), entry.endpoint()) == wanted.end()) {
+        wanted.push_back(entry.endpoint());
+      }
+    }
+  }
+
+  std::list<listener> made;
+  std::optional<error> first_error;
+  for (auto endpoint : wanted) {
+    beast::error_code failure;
+    auto strand = asio::make_strand(io);
+    tcp::acceptor acceptor{strand};
+    const auto open = [&] {
+      acceptor.open(endpoint.protocol(), failure);
+      if (!failure) acceptor.set_option(tcp::acceptor::reuse_address{true}, failure);
+      if (!failure && endpoint.protocol() == tcp::v6()) {
+        acceptor.set_option(asio::ip::v6_only{false}, failure);
+      }
+      if (!failure) acceptor.bind(endpoint, failure);
+      if (!failure) acceptor.listen(asio::socket_base::max_listen_connections, failure);
+    };
+    open();
+    // A machine without IPv6, as many containers are.
+    if (is_any && (failure == asio::error::address_family_not_supported ||
+                   failure == beast::errc::address_not_available)) {
+      beast::error_code ignored;
+      acceptor.close(ignored);
+      failure = {};
+      endpoint = tcp::endpoint{tcp::v4(), port};
+      open();
+    }
+    if (failure) {
+      // "localhost" names ::1 also where there is no IPv6: one address that works is enough, unless it is taken.
+      if (failure == asio::error::address_in_use || failure == asio::error::access_denied) {
+        return cannot_listen(host, port, tls_only, failure);
+      }
+      if (!first_error) first_error = cannot_listen(host, port, tls_only, failure);
+      continue;
+    }
+    const auto local = acceptor.local_endpoint(failure);
+    made.push_back({strand, std::move(acceptor), local, tls_only, asio::steady_timer{strand}});
+  }
+  if (made.empty()) {
+    return first_error ? *first_error
+                       : error{errc::unreachable,
+                               "cannot listen on " + std::string{host} + " for HTTP: it names no address"};
+  }
+  const std::lock_guard lock{mutex};
+  for (auto& one : made) {
+    asio::post(one.strand, [self = shared_from_this(), &one] {
+      if (!self->shared->is_stopped) self->accept(one);
+    });
+  }
+  listeners.splice(listeners.end(), made);
+  return {};
+}
+
+void server_state::accept(listener& from) {
+  from.acceptor.async_accept(
+      asio::make_strand(io),
+      asio::bind_executor(
+          from.strand, [self = shared_from_this(), &from](beast::error_code failure, tcp::socket socket) {
+            if (self->shared->is_stopped || failure == asio::error::operation_aborted) return;
+            if (failure) {
+              from.pause.expires_after(accept_retry_delay);
+              from.pause.async_wait([self, &from](beast::error_code aborted) {
+                if (!aborted) self->accept(from);
+              });
+              return;
+            }
+            self->accept(from);  // first, so that an exception below does not stop the listener
+            beast::error_code ignored;
+            const auto client = socket.remote_endpoint(ignored);
+            self->open(net::transport{std::move(socket)},
+                       {.client = client.address(), .name = name_of(client), .tls_only = from.tls_only}, {});
+          }));
+}
+
+bool server_state::make_room() {
+  auto& all = *shared;
+  const auto now = std::chrono::steady_clock::now();
+  std::shared_ptr<session> evicted;  // Its destructor takes the mutex, so it outlives the lock.
+  bool has_room = true, warns = false;
+  {
+    const std::lock_guard lock{all.mutex};
+    if (all.sessions.size() < all.limits.connections_max) return true;
+    std::size_t regular_count = 0, reserve_count = 0;
+    decltype(all.sessions)::value_type *idlest = nullptr, *oldest_reserve = nullptr;
+    for (auto& one : all.sessions) {
+      if (one.second.is_evicted) continue;
+      if (one.second.is_reserve) {
+        ++reserve_count;
+        if (oldest_reserve == nullptr || one.second.number < oldest_reserve->second.number)
+          oldest_reserve = &one;
+      } else {
+        ++regular_count;
+        if (one.first->idle_from() <= (idlest == nullptr ? now : idlest->first->idle_from())) idlest = &one;
+      }
+    }
+    if (regular_count < all.limits.connections_max) return true;
+    has_room = idlest != nullptr;
+    auto* victim = idlest;
+    if (!has_room && reserve_count >= all.limits.reserve_connections_max) victim = oldest_reserve;
+    if (victim != nullptr) {
+      victim->second.is_evicted = true;
+      evicted = victim->first->weak_from_this().lock();
+    }
+    warns = now >= warns_again_at;
+    if (warns) warns_again_at = now + std::chrono::minutes{1};
+  }
+  if (evicted) evicted->evict();
+  if (warns) {
+    all.log(
+        "too many HTTP connections: the limit is " + std::to_string(all.limits.connections_max) +
+        ". Idle connections are closed first; while none is idle, new ones get 503 except for health checks "
+        "and metrics. Make the clients' connection pools smaller");
+  }
+  return has_room;
+}
+
+void server_state::open(net::transport bytes, session::origin from, std::string_view first) {
+  auto& all = *shared;
+  const bool is_reserve = !make_room();
+  from.is_reserve = is_reserve;
+  auto opened = std::make_shared<session>(std::move(bytes), shared, std::move(from), first);
+  {
+    const std::lock_guard lock{all.mutex};
+    all.sessions.emplace(opened.get(), connection_slot{++opened_count, is_reserve});
+  }
+  opened->start();
+  if (all.is_stopped) opened->cut();  // `stop` may have looked just before it was in the list
+}
+
+void server_state::stop() {
+  if (shared->is_stopped.exchange(true)) return;
+  {
+    const std::lock_guard lock{mutex};
+    for (auto& one : listeners) {
+      asio::post(one.strand, [self = shared_from_this(), &one] {
+        beast::error_code ignored;
+        one.acceptor.close(ignored);
+        one.pause.cancel();
+      });
+    }
+  }
+  std::vector<std::shared_ptr<session>> open;
+  {
+    const std::lock_guard lock{shared->mutex};
+    for (const auto& [one, slot] : shared->sessions) {
+      // One that is just ending can no longer be held, and need not be cut.
+      if (auto held = one->weak_from_this().lock()) open.push_back(std::move(held));
+    }
+  }
+  for (const auto& one : open) one->cut();
+}
+
+std::vector<tcp::endpoint> server_state::endpoints(bool tls_only) const {
+  const std::lock_guard lock{mutex};
+  std::vector<tcp::endpoint> out;
+  for (const auto& one : listeners) {
+    if (one.tls_only == tls_only) out.push_back(one.endpoint);
+  }
+  return out;
+}
+
+result<std::unique_ptr<server>> server::listen(asio::io_context& io, std::string_view host,
+                                               std::uint16_t port, request_handler handle,
+                                               server_limits limits) {
+  deferring_handler at_once = [handle = std::move(handle)](const request& asked, const responder& answer) {
+    answer(handle(asked));
+  };
+  return listen(io, host, port, std::move(at_once), limits);
+}
+
+result<std::unique_ptr<server>> server::listen(asio::io_context& io, std::string_view host,
+                                               std::uint16_t port, deferring_handler handle,
+                                               server_limits limits, body_gate gate, refusal_log log) {
+  if (!log) log = [](const std::string&) {};
+  auto made =
+      std::make_shared<server_state>(io, std::shared_ptr<session_context>{new session_context{
+                                             std::move(handle), limits, std::move(gate), std::move(log)}});
+  if (auto listening = made->listen(host, port, false); !listening) return listening.error();
+  return std::unique_ptr<server>{new server{std::move(made)}};
+}
+
+std::unique_ptr<server> server::without_port(asio::io_context& io, deferring_handler handle,
+                                             server_limits limits, body_gate gate) {
+  const std::shared_ptr<session_context> shared{
+      new session_context{std::move(handle), std::move(limits), std::move(gate), [](const std::string&) {}}};
+  return std::unique_ptr<server>{new server{std::make_shared<server_state>(io, shared)}};
+}
+
+server::server(std::shared_ptr<server_state> state) : state_{std::move(state)} {}
+
+server::~server() { stop(); }
+
+result<void> server::listen_for_tls(std::string_view host, std::uint16_t port) {
+  return state_->listen(host, port, true);
+}
+
+void server::use_tls(std::shared_ptr<const net::tls_context> context) {
+  state_->shared->tls.store(std::move(context));
+}
+
+std::vector<tcp::endpoint> server::endpoints() const { return state_->endpoints(false); }
+
+std::vector<tcp::endpoint> server::tls_endpoints() const { return state_->endpoints(true); }
+
+void server::serve(tcp::socket from, std::string_view first, const asio::ip::address& client) {
+  serve(net::transport{std::move(from)}, first, client);
+}
+
+void server::serve(net::transport from, std::string_view first, const asio::ip::address& client) {
+  if (state_->shared->is_stopped) return;
+  // It belongs to another io_context, and moves to ours.
+  if (from.move_to(asio::make_strand(state_->io))) return;
+  state_->open(std::move(from), {.client = client, .name = name_of(client), .is_greeted = true}, first);
+}
+
+void server::stop() { state_->stop(); }
+
+}  // namespace posthorn::http

@@ -1,0 +1,484 @@
+#include "node/config/rabbitmq_config.hpp"
+
+#include "base/saved_text.hpp"
+#include "base/typed_text.hpp"
+#include "node/config/rabbitmq_formation.hpp"
+#include "node/config/settings.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+// How a value becomes ours.
+enum class how : std::uint8_t {
+  as_it_is,  // a text, a path, a number
+  number,    // 0, "infinity": no limit
+  milliseconds,
+  size,
+  part,     // of the memory
+  address,  // a port, or IP:PORT
+  http_port,
+  http_ip,
+  metrics_port,
+  metrics_ip,
+  site,  // one of a list
+  hashing,
+  proxy,
+  verification,
+  is_required,  // with verify_peer
+  login,
+  san_type,
+  level,
+  format,
+  formation,   // together with the other keys of its kind
+  all_names,   // a pattern that is .* already
+  is_default,  // what the node does anyway
+};
+
+struct known_key {
+  std::string_view key;   // a last * stands for any rest
+  std::string_view ours;  // empty: it cannot be taken
+  how way = how::as_it_is;
+  std::string_view why{};  // it cannot, or not as it is written
+};
+
+constexpr std::string_view locator_advice =
+    "set the policy key queue-leader-locator, or the argument x-queue-leader-locator, to balanced or "
+    "client-local";
+constexpr std::string_view replicas_advice =
+    "a quorum queue has 3 replicas unless it is declared with the argument x-quorum-initial-group-size";
+
+// The first row that fits counts.
+constexpr auto rows = std::to_array<known_key>({
+    {"listeners.tcp", "amqp.listen", how::address},
+    {"listeners.tcp.*", "amqp.listen", how::address,
+     "a node has one AMQP listener; the first address is used"},
+    {"listeners.ssl", "amqp.tls_listen", how::address},
+    {"listeners.ssl.*", "amqp.tls_listen", how::address,
+     "a node has one AMQPS listener; the first address is used"},
+    {"num_acceptors.*", "", {}, "the thread count is automatic: see threads.io"},
+    {"tcp_listen_options.*", "", {}, "socket options are not configurable"},
+    {"heartbeat", "amqp.heartbeat"},
+    {"channel_max", "amqp.channel_max", how::number},
+    {"channel_max_per_node", "", {}, "channels are limited per connection (amqp.channel_max) and per user"},
+    {"consumer_max_per_channel", "amqp.consumer_max", how::number},
+    {"connection_max", "amqp.connection_max", how::number},
+    {"frame_max", "amqp.frame_max", how::number},
+    {"initial_frame_max", "", {}, "it is not configurable"},
+    {"max_message_size", "amqp.message_size_max", how::size},
+    {"handshake_timeout", "amqp.handshake_timeout", how::milliseconds},
+    {"ssl_handshake_timeout", "", {}, "amqp.handshake_timeout also covers the TLS handshake"},
+    {"consumer_timeout", "amqp.consumer_timeout", how::milliseconds},
+    {"default_user", "access.default_user"},
+    {"default_pass", "access.default_password"},
+    {"default_vhost", "access.default_vhost"},
+    {"default_permissions.*", "", how::all_names,
+     "the first user gets all permissions: change them with `posthorn permissions set`"},
+    {"default_user_tags.administrator", "", how::is_default, "the first user is an administrator"},
+    {"default_user_tags.*",
+     "",
+     {},
+     "the first user is an administrator: change it with `posthorn users tags`"},
+    {"default_users.*", "", {}, "only one default user is supported: add others with `posthorn users add`"},
+    {"default_queue_type",
+     "",
+     {},
+     "set it per virtual host: `posthorn update_vhost_metadata NAME --default-queue-type TYPE`"},
+    {"default_limits.*", "", {}, "set them with `posthorn limits set`"},
+    {"default_policies.*", "", {}, "set them with `posthorn policies set`"},
+    {"loopback_users.guest", "", how::is_default, "guest can log in only from localhost: add your own user"},
+    {"loopback_users", "", {}, "guest can log in only from localhost: add your own user"},
+    {"loopback_users.*", "", {}, "only guest is restricted to localhost"},
+    {"load_definitions", "access.definitions"},
+    {"management.load_definitions", "access.definitions"},
+    {"definitions.local.path", "access.definitions"},
+    {"definitions.import_backend", "", how::is_default,
+     "definitions are read from a local file or folder only"},
+    {"definitions.skip_if_unchanged", "", {}, "access.definitions_at sets when the file is read"},
+    {"definitions.*", "", {}, "definitions are read from a local file or folder only"},
+    {"disk_free_limit.absolute", "store.disk_free_min", how::size},
+    {"disk_free_limit.relative",
+     "",
+     {},
+     "relative limits are not supported: set store.disk_free_min to a size"},
+    {"disk_free_limit", "store.disk_free_min", how::size},
+    {"vm_memory_high_watermark", "memory.high_watermark", how::part},
+    {"vm_memory_high_watermark.relative", "memory.high_watermark", how::part},
+    {"vm_memory_high_watermark.absolute", "memory.high_watermark", how::size},
+    {"vm_memory_high_watermark_paging_ratio",
+     "",
+     {},
+     "message bodies beyond memory.messages_max are kept only on disk"},
+    {"vm_memory_calculation_strategy", "", {}, "the node measures its own memory use"},
+    {"total_memory_available_override_value", "", {}, "set memory.high_watermark to a size"},
+    {"ssl_options.certfile", "tls.certificate"},
+    {"ssl_options.keyfile", "tls.key"},
+    {"ssl_options.cacertfile", "tls.ca"},
+    {"ssl_options.verify", "tls.verify", how::verification},
+    {"ssl_options.fail_if_no_peer_cert", "tls.verify", how::is_required},
+    {"ssl_options.password",
+     "",
+     {},
+     "encrypted keys are not supported: remove the passphrase with `openssl pkey -in KEY -out NEW`"},
+    {"ssl_options.versions.*", "", {}, "the node supports TLS 1.2 and 1.3"},
+    {"ssl_options.*", "", {}, "it is not configurable; docs/transport.md lists the cipher suites"},
+    {"ssl_cert_login_from", "tls.login_from", how::login},
+    {"ssl_cert_login_san_type", "tls.login_from", how::san_type},
+    {"ssl_cert_login_san_index", "", {}, "the first name of the chosen type is used"},
+    {"proxy_protocol", "amqp.proxy_trusted", how::proxy,
+     "list the trusted proxies: amqp.proxy_trusted = \"10.0.0.0/8\""},
+    {"management.path_prefix", "http.path_prefix"},
+    {"management.tcp.port", "http.listen", how::http_port},
+    {"management.tcp.ip", "http.listen", how::http_ip},
+    {"management.listener.port", "http.listen", how::http_port},
+    {"management.listener.ip", "http.listen", how::http_ip},
+    {"management.listener.ssl", "", how::is_default, "with tls.certificate, http.listen also accepts HTTPS"},
+    {"management.ssl.port", "http.tls_listen", how::address},
+    {"management.ssl.ip", "", {}, "write the address before the port in http.tls_listen"},
+    {"management.ssl.*", "", {}, "the settings in [tls] also apply to HTTPS"},
+    {"management.listener.ssl_opts.*", "", {}, "the settings in [tls] also apply to HTTPS"},
+    {"management.cors.allow_origins.*", "http.allow_origins", how::site},
+    {"management.http.max_body_size", "http.definitions_size_max", how::size},
+    {"management.*", "", {}, "the management API has no such setting"},
+    {"management_agent.*", "", {}, "the management API has no such setting"},
+    {"prometheus.tcp.port", "http.metrics_listen", how::metrics_port},
+    {"prometheus.tcp.ip", "http.metrics_listen", how::metrics_ip},
+    {"prometheus.return_per_object_metrics", "", {}, "/metrics/per-object serves the per-queue series"},
+    {"prometheus.ssl.*", "", {}, "with tls.certificate, http.listen serves /metrics over HTTPS, too"},
+    {"prometheus.*", "", {}, "metrics have one setting, their address: http.metrics_listen"},
+    {"log.console.level", "log.level", how::level},
+    {"log.file.level", "log.level", how::level},
+    {"log.default.level", "log.level", how::level},
+    {"log.console.formatter", "log.format", how::format},
+    {"log.file.formatter", "log.format", how::format},
+    {"log.console", "", how::is_default, "the log goes to standard error"},
+    {"log.*", "", {}, "the log goes to standard error, where the service manager collects it"},
+    {"cluster_name", "", {}, "the name is kept in the store: run posthorn set_cluster_name NAME"},
+    {"cluster_formation.classic_config.*", "cluster.nodes", how::formation},
+    {"cluster_formation.*", "cluster.discovery", how::formation},
+    {"cluster_partition_handling*",
+     "",
+     {},
+     "a minority always rejects changes, and keeps serving its own queues"},
+    {"cluster_*", "", {}, "see the table [cluster]"},
+    {"distribution.*", "", {}, "cluster.listen sets the address that other nodes connect to"},
+    {"net_ticktime", "", {}, "cluster.down_after sets when a node is considered down"},
+    {"peer_discovery*", "", {}, "cluster.nodes or cluster.discovery sets how nodes find each other"},
+    {"auth_mechanisms.*", "", {}, "the node supports PLAIN, AMQPLAIN and, with certificates, EXTERNAL"},
+    {"auth_backends.*", "", {}, "only the internal user database is supported"},
+    {"auth_*", "", {}, "only the internal user database is supported"},
+    {"password_hashing_module", "access.password_hash", how::hashing,
+     "new passwords are hashed with Argon2id, or with SHA-256 if access.password_hash says so"},
+    {"queue_master_locator", "", {}, locator_advice},
+    {"queue_leader_locator", "", {}, locator_advice},
+    {"quorum_queue.initial_cluster_size", "", {}, replicas_advice},
+    {"quorum_cluster_size", "", {}, replicas_advice},
+    {"quorum_queue.continuous_membership_reconciliation.*",
+     "",
+     {},
+     "the cluster moves replicas automatically: see cluster.spread"},
+    {"quorum_queue.*", "", {}, "quorum queues have no such setting"},
+    {"raft.*", "", {}, "Raft has no settings"},
+    {"classic_queue.*", "", {}, "classic queues have only one storage format"},
+    {"stream.*", "", {}, "streams are read and written over AMQP"},
+    {"mqtt.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"stomp.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"web_*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"amqp1_0.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"shovel.*", "", {}, "shovels are not supported"},
+    {"federation.*", "", {}, "federation is not supported"},
+    {"collect_statistics*", "", {}, "statistics are always collected"},
+    {"reverse_dns_lookups", "", {}, "the node shows IP addresses, not host names"},
+});
+
+const known_key* row_of(std::string_view key) {
+  const auto fits = [&](const known_key& r) {
+    if (r.key.empty()) return false;
+    return r.key.ends_with('*') ? key.starts_with(r.key.substr(0, r.key.size() - 1)) : key == r.key;
+  };
+  const auto* found = std::find_if(rows.begin(), rows.end(), fits);
+  return found == rows.end() ? nullptr : found;
+}
+
+struct config_line {
+  std::size_t number = 0;
+  std::string key, value;
+  bool is_broken = false;
+  bool is_quoted = false;  // as TOML has it, and RabbitMQ has not
+};
+
+std::string trimmed(std::string_view text) { return with_plain_spaces(text); }
+
+std::vector<config_line> lines_of(std::string_view text) {
+  std::vector<config_line> out;
+  for (std::size_t number = 1; !text.empty(); ++number) {
+    const auto end = std::min(text.find('\n'), text.size());
+    auto line = text.substr(0, end);
+    text.remove_prefix(std::min(end + 1, text.size()));
+    const auto equals = line.find('=');
+    const auto comment = line.find('#');
+    if (trimmed(line.substr(0, comment)).empty()) continue;
+    config_line one{number, trimmed(line.substr(0, std::min(equals, comment))), {}, equals >= comment, false};
+    if (!one.is_broken) {
+      auto value = trimmed(line.substr(equals + 1));
+      const char quote = value.empty() ? '\0' : value.front();
+      one.is_quoted = quote == '"';
+      const auto closing = quote == '\'' || quote == '"' ? value.find(quote, 1) : std::string::npos;
+      one.value = closing != std::string::npos ? value.substr(1, closing - 1)
+                                               : trimmed(value.substr(0, value.find('#')));
+    }
+    out.push_back(std::move(one));
+  }
+  return out;
+}
+
+bool is_erlang_terms(std::string_view text) {
+  for (const auto& line : lines_of(text)) {
+    if (line.key.starts_with('%')) continue;
+    return line.key.starts_with("[{") || line.key == "[" || line.key == "[]." || line.key.starts_with("[ {");
+  }
+  return false;
+}
+
+bool is_number(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+bool is_port(std::string_view text) {
+  std::uint16_t port = 0;
+  return is_number(text) && std::from_chars(text.data(), text.data() + text.size(), port).ec == std::errc{};
+}
+
+// People also write True and FALSE. Returns nullopt for any other word.
+std::optional<bool> truth_of(std::string_view value) {
+  const auto word = in_capitals(value);
+  return word == "TRUE" || word == "FALSE" ? std::optional{word == "TRUE"} : std::nullopt;
+}
+
+// "5672", "127.0.0.1:5672", ":::5672", "[::1]:5672".
+std::optional<std::string> address_from(std::string_view text) {
+  if (is_number(text)) return "*:" + std::string{text};
+  const auto colon = text.rfind(':');
+  if (colon == std::string_view::npos || !is_number(text.substr(colon + 1))) return std::nullopt;
+  const auto host = text.substr(0, colon);
+  const std::string port{text.substr(colon)};
+  if (host == "::" || host == "[::]" || host == "0.0.0.0") return '*' + port;
+  if (host.find(':') != std::string_view::npos && !host.starts_with('['))
+    return '[' + std::string{host} + ']' + port;
+  return std::string{host} + port;
+}
+
+class importer {
+public:
+  explicit importer(imported_config& out) : out_{out} {}
+
+  void take(const config_line& line) {
+    if (line.is_broken) return leave(line, "expected KEY = VALUE");
+    const auto* const r = row_of(line.key);
+    if (r == nullptr) return leave(line, "unknown setting");
+    if (auto why = fault_of(line, *r); !why.empty()) leave(line, std::move(why));
+  }
+
+  void take_formation() {
+    auto made = import_formation(formation_);
+    for (const auto& one : made.settings) {
+      auto why = set(one.name, one.value, one.from.key);
+      if (!why.empty()) made.rest.push_back({one.from.line, one.from.key, std::move(why)});
+    }
+    if (taken_.contains("cluster.nodes") || taken_.contains("cluster.discovery"))
+      set("cluster.listen", "*:25672",
+          "add secret_file: it replaces the Erlang cookie, and can be the same file");
+    out_.rest.insert(out_.rest.end(), made.rest.begin(), made.rest.end());
+    std::sort(out_.rest.begin(), out_.rest.end(),
+              [](const auto& a, const auto& b) { return a.line < b.line; });
+  }
+
+  std::string toml() {
+    if (!http_port_.empty() || !http_ip_.empty()) {
+      const auto ip = http_ip_.empty() ? "*" : http_ip_;
+      set("http.listen",
+          address_from(ip + ':' + (http_port_.empty() ? "15672" : http_port_)).value_or("*:15672"),
+          "management.tcp");
+    }
+    if (!metrics_port_.empty() || !metrics_ip_.empty()) {
+      const auto ip = metrics_ip_.empty() ? "*" : metrics_ip_;
+      set("http.metrics_listen",
+          address_from(ip + ':' + (metrics_port_.empty() ? "15692" : metrics_port_)).value_or("*:15692"),
+          "prometheus.tcp");
+    }
+    std::string out;
+    std::string_view table;
+    for (const auto& row : setting_table()) {
+      const auto found = taken_.find(row.name());
+      if (found == taken_.end()) continue;
+      if (row.table != table) {
+        out += (out.empty() ? "[" : "\n[") + std::string{row.table} + "]\n";
+        table = row.table;
+      }
+      out += std::string{row.key} + " = " + found->second.value + "  # " + found->second.from + '\n';
+    }
+    return out;
+  }
+
+private:
+  struct entry {
+    std::string value, from;
+  };
+
+  void leave(const config_line& line, std::string why) {
+    out_.rest.push_back({line.number, line.key, std::move(why)});
+  }
+
+  // In the words of the setting itself, when it does not take the value.
+  std::string set(std::string_view name, const std::string& value, const std::string& from) {
+    const auto ours = setting_table();
+    const auto row =
+        std::find_if(ours.begin(), ours.end(), [&](const setting& one) { return one.name() == name; });
+    expects(row != ours.end(), "a key of RabbitMQ's becomes a setting that there is");
+    auto written = toml_value(*row, value);
+    if (!written) return std::string{name} + " takes " + row->expected();
+    taken_.insert_or_assign(std::string{name}, entry{std::move(*written), from});
+    return {};
+  }
+
+  std::string fault_of(const config_line& line, const known_key& r) {
+    const auto& value = line.value;
+    const auto unlike = [&] { return "the value " + value + " is not valid"; };
+    const auto take = [&](const std::string& ours) { return set(r.ours, ours, line.key); };
+    const bool is_unlimited =
+        value == "infinity" || value == "unlimited" || value == "undefined" || truth_of(value) == false;
+    switch (r.way) {
+      case how::as_it_is:
+        if (r.ours.empty()) return std::string{r.why};
+        if (value.starts_with("encrypted:"))
+          return "encrypted values are not supported: write the plain value";
+        if (r.ours == "access.definitions") set("access.definitions_at", "each_start", line.key);
+        if (r.ours == "access.default_password") out_.has_password = true;
+        return take(value);
+      case how::number:
+        if (is_unlimited || value == "0") {
+          return take(r.ours == "amqp.frame_max"     ? "134217728"
+                      : r.ours == "amqp.channel_max" ? "65535"
+                                                     : "0");
+        }
+        return take(value);
+      case how::milliseconds: return take(is_unlimited ? "0 ms" : value + " ms");
+      case how::size: return take(value);
+      case how::part: return take(value.find_first_of(".%") == std::string::npos ? value + ".0" : value);
+      case how::address: {
+        if (value == "none") return without_listener(r, line);
+        const auto address = address_from(value);
+        if (!address) return unlike();
+        const auto before = taken_.find(std::string{r.ours});
+        if (before == taken_.end() || before->second.from == r.key) return take(*address);
+        // 0.0.0.0 and :: with one port are what one * is.
+        return before->second.value == '"' + *address + '"' ? std::string{} : std::string{r.why};
+      }
+      case how::http_port: return is_port(value) ? (http_port_ = value, std::string{}) : unlike();
+      case how::metrics_port: return is_port(value) ? (metrics_port_ = value, std::string{}) : unlike();
+      case how::metrics_ip: return metrics_ip_ = value, std::string{};
+      case how::site: return add_site(line);
+      case how::hashing:
+        return value == "rabbit_password_hashing_sha256" ? take("sha256") : std::string{r.why};
+      case how::http_ip: return http_ip_ = value, std::string{};
+      case how::verification:
+        if (value == "verify_none") return take("none");
+        if (value != "verify_peer") return unlike();
+        return take(is_required_ ? "required" : "peer");
+      case how::is_required:
+        if (!truth_of(value)) return unlike();
+        is_required_ = truth_of(value) == true;
+        if (const auto verify = taken_.find("tls.verify");
+            is_required_ && verify != taken_.end() && verify->second.value == "\"peer\"") {
+          return take("required");
+        }
+        return {};
+      case how::login:
+        if (value == "subject_alternative_name") return take("san_dns");
+        return take(value);
+      case how::san_type:
+        if (value == "other_name") return "only the alternative name types dns, email and uri are supported";
+        return take("san_" + value);
+      case how::level:
+        if (value == "critical" || value == "none") return take("error");
+        return take(value == "notice" ? "info" : value);
+      case how::format:
+        if (value == "json") return take("json");
+        return value == "plaintext" || value == "text" ? take("text") : unlike();
+      case how::formation: formation_.push_back({line.number, line.key, value}); return {};
+      case how::all_names: return value == ".*" ? std::string{} : std::string{r.why};
+      case how::proxy: return truth_of(value) == false ? std::string{} : std::string{r.why};
+      case how::is_default: {
+        const bool is_so = truth_of(value) == true || value == "local_filesystem" ||
+                           (r.key == "management.listener.ssl" && truth_of(value) == false);
+        return is_so ? std::string{} : std::string{r.why};
+      }
+    }
+    return {};
+  }
+
+  std::string add_site(const config_line& line) {
+    const auto all = sites_.empty() ? line.value : sites_ + ", " + line.value;
+    auto why = set("http.allow_origins", all, "management.cors.allow_origins");
+    if (why.empty()) sites_ = all;
+    return why;
+  }
+
+  // Without a port for plain AMQP, RabbitMQ wants clients to use TLS.
+  std::string without_listener(const known_key& r, const config_line& line) {
+    if (r.ours != "amqp.listen") return {};
+    if (auto why = set(r.ours, "127.0.0.1:5672", line.key); !why.empty()) return why;
+    return "the AMQP listener cannot be disabled: it is bound to localhost instead";
+  }
+
+  imported_config& out_;
+  std::map<std::string, entry, std::less<>> taken_;
+  std::vector<formation_key> formation_;
+  std::string http_port_, http_ip_, metrics_port_, metrics_ip_, sites_;
+  bool is_required_ = false;
+};
+
+}  // namespace
+
+result<imported_config> import_rabbitmq_config(std::string_view bytes) {
+  const auto text = saved_text(bytes);
+  if (!text) return text.error();
+  if (is_erlang_terms(*text)) {
+    return refused(
+        "the Erlang term format (rabbitmq.config, advanced.config) is not supported: write the settings as "
+        "KEY = VALUE, as in rabbitmq.conf, or see docs/configuration.md");
+  }
+  imported_config out;
+  importer work{out};
+  const auto lines = lines_of(*text);
+  for (const auto& line : lines) work.take(line);
+  work.take_formation();
+  out.toml = work.toml();
+  out.taken = lines.size() - out.rest.size();
+  return out;
+}
+
+bool is_rabbitmq_config(std::string_view text) {
+  if (is_erlang_terms(text)) return true;
+  std::size_t weight = 0;
+  for (const auto& line : lines_of(text)) {
+    if (line.key.starts_with('[')) return false;  // a table of TOML
+    if (line.is_broken || line.is_quoted || row_of(line.key) == nullptr) continue;
+    weight += line.key.find('.') == std::string::npos ? 1 : 2;
+  }
+  return weight >= 2;
+}
+
+std::string_view name_for_rabbitmq_key(std::string_view key) {
+  const auto* const r = row_of(key);
+  return r == nullptr ? std::string_view{} : r->ours;
+}
+
+}  // namespace posthorn

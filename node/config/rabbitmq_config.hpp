@@ -1,0 +1,39 @@
+// A rabbitmq.conf, told in the settings of a node.
+//
+// Each key that people carry over has a row in one table: what it becomes, or why it becomes nothing. Values are read as
+// RabbitMQ reads them: a # begins a comment anywhere, 'quotes' keep it, units are k, M, G (powers of 1024), kB, MB, GB.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "base/result.hpp"
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+struct imported_config {
+  // This is a configuration file of posthornd. It holds the password of the first user, if there is one.
+  std::string toml;
+  struct left_out {
+    std::size_t line;
+    std::string key, why;  // a sentence without its end
+  };
+  std::vector<left_out> rest;
+  std::size_t taken = 0;  // keys
+  bool has_password = false;
+};
+
+// `refused`: it is no text, or written in the older format of Erlang terms.
+[[nodiscard]] result<imported_config> import_rabbitmq_config(std::string_view bytes);
+
+// Whether that is what somebody has given as a configuration of ours.
+[[nodiscard]] bool is_rabbitmq_config(std::string_view text);
+
+// The setting that a key of RabbitMQ's has become: "amqp.listen"; empty: none.
+[[nodiscard]] std::string_view name_for_rabbitmq_key(std::string_view key);
+
+}  // namespace posthorn

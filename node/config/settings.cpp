@@ -1,0 +1,249 @@
+#include "node/config/settings.hpp"
+
+#include "node/config/setting_faults.hpp"
+#include "node/config/setting_value.hpp"
+#include "node/config/settings_file.hpp"
+#include "node/config/settings_given.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+#include <system_error>
+
+#include <unistd.h>
+
+namespace posthorn {
+
+namespace {
+
+// ~ is the home of the user, and a carriage return came with a file of variables. What is there under the very name that
+// was written is meant all the same.
+std::optional<std::string> take_path(std::filesystem::path& path, const std::string& home) {
+  std::error_code ignored;
+  auto text = path.string();
+  if (text.empty() || std::filesystem::exists(path, ignored)) return std::nullopt;
+  while (text.ends_with('\r') || text.ends_with('\n')) text.pop_back();
+  if (text == "~" || text.starts_with("~/")) {
+    if (home.empty()) return "cannot expand ~ because there is no home directory: write the full path";
+    text.replace(0, 1, home);
+  }
+  path = text;
+  return std::nullopt;
+}
+
+void take_paths(const std::string& home, settings& values, setting_faults& wrong) {
+  for (const auto& row : setting_table()) {
+    std::optional<std::string> fault;
+    if (const auto* member = std::get_if<std::filesystem::path settings::*>(&row.member)) {
+      fault = take_path(values.*(*member), home);
+    } else if (const auto* other =
+                   std::get_if<std::optional<std::filesystem::path> settings::*>(&row.member)) {
+      if (auto& path = values.*(*other)) fault = take_path(*path, home);
+    }
+    if (fault) wrong.add(row.name() + ": " + *fault);
+  }
+}
+
+// One password: of two, that which was said later in the order of sources. A user of one's own needs one.
+void settle_first_user(effective_settings& effective, setting_faults& wrong) {
+  auto& values = effective.values;
+  const auto said_in = [&](std::string_view name) {
+    const auto row = std::find_if(setting_table().begin(), setting_table().end(),
+                                  [&](const setting& candidate) { return candidate.name() == name; });
+    return effective.origins[static_cast<std::size_t>(row - setting_table().begin())].kind;
+  };
+  if (values.access_default_password && values.access_default_password_file) {
+    const auto text = said_in("access.default_password"), file = said_in("access.default_password_file");
+    if (text == file) {
+      wrong.add("access.default_password and access.default_password_file are both set: remove one");
+    } else if (text > file) {
+      values.access_default_password_file.reset();
+    } else {
+      values.access_default_password.reset();
+    }
+  }
+  if (values.access_default_user.text != "guest" && !values.access_default_password &&
+      !values.access_default_password_file) {
+    wrong.add(
+        "access.default_user needs a password: set access.default_password_file to a file that contains it");
+  }
+}
+
+// A node that was meant for a cluster must not come up alone because one setting is missing.
+void check_cluster(const settings& values, setting_faults& wrong) {
+  const bool discovers = !values.cluster_discovery.text.empty();
+  if (discovers && !values.cluster_listen)
+    wrong.add(
+        "cluster.discovery needs cluster.listen: set the address that other nodes connect to, such as "
+        "--cluster '*:25672'");
+  if (discovers && !values.cluster_nodes.empty())
+    wrong.add("cluster.nodes and cluster.discovery are both set: remove one");
+  if (discovers && values.cluster_standby)
+    wrong.add("a standby lists the main site's nodes in cluster.nodes: remove cluster.discovery");
+  if (!discovers && values.cluster_forget_after.count() != 0)
+    wrong.add(
+        "cluster.forget_after needs cluster.discovery to distinguish a removed node from one that is down");
+  if (!values.cluster_listen && (!values.cluster_nodes.empty() || values.cluster_advertise)) {
+    wrong.add(std::string{values.cluster_advertise ? "cluster.advertise" : "cluster.nodes"} +
+              " needs cluster.listen: set the address that other nodes connect to with --cluster HOST:PORT");
+  } else if (values.cluster_standby && !values.cluster_listen) {
+    wrong.add("cluster.standby needs cluster.listen, and nodes of the main site in cluster.nodes");
+  }
+}
+
+effective_settings defaults(const std::string& host_name) {
+  effective_settings effective;
+  effective.origins.resize(setting_table().size());
+  for (const auto& row : setting_table()) {
+    if (row.default_text.empty()) continue;
+    expects(assign(row, value_from_text(row.default_text), effective.values),
+            "every default is a value of its setting");
+  }
+  effective.values.node_name = "posthorn@" + host_name;
+  return effective;
+}
+
+std::string padded(std::string text, std::size_t width) {
+  if (text.size() < width) text.append(width - text.size(), ' ');
+  return text;
+}
+
+}  // namespace
+
+result<effective_settings> load_settings(const setting_sources& sources, std::string_view file_text,
+                                         std::string_view file_name) {
+  auto effective = defaults(sources.host_name);
+  if (!sources.data_dir.empty()) effective.values.node_data_dir = sources.data_dir;
+  effective.values.settings_file = file_name;
+  setting_faults wrong;
+  apply_rabbitmq_environment(sources.environment, effective, wrong);
+  apply_file(file_text, file_name, effective, wrong);
+  apply_environment(sources.environment, effective, wrong);
+  apply_command_line(sources.command_line, effective, wrong);
+  take_paths(sources.home, effective.values, wrong);
+  settle_first_user(effective, wrong);
+  if (!wrong.any()) check_cluster(effective.values, wrong);
+  for (std::size_t i = 0; i < setting_table().size(); ++i) {
+    const auto& from = effective.origins[i];
+    if (from.kind != origin_kind::rabbitmq) continue;
+    effective.values.hints.push_back(from.where + " is used as " + setting_table()[i].name() +
+                                     "; Posthorn's own variable is " + setting_table()[i].variable());
+  }
+  if (wrong.any()) return std::move(wrong).as_error();
+  return effective;
+}
+
+result<effective_settings> load_settings(const setting_sources& sources) {
+  if (!sources.file) return load_settings(sources, {}, {});
+  auto file = *sources.file;
+  if (const auto fault = take_path(file, sources.home)) return refused(file.string() + ": " + *fault);
+  const std::string name = file.string();
+  std::error_code failure;
+  if (std::filesystem::is_directory(file, failure)) {
+    return refused("cannot read the configuration file " + name + ": it is a directory");
+  }
+  std::ifstream in{file, std::ios::binary};
+  if (!in) {
+    return refused("cannot read the configuration file " + name + ": " +
+                   std::error_code{errno, std::generic_category()}.message());
+  }
+  std::ostringstream text;
+  text << in.rdbuf();
+  return load_settings(sources, std::move(text).str(), name);
+}
+
+std::optional<std::string> toml_value(const setting& row, std::string_view text) {
+  settings values;
+  if (!assign(row, value_from_text(text), values)) return std::nullopt;
+  auto shown = shown_value(row, values);
+  return shown == text ? shown : toml_string(text);
+}
+
+namespace {
+
+// An ordinary user may make nothing in /var/lib, and has a place of his own. A store that is in the usual place is never passed
+// over: whose it is, is then said.
+std::string data_directory_of_user(const std::filesystem::path& usual, const std::string& home) {
+  std::error_code ignored;
+  if (std::filesystem::exists(std::filesystem::symlink_status(usual, ignored)) ||
+      ::access(usual.parent_path().c_str(), W_OK) == 0)
+    return {};
+  const char* const data_home = std::getenv("XDG_DATA_HOME");
+  if (data_home != nullptr && *data_home == '/') return std::string{data_home} + "/posthorn";
+  return home.starts_with('/') && home.size() > 1 ? home + "/.local/share/posthorn" : std::string{};
+}
+
+}  // namespace
+
+setting_sources sources_of_process() {
+  setting_sources sources;
+  for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+    const std::string_view text{*entry};
+    const auto equals = text.find('=');
+    if (equals == std::string_view::npos) continue;
+    if (!text.starts_with("POSTHORN_") && !text.starts_with("RABBITMQ_DEFAULT_")) continue;
+    sources.environment.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  if (const auto config = sources.environment.find("POSTHORN_CONFIG");
+      config != sources.environment.end() && !config->second.empty()) {
+    sources.file = config->second;
+  }
+  const char* const home = std::getenv("HOME");
+  if (home != nullptr) sources.home = home;
+  sources.data_dir = data_directory_of_user(defaults({}).values.node_data_dir, sources.home);
+  std::array<char, 256> host{};
+  if (::gethostname(host.data(), host.size() - 1) == 0 && host[0] != '\0') sources.host_name = host.data();
+  return sources;
+}
+
+std::vector<const setting*> changed_settings(const settings& before, const settings& after) {
+  std::vector<const setting*> changed;
+  for (const auto& row : setting_table()) {
+    const bool is_same = std::visit([&](auto member) { return before.*member == after.*member; }, row.member);
+    if (!is_same) changed.push_back(&row);
+  }
+  return changed;
+}
+
+std::string print_config(const effective_settings& effective) {
+  std::string out =
+      "# The settings in effect, and where each comes from. This is a valid configuration file.\n";
+  std::string_view current_table;
+  for (std::size_t i = 0; i < setting_table().size(); ++i) {
+    const setting& row = setting_table()[i];
+    if (row.table != current_table) {
+      current_table = row.table;
+      out += "\n[" + std::string{current_table} + "]\n";
+    }
+    const origin& from = effective.origins[i];
+    const auto* const hidden = std::get_if<std::optional<hidden_text> settings::*>(&row.member);
+    if (hidden != nullptr) {
+      if (effective.values.*(*hidden))
+        out += "# " + std::string{row.key} + " is set in " + from.where + ", and not shown\n";
+      continue;
+    }
+    out += padded(std::string{row.key} + " = " + shown_value(row, effective.values), 40) + "  # " +
+           (from.kind == origin_kind::built_in ? "default" : "from " + from.where) + '\n';
+  }
+  return out;
+}
+
+std::string setting_reference() {
+  std::string out =
+      "| key | default | command line | environment | meaning |\n"
+      "| --- | --- | --- | --- | --- |\n";
+  const auto host_independent = defaults("HOST");
+  for (const auto& row : setting_table()) {
+    const auto flag =
+        row.flag.empty() ? "none" : '`' + std::string{row.flag} + ' ' + std::string{row.placeholder} + '`';
+    out += "| `" + row.name() + "` | `" + shown_value(row, host_independent.values) + "` | " + flag + " | `" +
+           row.variable() + "` | " + std::string{row.help} + "; " + row.expected() +
+           (row.live ? "; reloaded on SIGHUP" : "") + " |\n";
+  }
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,281 @@
+// The settings of a node: their defaults, their values, and where each value came from.
+//
+// Only the table behind `setting_table()` knows the settings. The configuration file, the environment, the command line,
+// --help, --print-config and docs/configuration.md are all read from it.
+//
+// A setting is taken from, in rising order: its default, the file, the environment, the command line. What is
+// unknown or malformed in any of them is an error: a node never starts with a setting that it did not understand.
+//
+// Threads   everything here is a plain value.
+#pragma once
+
+#include "base/result.hpp"
+#include "net/network.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace posthorn {
+
+// Where to listen. The host "*" means every address of this machine, IPv6 and IPv4; the port 0, any free one.
+struct listen_address {
+  std::string host;
+  std::uint16_t port = 0;
+
+  friend bool operator==(const listen_address&, const listen_address&) = default;
+};
+
+// "HOST:PORT", with an IPv6 host in brackets.
+[[nodiscard]] std::string to_string(const listen_address& address);
+
+// The nodes that form a cluster.
+using address_list = std::vector<listen_address>;
+
+// Where the nodes of a cluster are listed: "dns:mq.example.org". Empty: nowhere.
+struct discovery_source {
+  std::string text;
+
+  friend bool operator==(const discovery_source&, const discovery_source&) = default;
+};
+
+struct byte_size {
+  std::uint64_t bytes = 0;
+
+  friend auto operator<=>(const byte_size&, const byte_size&) = default;
+};
+
+// How much memory the node may take before publishers wait: a part of the machine's, or a size; neither: as much as there is.
+struct memory_limit {
+  double fraction = 0;  // of what the machine or the control group of the process has
+  std::uint64_t bytes = 0;
+
+  friend bool operator==(const memory_limit&, const memory_limit&) = default;
+};
+
+// The proxies that may say for which client they connect.
+struct network_list {
+  std::vector<amqp091::network> networks;
+
+  friend bool operator==(const network_list&, const network_list&) = default;
+};
+
+// Where monitoring finds the metrics alone, on the port that it expects of RabbitMQ: there, where HTTP is, or elsewhere.
+struct metrics_address {
+  enum class where : std::uint8_t { with_http, nowhere, elsewhere };
+  where kind = where::with_http;
+  listen_address at{};  // elsewhere
+
+  friend bool operator==(const metrics_address&, const metrics_address&) = default;
+};
+
+// The web sites whose pages may use the management API: "https://ops.example.org", or "*".
+struct site_list {
+  std::vector<std::string> sites;
+
+  friend bool operator==(const site_list&, const site_list&) = default;
+};
+
+// Whether clients have to show a certificate, and what of it is the user's name: net/tls.hpp.
+enum class certificate_check : std::uint8_t { none, peer, required };
+enum class login_source : std::uint8_t { common_name, distinguished_name, san_dns, san_email, san_uri };
+
+// The name that the node tells AMQP clients: gateway/amqp091/server.hpp.
+enum class product_name : std::uint8_t { rabbitmq, posthorn };
+
+// The reach of a limit that basic.qos sets with `global`: gateway/amqp091/server.hpp.
+enum class prefetch_scope : std::uint8_t { channel, consumer };
+
+// The name of a user or of a virtual host.
+struct object_name {
+  std::string text;
+
+  friend bool operator==(const object_name&, const object_name&) = default;
+};
+
+// A password. It is in no error, and in nothing that is printed.
+struct hidden_text {
+  std::string text;
+
+  friend bool operator==(const hidden_text&, const hidden_text&) = default;
+};
+
+// Only while the node is new, or each time that it starts.
+enum class definitions_time : std::uint8_t { first_start, each_start };
+
+// How new passwords are hashed: access/password.hpp. RabbitMQ reads SHA-256 alone.
+enum class password_hashing : std::uint8_t { argon2id, sha256 };
+
+enum class log_level : std::uint8_t { debug, info, warning, error };
+enum class log_format : std::uint8_t { text, json };
+
+[[nodiscard]] std::string_view to_string(log_level level) noexcept;
+
+// Fixed after start, except where the table says `live`. An empty optional is "auto", or "none" of an address or a path.
+struct settings {
+  std::string node_name;
+  std::filesystem::path node_data_dir;
+
+  listen_address amqp_listen;
+  std::chrono::seconds amqp_heartbeat{};
+  std::uint64_t amqp_channel_max = 0;
+  std::uint64_t amqp_consumer_max = 0;
+  std::uint64_t amqp_frame_max = 0;
+  byte_size amqp_message_size_max;
+  std::uint64_t amqp_connection_max = 0;
+  std::chrono::milliseconds amqp_handshake_timeout{};
+  std::chrono::milliseconds amqp_consumer_timeout{};
+  std::chrono::milliseconds amqp_dead_letter_retry{};
+  std::optional<listen_address> amqp_tls_listen;
+  network_list amqp_proxy_trusted;
+  product_name amqp_product = product_name::rabbitmq;
+  prefetch_scope amqp_global_qos = prefetch_scope::channel;
+
+  std::optional<std::filesystem::path> tls_certificate, tls_key, tls_ca;
+  certificate_check tls_verify = certificate_check::none;
+  login_source tls_login_from = login_source::common_name;
+
+  listen_address http_listen;
+  std::optional<listen_address> http_tls_listen;
+  metrics_address http_metrics_listen;
+  object_name http_path_prefix;
+  site_list http_allow_origins;
+  byte_size http_definitions_size_max;
+  std::optional<std::filesystem::path> http_dashboard_dir;
+
+  log_level level = log_level::info;
+  log_format format = log_format::text;
+
+  std::optional<byte_size> store_map_size;
+  std::optional<byte_size> store_disk_free_min;
+  byte_size store_read_at_start_max;
+
+  byte_size memory_messages_max;
+  byte_size memory_publishes_max;
+  memory_limit memory_high_watermark;
+
+  object_name access_default_user;
+  std::optional<hidden_text> access_default_password;
+  std::optional<std::filesystem::path> access_default_password_file;
+  object_name access_default_vhost;
+  std::optional<std::filesystem::path> access_definitions;
+  definitions_time access_definitions_at = definitions_time::first_start;
+  password_hashing access_password_hash = password_hashing::argon2id;
+
+  std::optional<listen_address> cluster_listen, cluster_advertise;
+  address_list cluster_nodes;
+  discovery_source cluster_discovery;
+  std::uint64_t cluster_expected_nodes = 0;
+  std::chrono::milliseconds cluster_forget_after{};
+  std::optional<std::filesystem::path> cluster_discovery_ca, cluster_discovery_certificate,
+      cluster_discovery_key, cluster_discovery_password_file;
+  std::optional<std::filesystem::path> cluster_secret_file, cluster_certificate, cluster_key, cluster_ca;
+  std::chrono::milliseconds cluster_down_after{};
+  bool cluster_keeps_queues = true;
+  bool cluster_standby = false;
+  std::uint64_t cluster_groups_per_node = 0;
+  std::string cluster_zone;
+  bool cluster_spread = true;
+  std::chrono::milliseconds cluster_spread_after{};
+  std::uint64_t cluster_busy_above = 0;
+
+  std::uint64_t threads_io = 0;
+  std::uint64_t threads_actors = 0;
+
+  std::vector<std::string> hints;  // for the log: what was taken though it is another broker's
+  std::string settings_file;       // that was read; empty: none
+};
+
+// The member that a setting fills. Its type says how the setting is written.
+using setting_member = std::variant<
+    std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
+    std::uint64_t settings::*, std::chrono::seconds settings::*, std::chrono::milliseconds settings::*,
+    byte_size settings::*, std::optional<byte_size> settings::*, log_level settings::*,
+    log_format settings::*, std::optional<listen_address> settings::*,
+    std::optional<std::filesystem::path> settings::*, network_list settings::*, memory_limit settings::*,
+    certificate_check settings::*, login_source settings::*, product_name settings::*,
+    prefetch_scope settings::*, object_name settings::*, std::optional<hidden_text> settings::*,
+    definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
+    site_list settings::*, address_list settings::*, discovery_source settings::*, bool settings::*>;
+
+// One row of the table.
+struct setting {
+  std::string_view table;  // of the file: [amqp]
+  std::string_view key;    // in that table: heartbeat
+  std::string_view flag;   // --amqp-heartbeat; empty: every user of the machine could read it there
+  std::string_view placeholder;
+  // The default stands here as it is written in the environment. That of node.name is "": it comes from the host's name.
+  std::string_view default_text;
+  std::string_view help;  // one sentence fragment that fits a line of --help
+  setting_member member;
+  // For whole numbers, sizes and durations (in seconds, bytes and milliseconds).
+  std::uint64_t min = 0;
+  std::uint64_t max = UINT64_MAX;
+  bool live = false;  // applied by SIGHUP, without a restart
+
+  [[nodiscard]] std::string name() const;      // amqp.heartbeat
+  [[nodiscard]] std::string variable() const;  // POSTHORN_AMQP_HEARTBEAT
+  [[nodiscard]] std::string expected() const;  // "a whole number of seconds from 0 to 65535"
+};
+
+[[nodiscard]] std::span<const setting> setting_table();
+
+// The sources of a value. A later one counts more. `rabbitmq` stands for the variables that RabbitMQ's image is given, such
+// as RABBITMQ_DEFAULT_USER.
+enum class origin_kind : std::uint8_t { built_in, rabbitmq, file, environment, command_line };
+
+struct origin {
+  origin_kind kind = origin_kind::built_in;
+  std::string where;  // "posthorn.toml:7", "POSTHORN_AMQP_HEARTBEAT", "--amqp-heartbeat"; empty if built in
+};
+
+// The settings in effect, and for each row of the table, in its order, where its value came from.
+struct effective_settings {
+  settings values;
+  std::vector<origin> origins;
+};
+
+// The sources of settings besides the defaults. They are plain values, so that a test needs no process around them.
+struct setting_sources {
+  std::optional<std::filesystem::path> file;
+  // Only variables that begin with POSTHORN_ or RABBITMQ_DEFAULT_ are looked at.
+  std::map<std::string, std::string> environment;
+  std::vector<std::pair<std::string, std::string>> command_line;  // flag and value; a later one wins
+  std::string host_name = "localhost";                            // for the default of node.name
+  std::string home;                                               // for ~ in paths; empty: there is none
+  std::string data_dir;  // for the default of node.data_dir, where another than usual is needed
+};
+
+// An error here is one sentence (or several lines of one sentence each) for the operator.
+[[nodiscard]] result<effective_settings> load_settings(const setting_sources& sources);
+
+// The same, of a file's text. `file_name` is used in errors and origins.
+[[nodiscard]] result<effective_settings> load_settings(const setting_sources& sources,
+                                                       std::string_view file_text,
+                                                       std::string_view file_name);
+
+// The value as a configuration file has it: 60, "2 GB". Nothing: the setting does not take this text.
+[[nodiscard]] std::optional<std::string> toml_value(const setting& row, std::string_view text);
+
+// The sources that this process has: its environment and its host's name.
+[[nodiscard]] setting_sources sources_of_process();
+
+// The rows whose values differ.
+[[nodiscard]] std::vector<const setting*> changed_settings(const settings& before, const settings& after);
+
+// A configuration file that says the same, with each value's origin as a comment.
+[[nodiscard]] std::string print_config(const effective_settings& effective);
+
+// The table of all settings as docs/configuration.md carries it; a test compares the two.
+[[nodiscard]] std::string setting_reference();
+
+}  // namespace posthorn

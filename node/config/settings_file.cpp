@@ -1,0 +1,155 @@
+#include "node/config/settings_file.hpp"
+
+#include "base/saved_text.hpp"
+#include "node/config/rabbitmq_config.hpp"
+#include "node/config/setting_value.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <cstddef>
+#include <sstream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <toml++/toml.h>
+
+namespace posthorn {
+
+namespace {
+
+// One line of the file that sets something.
+struct file_entry {
+  std::string name;  // amqp.heartbeat
+  found_value value;
+  std::size_t line;
+};
+
+void flatten(const toml::table& from, const std::string& prefix, std::vector<file_entry>& out) {
+  for (const auto& [key, node] : from) {
+    std::string name = prefix.empty() ? std::string{key.str()} : prefix + '.' + std::string{key.str()};
+    if (const auto* inner = node.as_table()) {
+      // An empty table is looked at too: a header that nobody knows is a mistake, even before its first key.
+      if (inner->empty())
+        out.push_back({std::move(name), {}, node.source().begin.line});
+      else
+        flatten(*inner, name, out);
+      continue;
+    }
+    found_value found{{}, true, {}};
+    if (const auto* text = node.as_string()) found.value = text->get();
+    if (const auto* number = node.as_integer()) found.value = number->get();
+    if (const auto* number = node.as_floating_point()) found.value = number->get();
+    if (const auto* truth = node.as_boolean()) found.value = truth->get();
+    if (const auto* list = node.as_array()) {
+      auto& texts = found.value.emplace<std::vector<std::string>>();
+      for (const auto& item : *list) texts.push_back(item.value_or(std::string{}));
+    }
+    if (found.text() != nullptr) {
+      found.shown = toml_string(*found.text());
+    } else {
+      std::ostringstream shown;
+      node.visit([&](const auto& concrete) { shown << concrete; });
+      found.shown = shown.str();
+    }
+    out.push_back({std::move(name), std::move(found), node.source().begin.line});
+  }
+}
+
+bool is_known_table(std::string_view name) {
+  return std::any_of(setting_table().begin(), setting_table().end(),
+                     [&](const setting& row) { return row.table == name; });
+}
+
+void apply_parsed(const toml::table& parsed, std::string_view file_name, effective_settings& effective,
+                  setting_faults& wrong) {
+  std::vector<file_entry> entries;
+  flatten(parsed, {}, entries);
+  std::stable_sort(entries.begin(), entries.end(),
+                   [](const file_entry& a, const file_entry& b) { return a.line < b.line; });
+  for (const auto& entry : entries) {
+    std::string where = std::string{file_name} + ':' + std::to_string(entry.line);
+    if (!entry.value.is_typed && is_known_table(entry.name)) continue;
+    const auto row = std::find_if(setting_table().begin(), setting_table().end(),
+                                  [&](const setting& candidate) { return candidate.name() == entry.name; });
+    if (row == setting_table().end()) {
+      wrong.add(where + ": " + unknown_key(entry.name));
+    } else if (!assign(*row, entry.value, effective.values)) {
+      wrong.add(where + ": " + bad_value(*row, entry.name, entry.value));
+    } else {
+      effective.origins[static_cast<std::size_t>(row - setting_table().begin())] = {origin_kind::file,
+                                                                                    std::move(where)};
+    }
+  }
+}
+
+// Between the quotes of a value every character counts; elsewhere no TOML has a no-break space.
+std::string with_plain_gaps(std::string_view text) {
+  std::string out;
+  char quote = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '\n') quote = 0;
+    if (quote == '"' && c == '\\') {
+      out += text.substr(i++, 2);
+      continue;
+    }
+    if (quote == 0 && text.substr(i).starts_with("\xC2\xA0")) {
+      out += ' ';
+      ++i;
+      continue;
+    }
+    if (quote == 0 ? c == '"' || c == '\'' || c == '#' : c == quote) quote = quote == 0 ? c : '\0';
+    out += c;
+  }
+  return out;
+}
+
+// Says what to write instead of a slip that people often make, or else what the library says of the line.
+std::string syntax_fault(std::string_view text, const toml::parse_error& failure) {
+  for (std::size_t line = 1; line < failure.source().begin.line; ++line)
+    text.remove_prefix(std::min(text.size(), text.find('\n') + 1));
+  text = text.substr(0, text.find_first_of("\r\n"));
+  text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t")));
+  const auto equals = text.find('=');
+  if (text.starts_with('[') && text.find(']') == std::string_view::npos)
+    return "a table name must be enclosed in [ and ]";
+  if (text.starts_with('[')) return std::string{failure.description()};
+  if (equals == std::string_view::npos) return "expected KEY = VALUE, or a comment that starts with #";
+  const auto key = text.substr(0, text.find_last_not_of(" \t", equals - 1) + 1);
+  auto value = text.substr(equals + 1);
+  value.remove_prefix(std::min(value.size(), value.find_first_not_of(" \t")));
+  if (value.empty() || value.starts_with('#')) return "missing value after " + std::string{key} + " =";
+  if (value.starts_with('"') && value.find('"', 1) == std::string_view::npos)
+    return "the string after " + std::string{key} + " = has no closing quote";
+  const auto word = value.substr(0, value.find_first_of(" \t#\""));
+  const bool is_text = std::isalpha(static_cast<unsigned char>(value.front())) != 0 ||
+                       word.find_first_of("/*:") != std::string_view::npos;
+  if (is_text && word != "true" && word != "false")
+    return "strings must be quoted: " + std::string{key} + " = \"" + std::string{word} + '"';
+  return std::string{failure.description()};
+}
+
+}  // namespace
+
+void apply_file(std::string_view file_text, std::string_view file_name, effective_settings& effective,
+                setting_faults& wrong) {
+  auto text = saved_text(file_text);
+  if (!text) return wrong.add(std::string{file_name} + ": " + text.error().text);
+  if (is_rabbitmq_config(*text)) {
+    return wrong.add(std::string{file_name} +
+                     ": this is a RabbitMQ configuration file: `posthorn import-config " +
+                     std::string{file_name} + "` converts it for posthornd");
+  }
+  // The library tells of a syntax error by an exception, and is asked only here.
+  const auto plain = with_plain_gaps(*text);
+  try {
+    const toml::table parsed = toml::parse(plain, file_name);
+    apply_parsed(parsed, file_name, effective, wrong);
+  } catch (const toml::parse_error& failure) {
+    wrong.add(std::string{file_name} + ':' + std::to_string(failure.source().begin.line) +
+              ": invalid TOML: " + syntax_fault(plain, failure));
+  }
+}
+
+}  // namespace posthorn

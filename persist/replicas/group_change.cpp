@@ -1,0 +1,164 @@
+#include "persist/replicas/group_change.hpp"
+
+#include "persist/group_change.capnp.h"
+#include "persist/lmdb/keys.hpp"
+#include "persist/replicas/decoded_change.hpp"
+#include "persist/tables/bin_table.hpp"
+
+#include <capnp/message.h>
+#include <capnp/serialize.h>
+#include <kj/io.h>
+
+namespace posthorn {
+
+namespace {
+
+template <class Octets>
+capnp::Data::Reader wire_data(const Octets& octets) noexcept {
+  return {reinterpret_cast<const kj::byte*>(octets.data()), octets.size()};
+}
+
+template <class List>
+unsigned wire_count(const List& list) noexcept {
+  return static_cast<unsigned>(list.size());
+}
+
+void encode_state(wire::GroupChange::State::Builder to, const state_write& write) {
+  const auto& now = write.now;
+  to.setPath(wire_data(now.path));
+  to.setMailbox(now.mailbox.value);
+  to.setUsed(now.used.value);
+  to.setSchemaVersion(now.schema_version);
+  to.setTurn(now.turn);
+  if (!now.state.empty()) to.setState(wire_data(now.state));
+  to.setLastEvent(now.last_event);
+  to.setType(now.type);
+  to.setForget(write.forget);
+  auto questions = to.initQuestions(wire_count(now.questions));
+  for (unsigned i = 0; i < questions.size(); ++i) questions.set(i, wire_data(now.questions[i]));
+}
+
+void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
+  for (std::size_t i = 0; auto state : to.initStates(wire_count(with.states)))
+    encode_state(state, with.states[i++]);
+  for (std::size_t i = 0; auto timer : to.initTimers(wire_count(with.timers))) {
+    const auto& [from, cancel] = with.timers[i++];
+    timer.setPath(wire_data(from.path));
+    timer.setName(wire_data(from.name));
+    timer.setDue(from.due);
+    timer.setPeriod(from.period);
+    timer.setCancel(cancel);
+    if (from.message && !cancel) timer.setMessage(wire_data(from.message->bytes()));
+  }
+  for (std::size_t i = 0; auto event : to.initEvents(wire_count(with.events))) {
+    const auto& from = with.events[i++];
+    event.setPath(wire_data(from.path));
+    event.setNumber(from.number);
+    if (!from.bytes.empty()) event.setContent(wire_data(from.bytes));
+  }
+  for (std::size_t i = 0; auto event : to.initPruned(wire_count(with.prune_events))) {
+    const auto& [path, last] = with.prune_events[i++];
+    event.setPath(wire_data(path));
+    event.setNumber(last);
+  }
+}
+
+void encode_writes(wire::GroupChange::Writes::Builder to, const atomic_writes& with) {
+  encode_actors(to, with);
+  for (std::size_t i = 0; auto use : to.initUses(wire_count(with.uses))) {
+    const auto& from = with.uses[i++];
+    use.setPath(wire_data(from.path));
+    use.setMailbox(from.mailbox.value);
+    use.setUsed(from.used.value);
+  }
+  for (std::size_t i = 0; auto part : to.initBinned(wire_count(with.binned))) {
+    const auto& from = with.binned[i++];
+    part.setMailbox(from.mailbox.value);
+    part.setId(from.id.value);
+    part.setContent(wire_data(encode_bin_part(from)));
+  }
+  auto unbinned = to.initUnbinned(wire_count(with.unbinned));
+  for (unsigned i = 0; i < unbinned.size(); ++i) unbinned.set(i, with.unbinned[i].value);
+  for (std::size_t i = 0; auto note : to.initRecords(wire_count(with.records))) {
+    const auto& from = with.records[i++];
+    note.setMailbox(from.of.value);
+    note.setKey(wire_data(from.key));
+    note.setValue(wire_data(from.value));
+  }
+}
+
+// A mailbox that stops also says which messages were never delivered. That ends with the next leader's first delivery, so only
+// its counts are kept.
+void encode_counts(wire::GroupChange::Batch::Builder to, const journal_batch& batch) {
+  auto all = batch.counts;
+  if (batch.deliveries)
+    all.insert(all.end(), batch.deliveries->returned.begin(), batch.deliveries->returned.end());
+  for (std::size_t i = 0; auto count : to.initCounts(wire_count(all))) {
+    const auto& from = all[i++];
+    count.setAt(from.at.value);
+    count.setAttempts(from.attempts);
+    count.setReturns(from.returns);
+    count.setOut(from.out);
+  }
+}
+
+void encode_batch(wire::GroupChange::Batch::Builder to, const mailbox_write& write,
+                  std::vector<std::string_view>& envelopes) {
+  to.setMailbox(write.mailbox.value);
+  std::span<const journal_append> appends;
+  std::span<const transfer> transfers;
+  if (write.batch != nullptr) {
+    if (!write.without_appends) appends = write.batch->appends;
+    for (std::size_t i = 0; auto range : to.initErasures(wire_count(write.batch->erasures))) {
+      const auto& from = write.batch->erasures[i++];
+      range.setFirst(from.first.value);
+      range.setLast(from.last.value);
+    }
+    encode_counts(to, *write.batch);
+  }
+  if (write.with != nullptr) {
+    transfers = write.with->transfers;
+    encode_writes(to.initWith(), *write.with);
+  }
+  auto messages = to.initMessages(wire_count(appends) + wire_count(transfers));
+  unsigned next = 0;
+  const auto add = [&](mailbox_id mailbox, const auto& from) {
+    auto message = messages[next++];
+    message.setMailbox(mailbox.value);
+    message.setAt(from.at.value);
+    message.setExpiresAt(from.expires_at);
+    message.setSize(wire_count(envelopes.emplace_back(as_text(from.message->bytes()))));
+  };
+  for (const auto& one : appends) add(write.mailbox, one);
+  for (const auto& one : transfers) add(one.to, one);
+}
+
+}  // namespace
+
+std::string encoded(const group_change& change) { return encoded_slice(change, {}, {}); }
+
+std::string encoded_slice(const group_change& content, std::string_view from, std::string_view to) {
+  capnp::MallocMessageBuilder head{256};
+  auto root = head.initRoot<wire::GroupChange>();
+  root.setClockAhead(content.clock_ahead);
+  if (!from.empty()) root.setSliceFrom(wire_data(from));
+  if (!to.empty()) root.setSliceTo(wire_data(to));
+  std::vector<std::string_view> envelopes;
+  for (std::size_t i = 0; auto batch : root.initBatches(wire_count(content.mailboxes)))
+    encode_batch(batch, content.mailboxes[i++], envelopes);
+  auto dropped = root.initDropped(wire_count(content.dropped));
+  for (unsigned i = 0; i < dropped.size(); ++i) dropped.set(i, content.dropped[i].value);
+
+  const auto head_octets = capnp::computeSerializedSizeInWords(head) * sizeof(capnp::word);
+  auto all_octets = head_octets;
+  for (const auto one : envelopes) all_octets += one.size();
+  std::string out;
+  out.reserve(all_octets);
+  out.resize(head_octets);
+  kj::ArrayOutputStream into{kj::arrayPtr(reinterpret_cast<kj::byte*>(out.data()), head_octets)};
+  capnp::writeMessage(into, head);
+  for (const auto one : envelopes) out += one;
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,320 @@
+#include "persist/replicas/replica_copy.hpp"
+
+#include "persist/lmdb/record.hpp"
+#include "persist/tables/shared_bodies.hpp"
+
+#include <deque>
+#include <tuple>
+
+namespace posthorn {
+
+namespace {
+
+// Its name has the kind (1 octet), the number (8) and the member. At the number 0 stands all that is no message and no event.
+struct copy_place {
+  replica_key kind = replica_key::mailbox;
+  std::string member{};  // an id of 8 octets, or a path
+  std::uint64_t number = 0;
+
+  [[nodiscard]] std::string name() const {
+    std::string out(1, static_cast<char>(kind));
+    big_endian::append(out, number);
+    return out + member;
+  }
+  [[nodiscard]] std::string_view first_member(replica_key of) const noexcept {
+    return of == kind ? std::string_view{member} : std::string_view{};
+  }
+  [[nodiscard]] bool is_in(replica_key of, std::string_view whom) const noexcept {
+    return of == kind && whom == member;
+  }
+};
+
+result<copy_place> copy_place_of(std::string_view name) {
+  if (name.empty()) return copy_place{};
+  if (name.size() > 9) {
+    copy_place out{static_cast<replica_key>(name[0]), std::string{name.substr(9)},
+                   id_key::read(as_key(name.substr(1)))};
+    if (out.kind == replica_key::mailbox && out.member.size() == 8) return out;
+    if (out.kind == replica_key::path && check_actor_path(out.member)) return out;
+  }
+  return refused("a slice of a copy names no place");
+}
+
+result<bool> is_in_group(const store_snapshot& from, mailbox_id mailbox) {
+  const auto standing = from.read().standing(mailbox);
+  if (!standing) return standing.error();
+  return standing->group != group_id{};
+}
+
+// Visits those that have messages.
+result<void> each_own_mailbox(const store_snapshot& from, std::string_view first,
+                              const replica_tables::visitor& visit) {
+  auto c = cursor::open(from.txn.handle(), from.tables.messages);
+  if (!c) return c.error();
+  auto item = first.empty() ? c->first() : c->seek(as_key(first));
+  while (item && *item) {
+    if ((*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
+    const auto mailbox = message_key::mailbox_of((*item)->key);
+    const auto is_passed = holds_shared(mailbox) ? result<bool>{true} : is_in_group(from, mailbox);
+    if (!is_passed) return is_passed.error();
+    const auto goes_on = *is_passed ? result<bool>{true} : visit(as_text(id_key{mailbox.value}), {});
+    if (!goes_on) return goes_on.error();
+    if (!*goes_on) return {};
+    item = c->seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
+  }
+  if (!item) return item.error();
+  return {};
+}
+
+// A group has all actors of a kind or none, so one look passes over a replicated kind.
+result<void> each_own_actor(const store_snapshot& from, std::string_view first,
+                            const replica_tables::visitor& visit) {
+  const auto& actors = from.tables.actors;
+  for (std::string path{first};;) {
+    auto after = path;
+    const auto state = path.empty() ? result<std::optional<actor_state>>{std::nullopt}
+                                    : actors.state_of(from.txn.handle(), path);
+    if (!state) return state.error();
+    if (*state) {
+      const auto is_passed = is_in_group(from, (*state)->mailbox);
+      if (!is_passed) return is_passed.error();
+      const auto goes_on = *is_passed ? result<bool>{true} : visit(path, {});
+      if (!goes_on) return goes_on.error();
+      if (!*goes_on) return {};
+      // '0' is the character behind '/'.
+      if (*is_passed) after = std::max(path, path.substr(0, path.rfind('/')) + '0');
+    }
+    auto next = actors.paths(from.txn.handle(), {}, after.empty() ? std::string_view{"\1"} : after, 1);
+    if (!next) return next.error();
+    if (next->empty()) return {};
+    path = std::move(next->front());
+  }
+}
+
+class slice_reader {
+public:
+  slice_reader(const store_snapshot& from, std::size_t size_max) : from_{from}, size_max_{size_max} {}
+
+  // Gives the name of the next slice.
+  result<std::string> read(group_id group, std::string_view name) {
+    const auto begin = copy_place_of(name);
+    if (!begin) return begin.error();
+    if (group == group_id{}) {
+      auto known = from_.tables.deliveries.read(from_.txn.handle());
+      if (!known) return known.error();
+      own_deliveries_ = std::move(*known);
+    }
+    for (const auto kind : {replica_key::mailbox, replica_key::path}) {
+      if (kind < begin->kind) continue;
+      const auto take = [&](std::string_view member, auto) -> result<bool> {
+        at_ = {kind, std::string{member}, begin->is_in(kind, member) ? begin->number : 0};
+        if (ends_before(at_.number)) return false;
+        if (auto r = kind == replica_key::mailbox ? read_mailbox() : read_actor(); !r) return r.error();
+        return !has_ended_;
+      };
+      const auto first = begin->first_member(kind);
+      const auto listed = group != group_id{}            ? from_.read().each_member(group, kind, first, take)
+                          : kind == replica_key::mailbox ? each_own_mailbox(from_, first, take)
+                                                         : each_own_actor(from_, first, take);
+      if (!listed) return listed.error();
+      if (has_ended_) return at_.name();
+    }
+    return std::string{};
+  }
+
+  [[nodiscard]] std::string data(std::string_view from, std::string_view to, std::int64_t clock_ahead) {
+    std::vector<mailbox_write> writes;
+    for (auto& [id, batch] : batches_) writes.push_back({id, &batch});
+    writes.push_back({{}, nullptr, &with_});
+    return encoded_slice({.mailboxes = writes, .clock_ahead = clock_ahead}, from, to);
+  }
+
+  // A leader reads these records of the slice's mailboxes, too, and a copy does not need them.
+  [[nodiscard]] result<void> check_indices(group_id group) const {
+    const auto tables = from_.read();
+    for (const auto& [id, batch] : batches_) {
+      const auto standing = tables.standing(id);
+      if (!standing) return standing.error();
+      if (standing->group != group)
+        return corrupted("mailbox " + std::to_string(id.value) + " does not name its group");
+      const auto listed = tables.each_member(group, replica_key::listed, as_text(id_key{id.value}),
+                                             [](auto, auto) { return false; });
+      if (!listed) return listed;
+      if (batch.appends.empty()) continue;
+      const auto is_inside = [last = batch.appends.back().at](std::string_view key, auto) {
+        return id_key::read(as_key(key)) <= last.value;
+      };
+      if (auto r = tables.each_outline_block(id, is_inside, batch.appends.front().at); !r) return r;
+    }
+    return {};
+  }
+
+  void add_to(group_digest& digest) {
+    if (size_ == 0) return;
+    for (auto& [id, batch] : batches_) {
+      digest.messages += batch.appends.size();
+      for (auto& one : batch.appends) one.expires_at = one.expires_at != 0 ? 1 : 0;
+    }
+    for (auto& one : with_.timers) one.timer.due = 0;
+    for (auto& one : with_.binned) one.since = 0;
+    digest.hash = seed_of(digest.hash) ^ seed_of_key(as_key(data({}, {}, 0)));
+  }
+
+private:
+  static constexpr std::size_t item_size = 128;
+
+  bool ends_before(std::uint64_t number) {
+    // No slice ends where it begins.
+    if (size_ == 0 || size_ < size_max_) return false;
+    at_.number = number;
+    return has_ended_ = true;
+  }
+
+  result<void> read_mailbox() {
+    const mailbox_extract none{{id_key::read(as_key(at_.member))}};
+    const replica_view view{from_, none};
+    const sequence first{at_.number};
+    auto& batch = batches_.emplace_back(none.id, journal_batch{}).second;
+    auto read = view.each_message({first, sequence_end}, [&](sequence at, message_record& one) {
+      if (ends_before(at.value)) return false;
+      size_ += item_size + one.message->bytes().size();
+      if (!one.transient || !own_deliveries_)
+        batch.appends.push_back({at, std::move(one.message), false, one.expires_at});
+      return true;
+    });
+    if (!read) return read;
+    auto counts = view.counts({first, batch.appends.empty() ? first : batch.appends.back().at});
+    if (!counts) return counts.error();
+    if (own_deliveries_) {
+      for (const auto& one : (*own_deliveries_)[none.id].returned) counts->emplace(one.at, one);
+    }
+    for (const auto& one : batch.appends) {
+      if (const auto found = counts->find(one.at); found != counts->end())
+        batch.counts.push_back(found->second);
+    }
+    return first == sequence{} ? read_notes(none.id, view) : result<void>{};
+  }
+
+  result<void> read_notes(mailbox_id id, const replica_view& view) {
+    const auto used = view.used();
+    if (!used) return used.error();
+    with_.uses.push_back({{}, id, *used});
+    size_ += item_size;
+    const auto records = view.records();
+    if (!records) return records.error();
+    for (const auto& [key, value] : *records) {
+      size_ += item_size + value.size();
+      with_.records.push_back({id, key, value});
+    }
+    auto parts = view.bin_parts();
+    if (!parts) return parts.error();
+    for (auto& part : *parts) {
+      size_ += item_size + part.sequences.ranges().size() * sizeof(sequence_range);
+      with_.binned.push_back(std::move(part));
+    }
+    return {};
+  }
+
+  result<void> read_actor() {
+    if (auto r = at_.number == 0 ? read_state() : result<void>{}; !r) return r;
+    for (auto next = at_.number;;) {
+      // One is read at a time, since each may be large.
+      auto events = from_.tables.actors.history(from_.txn.handle(), at_.member, next, 1);
+      if (!events) return events.error();
+      if (events->empty()) return {};
+      const auto number = events->front().number;
+      if (number != 0 && ends_before(number)) return {};
+      size_ += item_size + at_.member.size() + events->front().bytes.size();
+      with_.events.push_back(std::move(events->front()));
+      if (number == UINT64_MAX) return {};
+      next = number + 1;
+    }
+  }
+
+  result<void> read_state() {
+    auto state = from_.tables.actors.state_of(from_.txn.handle(), at_.member);
+    if (!state) return state.error();
+    if (*state) {
+      size_ += item_size + at_.member.size() + (*state)->state.size();
+      with_.states.push_back({std::move(**state)});
+    }
+    auto timers = from_.tables.actors.timers_of(from_.txn.handle(), at_.member, SIZE_MAX);
+    if (!timers) return timers.error();
+    for (auto& one : *timers) {
+      size_ += item_size + at_.member.size() + (one.message ? one.message->bytes().size() : 0);
+      with_.timers.push_back({std::move(one)});
+    }
+    return {};
+  }
+
+  const store_snapshot& from_;
+  const std::size_t size_max_;
+  std::optional<past_deliveries_table::content> own_deliveries_;  // nothing: it reads a group
+  copy_place at_;
+  bool has_ended_ = false;
+  std::size_t size_ = 0;
+  std::deque<std::pair<mailbox_id, journal_batch>> batches_;
+  atomic_writes with_;
+};
+
+}  // namespace
+
+result<group_slice> read_group_slice(const store_snapshot& from, group_id group, std::string_view name,
+                                     std::size_t size_max, std::int64_t clock_ahead) {
+  slice_reader reader{from, size_max};
+  const auto next = reader.read(group, name);
+  if (!next) return next.error();
+  return group_slice{reader.data(name, *next, clock_ahead), *next};
+}
+
+result<void> erase_group_range(replica_transaction& txn, group_id group, std::string_view from,
+                               std::string_view to) {
+  const auto begin = copy_place_of(from), end = copy_place_of(to);
+  if (!begin) return begin.error();
+  if (!end) return end.error();
+  for (const auto kind : {replica_key::mailbox, replica_key::path}) {
+    if (kind < begin->kind) continue;
+    std::vector<std::string> members;
+    auto listed =
+        txn.read().each_member(group, kind, begin->first_member(kind), [&](std::string_view member, auto) {
+          const bool is_inside =
+              to.empty() || std::tuple{kind, member, std::uint64_t{0}} <
+                                std::tuple{end->kind, std::string_view{end->member}, end->number};
+          if (is_inside) members.emplace_back(member);
+          return is_inside;
+        });
+    if (!listed) return listed;
+    for (const auto& member : members) {
+      const auto first = begin->is_in(kind, member) ? begin->number : 0;
+      const auto last = end->is_in(kind, member) ? end->number - 1 : UINT64_MAX;
+      auto erased = kind == replica_key::path
+                        ? txn.erase_actor(group, member, first, last)
+                        : txn.erase_mailbox(group, {id_key::read(as_key(member))}, {{first}, {last}});
+      if (!erased) return erased;
+    }
+  }
+  return {};
+}
+
+result<std::string> check_group_slice(const store_snapshot& from, group_id group, std::string_view name,
+                                      group_digest& digest) {
+  slice_reader reader{from, std::size_t{1} << 20};
+  auto next = reader.read(group, name);
+  if (!next) return next;
+  if (auto r = reader.check_indices(group); !r) return r.error();
+  reader.add_to(digest);
+  return next;
+}
+
+result<group_digest> digest_of_group(const store_snapshot& from, group_id group) {
+  group_digest out;
+  std::string name;
+  do {
+    auto next = check_group_slice(from, group, name, out);
+    if (!next) return next.error();
+    name = std::move(*next);
+  } while (!name.empty());
+  return out;
+}
+
+}  // namespace posthorn

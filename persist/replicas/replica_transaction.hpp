@@ -1,0 +1,57 @@
+// Writes the content of journal groups into a transaction. It refuses nothing because of what the tables hold.
+//
+// Threads   the committer's, for the time of one transaction.
+#pragma once
+
+#include "persist/replicas/unwritten_group.hpp"
+#include "persist/tables/pending_erasures.hpp"
+#include "persist/tables/replica_tables.hpp"
+
+namespace posthorn {
+
+class replica_transaction {
+public:
+  // It erases `erased_max` records of messages itself. All others become pending erasures.
+  replica_transaction(write_transaction& txn, const store_tables& tables, pending_erasures& erasures,
+                      std::size_t erased_max) noexcept
+      : txn_{txn}, tables_{tables}, erasures_{erasures}, erased_max_{erased_max} {}
+
+  [[nodiscard]] replica_tables read() const noexcept { return {txn_.handle(), tables_}; }
+
+  // Writes all of it but its index.
+  result<void> write(const group_extract& content);
+  result<void> write_index(group_id group, std::uint64_t index);
+  // Erases these messages and their counts. If the range begins at 0, the mailbox loses its records and its bin, and leaves the group.
+  result<void> erase_mailbox(group_id group, mailbox_id mailbox, sequence_range range = {{0}, sequence_end});
+  // Erases these events. If they begin at 0, the actor loses its state and its timers, and leaves the group.
+  result<void> erase_actor(group_id group, std::string_view path, std::uint64_t first = 0,
+                           std::uint64_t last = UINT64_MAX);
+
+  // These two stand in replica_adoption.cpp. Mailboxes of the node's own become the group's; or those of all groups become the node's.
+  result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
+  result<void> dissolve();
+
+private:
+  result<void> write_turn(group_id group, const atomic_writes& turn);
+  result<void> write_mailbox(group_id group, const mailbox_extract& one);
+  result<void> write_messages(const mailbox_extract& one);
+  result<void> write_block(cursor& messages, mailbox_id mailbox, std::span<const unwritten_message> block);
+  result<bool> has_messages(cursor& messages, mailbox_id mailbox, sequence_range where) const;
+  result<void> put_outlines(mailbox_id mailbox, std::span<const message_outline> block);
+  result<void> erase_outlines(mailbox_id mailbox, sequence_range range);
+  result<void> write_notes(mailbox_id mailbox, const mailbox_delta& delta);
+  result<void> write_standing(group_id group, mailbox_id mailbox, sequence used);
+  result<void> add_member(const std::string& key);
+  result<void> erase_range(mailbox_id mailbox, sequence_range range);
+  result<void> erase_notes(const std::string& first, std::string_view last);
+  result<void> adopt_one(group_id group, mailbox_id mailbox, const past_deliveries& known);
+  result<void> keep_receipts(mailbox_id mailbox);
+  result<void> dissolve_definitions();
+
+  write_transaction& txn_;
+  const store_tables& tables_;
+  pending_erasures& erasures_;
+  std::size_t erased_max_;
+};
+
+}  // namespace posthorn

@@ -1,0 +1,329 @@
+#include "persist/store/commit_log.hpp"
+
+#include "persist/lmdb/file_system.hpp"
+#include "persist/lmdb/store_room.hpp"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <fstream>
+#include <iterator>
+#include <optional>
+#include <unordered_map>
+
+namespace posthorn {
+
+namespace {
+
+// In front of each entry. The checksum is XXH3 over all that follows it.
+struct entry_header {
+  std::uint64_t checksum = 0, epoch = 0;
+  std::uint32_t number = 0;  // in its epoch, from 1
+  std::uint32_t size = 0;    // of the octets behind this header
+};
+static_assert(sizeof(entry_header) == 24);
+
+// A message that is `repeated` has the number of an earlier envelope of its entry in place of its size, and no octets.
+constexpr std::uint32_t transient_flag = 1, repeated_flag = 2;
+
+constexpr std::size_t up_to_sector(std::size_t size) noexcept {
+  return (size + commit_log::sector - 1) / commit_log::sector * commit_log::sector;
+}
+
+template <class T>
+void put_number(std::string& out, const T& value) {
+  out.append(reinterpret_cast<const char*>(&value), sizeof value);
+}
+
+// Numbers and octets one after another. Past the end, numbers are 0, and `is_sound` turns false.
+class entry_reader {
+public:
+  explicit entry_reader(std::span<const std::byte> from) noexcept : left_{from} {}
+
+  template <class T>
+  T number() noexcept {
+    T value{};
+    if (const auto octets = take(sizeof value); !octets.empty())
+      std::memcpy(&value, octets.data(), sizeof value);
+    return value;
+  }
+  std::span<const std::byte> take(std::size_t size) noexcept {
+    if (size > left_.size()) {
+      is_sound_ = false;
+      left_ = {};
+      return {};
+    }
+    const auto out = left_.first(size);
+    left_ = left_.subspan(size);
+    return out;
+  }
+  [[nodiscard]] bool is_sound() const noexcept { return is_sound_; }
+  [[nodiscard]] bool is_at_end() const noexcept { return left_.empty(); }
+
+private:
+  std::span<const std::byte> left_;
+  bool is_sound_ = true;
+};
+
+void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
+  std::unordered_map<const envelope*, std::uint32_t> numbers;  // of those that go to several mailboxes
+  std::uint32_t envelope_count = 0;
+  put_number(out, static_cast<std::uint32_t>(mailboxes.size()));
+  for (const auto& m : mailboxes) {
+    const auto& batch = *m.batch;
+    put_number(out, m.mailbox.value);
+    put_number(out, static_cast<std::uint32_t>(batch.appends.size()));
+    put_number(out, static_cast<std::uint32_t>(batch.erasures.size()));
+    for (const auto& a : batch.appends) {
+      const auto octets = a.message->bytes();
+      put_number(out, a.at.value);
+      put_number(out, a.expires_at);
+      const auto number = a.message->is_fanned_out()
+                              ? numbers.try_emplace(a.message.get(), envelope_count).first->second
+                              : envelope_count;
+      const bool is_repeated = number != envelope_count;
+      put_number(out, (a.transient ? transient_flag : 0U) | (is_repeated ? repeated_flag : 0U));
+      put_number(out, is_repeated ? number : static_cast<std::uint32_t>(octets.size()));
+      if (is_repeated) continue;
+      ++envelope_count;
+      out.append(reinterpret_cast<const char*>(octets.data()), octets.size());
+    }
+    for (const auto& range : batch.erasures) {
+      put_number(out, range.first.value);
+      put_number(out, range.last.value);
+    }
+  }
+}
+
+// Fills the entry up to the end of a write unit with mailboxes that change nothing. Unlike a gap between entries, every
+// version that reads the log understands these.
+void pad_entry(mailbox_id any, std::string& entry) {
+  constexpr std::size_t unit = commit_log::write_unit, filler_size = 16;
+  const auto begin = entry.size(), filler_count = (unit - begin % unit) % unit / filler_size;
+  entry.resize(begin + filler_count * filler_size);
+  for (auto at = begin; at < entry.size(); at += filler_size)
+    std::memcpy(entry.data() + at, &any.value, sizeof any.value);
+  std::uint32_t mailbox_count = 0;
+  std::memcpy(&mailbox_count, entry.data() + sizeof(entry_header), sizeof mailbox_count);
+  mailbox_count += static_cast<std::uint32_t>(filler_count);
+  std::memcpy(entry.data() + sizeof(entry_header), &mailbox_count, sizeof mailbox_count);
+}
+
+result<logged_batches> decode_entry(std::span<const std::byte> entry) {
+  entry_reader in{entry};
+  logged_batches out;
+  std::vector<envelope_ptr> envelopes;
+  for (auto mailboxes = in.number<std::uint32_t>(); mailboxes > 0 && in.is_sound(); --mailboxes) {
+    auto& [mailbox, batch] = out.emplace_back();
+    mailbox.value = in.number<std::uint64_t>();
+    auto appends = in.number<std::uint32_t>(), erasures = in.number<std::uint32_t>();
+    for (; appends > 0 && in.is_sound(); --appends) {
+      journal_append a;
+      a.at.value = in.number<std::uint64_t>();
+      a.expires_at = in.number<std::int64_t>();
+      const auto flags = in.number<std::uint32_t>(), size = in.number<std::uint32_t>();
+      a.transient = (flags & transient_flag) != 0;
+      if ((flags & repeated_flag) == 0) {
+        auto message = envelope::read(in.take(size));
+        if (!message) return message.error();
+        a.message = envelopes.emplace_back(std::move(*message));
+      } else if (size < envelopes.size()) {
+        a.message = envelopes[size];
+      } else {
+        return corrupted("an entry of the log repeats a message that it does not have");
+      }
+      batch.appends.push_back(std::move(a));
+    }
+    for (; erasures > 0 && in.is_sound(); --erasures) {
+      const sequence first{in.number<std::uint64_t>()}, last{in.number<std::uint64_t>()};
+      batch.erasures.push_back({first, last});
+    }
+    if (batch.appends.empty() && batch.erasures.empty()) out.pop_back();
+  }
+  if (!in.is_sound() || !in.is_at_end()) return corrupted("an entry of the log is no commit");
+  return out;
+}
+
+// The entry at the beginning of `content`, if there is a whole one.
+std::optional<std::pair<entry_header, std::span<const std::byte>>> entry_at(
+    std::span<const std::byte> content) {
+  entry_header header;
+  if (content.size() < sizeof header) return std::nullopt;
+  std::memcpy(&header, content.data(), sizeof header);
+  if (header.number == 0 || header.size > content.size() - sizeof header) return std::nullopt;
+  constexpr auto summed_from = sizeof header.checksum;
+  if (XXH3_64bits(content.data() + summed_from, sizeof header - summed_from + header.size) !=
+      header.checksum) {
+    return std::nullopt;
+  }
+  return std::pair{header, content.subspan(sizeof header, header.size)};
+}
+
+// Zeros that were written: blocks that a file system has only promised cost a write of its own journal with each first use.
+result<void> make_file(const std::filesystem::path& path, std::uint64_t size, bool sync) {
+  const auto aside = path.string() + ".new";
+  const int file = ::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+  if (file < 0) return refused("cannot make " + aside + ": " + std::strerror(errno));
+  write_in_place(aside);
+  const std::string zeros(std::size_t{1} << 20, '\0');
+  bool is_written = true;
+  for (std::uint64_t at = 0; at < size && is_written;) {
+    const auto done = ::pwrite(file, zeros.data(), std::min<std::uint64_t>(zeros.size(), size - at),
+                               static_cast<off_t>(at));
+    if (done < 0 && errno == EINTR) continue;
+    is_written = done > 0;
+    if (is_written) at += static_cast<std::uint64_t>(done);
+  }
+  if (is_written && sync) is_written = ::fsync(file) == 0;
+  const int why = errno;
+  ::close(file);
+  if (!is_written) {
+    ::unlink(aside.c_str());
+    return overloaded("cannot make " + path.string() + ": " + std::strerror(why));
+  }
+  if (::rename(aside.c_str(), path.c_str()) != 0)
+    return refused("cannot make " + path.string() + ": " + std::strerror(errno));
+  return sync ? sync_directory(path.parent_path()) : result<void>{};
+}
+
+}  // namespace
+
+commit_log::~commit_log() { close(); }
+
+void commit_log::close() noexcept {
+  if (file_ >= 0) ::close(std::exchange(file_, -1));
+}
+
+result<void> commit_log::open(const std::filesystem::path& directory, std::uint64_t size, std::uint64_t epoch,
+                              bool sync) {
+  const auto path = directory / file_name;
+  syncs_ = sync;
+  size_ = size / sector * sector;
+  restart(epoch);
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0 || static_cast<std::uint64_t>(status.st_size) != size_) {
+    if (auto r = make_file(path, size_, sync); !r) return r;
+  }
+  file_ = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
+  if (file_ < 0) return refused("cannot open " + path.string() + ": " + std::strerror(errno));
+  // Nobody reads the log while the node runs, and a write past the page cache takes two fifths less processor time (ADR 10).
+  is_direct_ = sync && ::fcntl(file_, F_SETFL, O_DIRECT) == 0;
+  if (is_direct_) ::posix_fadvise(file_, 0, 0, POSIX_FADV_DONTNEED);
+  return {};
+}
+
+void commit_log::restart(std::uint64_t epoch) noexcept {
+  epoch_ = epoch;
+  end_ = 0;
+  count_ = 0;
+}
+
+// Nobody knows what the disk has of the last entry, so it counts as one: the tables then take over all of the log.
+bool commit_log::give_up() noexcept {
+  ++count_;
+  close();
+  return false;
+}
+
+// A direct write takes whole sectors, from memory that begins at a page.
+bool commit_log::write_entry(std::size_t size) {
+  pages_.resize(std::max(pages_.size(), size / sizeof(page) + 1));
+  auto* const octets = reinterpret_cast<char*>(pages_.data());
+  std::fill(std::copy(entry_.begin(), entry_.end(), octets), octets + size, '\0');
+  for (std::size_t done = 0; done < size;) {
+    const auto written = ::pwrite(file_, octets + done, size - done, static_cast<off_t>(end_ + done));
+    if (written < 0 && errno == EINTR) continue;
+    // A disk with larger sectors refuses that, and gets the entries through the page cache.
+    if (written < 0 && errno == EINVAL && std::exchange(is_direct_, false) && ::fcntl(file_, F_SETFL, 0) == 0)
+      continue;
+    if (written <= 0) return false;
+    done += static_cast<std::size_t>(written);
+  }
+  return true;
+}
+
+bool commit_log::write(std::span<const mailbox_write> mailboxes,
+                       const std::function<void(std::string_view)>& at_point) {
+  entry_header header{0, epoch_, count_ + 1, 0};
+  entry_.assign(sizeof header, '\0');
+  encode_entry(mailboxes, entry_);
+  pad_entry(mailboxes.empty() ? mailbox_id{} : mailboxes.front().mailbox, entry_);
+  const auto taken = up_to_sector(entry_.size());
+  if (taken > size_ - end_) return false;
+  header.size = static_cast<std::uint32_t>(entry_.size() - sizeof header);
+  std::memcpy(entry_.data(), &header, sizeof header);
+  constexpr auto summed_from = sizeof header.checksum;
+  header.checksum = XXH3_64bits(entry_.data() + summed_from, entry_.size() - summed_from);
+  std::memcpy(entry_.data(), &header.checksum, sizeof header.checksum);
+  const auto reached = [&](std::string_view point) {
+    if (at_point) at_point(point);
+  };
+  reached("log.begun");
+  const auto begin = std::chrono::steady_clock::now();
+  if (!write_entry(taken)) return give_up();
+  reached("log.written");
+  if (syncs_) {
+    if (::fdatasync(file_) != 0) return give_up();
+    sync_times_.note((std::chrono::steady_clock::now() - begin) / std::chrono::nanoseconds{1});
+  }
+  reached("log.synced");
+  end_ += taken;
+  ++count_;
+  return true;
+}
+
+result<std::vector<logged_batches>> read_log(std::span<const std::byte> content, std::uint64_t epoch) {
+  std::vector<logged_batches> out;
+  std::size_t at = 0;
+  while (at < content.size()) {
+    const auto entry = entry_at(content.subspan(at));
+    if (!entry || entry->first.epoch != epoch || entry->first.number != out.size() + 1) break;
+    auto batches = decode_entry(entry->second);
+    if (!batches) return batches.error();
+    out.push_back(std::move(*batches));
+    at += up_to_sector(sizeof(entry_header) + entry->first.size);
+  }
+  for (; at < content.size(); at += commit_log::sector) {
+    const auto later = entry_at(content.subspan(at));
+    if (later && later->first.epoch == epoch && later->first.number > out.size()) {
+      return corrupted("commit " + std::to_string(out.size() + 1) + " in " + commit_log::file_name +
+                       " is damaged, and later ones are whole");
+    }
+  }
+  return out;
+}
+
+std::size_t log_size(std::span<const std::byte> content) noexcept {
+  std::size_t at = 0;
+  std::uint64_t epoch = 0;
+  for (std::uint32_t number = 1; at < content.size(); ++number) {
+    const auto entry = entry_at(content.subspan(at));
+    if (!entry || entry->first.number != number || (number > 1 && entry->first.epoch != epoch)) break;
+    epoch = entry->first.epoch;
+    at += up_to_sector(sizeof(entry_header) + entry->first.size);
+  }
+  return std::min(at, content.size());
+}
+
+result<std::vector<std::byte>> log_content(const std::filesystem::path& directory) {
+  const auto path = directory / commit_log::file_name;
+  std::error_code failed;
+  const auto size = std::filesystem::file_size(path, failed);
+  std::vector<std::byte> out;
+  if (failed == std::errc::no_such_file_or_directory) return out;
+  std::ifstream in{path, std::ios::binary};
+  if (!failed) out.resize(size);
+  if (failed || !in.read(reinterpret_cast<char*>(out.data()), static_cast<std::streamsize>(size)))
+    return refused("cannot read " + path.string());
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,100 @@
+#include "persist/store/unread_mailbox.hpp"
+
+#include "persist/lmdb/keys.hpp"
+#include "persist/store.hpp"
+#include "persist/tables/message_record.hpp"
+#include "persist/tables/replica_tables.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <string>
+
+namespace posthorn {
+
+namespace {
+
+// A slice takes about two milliseconds in memory, and a queue that a client waits for has its turn after it.
+constexpr std::size_t slice_records_max = 4096;
+
+void count_unread(unread_mailbox& into, sequence at, const message_record& m) {
+  into.found.count_message(at, *m.message, m.expires_at);
+  if (!into.found.deliveries) return;
+  const auto& all = into.found.deliveries->returned;
+  const auto its =
+      std::partition_point(all.begin(), all.end(), [at](const auto& one) { return one.at < at; });
+  if (its != all.end() && its->at == at) into.returned.push_back(*its);
+}
+
+// The record of the last stop is true until the first delivery, so it gives way to the notes that a crash would leave.
+void end_reading(unread_mailbox& what, journal_batch& clearing) {
+  what.is_read = true;
+  what.found.is_unread = false;
+  what.found.used = std::max(what.found.used, what.last);
+  if (!what.found.deliveries) return;
+  auto known = std::make_shared<past_deliveries>(*what.found.deliveries);
+  auto there = what.returned.begin();
+  for (const auto& one : known->returned) {
+    const bool is_there = there != what.returned.end() && there->at == one.at;
+    clearing.counts.push_back(is_there ? *there++ : past_deliveries::returned_message{one.at});
+  }
+  clearing.deliveries = std::make_shared<past_deliveries>(past_deliveries{{}, {}, true});
+  known->returned = std::exchange(what.returned, {});
+  what.found.deliveries = std::move(known);
+}
+
+}  // namespace
+
+result<sequence> store::last_stored(mailbox_id mailbox) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return replica_tables{txn->handle(), tables_}.last_message(mailbox);
+}
+
+result<journal_batch> store::read_on(unread_mailbox& what) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  const auto ranges = erasures_.of_mailbox(*txn, what.id);
+  if (!ranges) return ranges.error();
+  sequence_set erased;
+  for (const auto& range : *ranges) erased.add({range.first, std::min(range.last, sequence_end)});
+  auto c = cursor::open(txn->handle(), tables_.messages);
+  if (!c) return c.error();
+  journal_batch clearing;
+  bool clears_previous = false;
+  auto item = c->seek(message_key{what.id, what.next});
+  for (std::size_t records = 0; item && *item;) {
+    const auto key = (*item)->key;
+    if (key.size() != message_key::size && key.size() != part_key::size)
+      return corrupted("a message's key has an odd size");
+    const auto at = message_key::sequence_of(key);
+    if (message_key::mailbox_of(key) != what.id || what.last < at) break;
+    what.next = at;
+    if (records >= slice_records_max) return clearing;
+    ++records;
+    if (const auto kept = erased.first_outside(at); kept != at) {
+      item = c->seek(message_key{what.id, kept});
+      continue;
+    }
+    // Parts without a record in front of them belong to a message that was never finished.
+    const bool is_finished = key.size() == message_key::size;
+    const auto message = is_finished ? read_message(*c, **item) : message_record{};
+    if (!message) return corrupted("message " + std::to_string(at.value) + ": " + message.error().text);
+    const bool clears = !is_finished || message->transient;
+    if (!clears) {
+      count_unread(what, at, *message);
+    } else if (clears_previous) {
+      clearing.erasures.back().last = at;
+    } else {
+      clearing.erasures.push_back({at, at});
+    }
+    clears_previous = clears;
+    if (is_finished) records += message->message->bytes().size() / 4096;
+    item = is_finished ? c->next() : c->seek(part_key{what.id, at, UINT32_MAX});
+  }
+  if (!item) return item.error();
+  end_reading(what, clearing);
+  return clearing;
+}
+
+}  // namespace posthorn

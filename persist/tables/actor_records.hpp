@@ -1,0 +1,140 @@
+// The records of a durable actor in the store: its state, its timers, the events of its history, and the messages that its
+// turns send.
+//
+// Plain values. docs/store.md has how they stand on disk, persist/tables/actor_tables.hpp reads and writes them.
+#pragma once
+
+#include "base/result.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/message/ids.hpp"
+#include "mailbox/queue/bin_entry.hpp"
+#include "mailbox/queue/deduplication.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+// In octets. Neither a path nor a timer's name is empty; a path has no zero octet. Together they fit into a key.
+inline constexpr std::size_t actor_path_size_max = 400;
+inline constexpr std::size_t timer_name_size_max = 100;
+// The size of one state, of one event, and of the message of a timer, in bytes.
+inline constexpr std::size_t actor_value_size_max = std::size_t{256} << 20;
+
+// A message appended to another mailbox. That mailbox must belong to a durable queue or an actor, or its messages are
+// erased after the next start: the first message to a new actor comes with the actor's first state.
+struct transfer {
+  mailbox_id to{};
+  sequence at{};
+  envelope_ptr message;
+  std::int64_t expires_at = 0;  // milliseconds since 1970; 0: never
+};
+
+// An actor as its last turn left it.
+struct actor_state {
+  std::string path;
+  mailbox_id mailbox{};  // one actor, one mailbox: neither changes while the actor is known
+  sequence used{};       // the last sequence of its mailbox that was ever used
+  std::uint64_t schema_version = 0;
+  std::uint64_t turn = 0;
+  std::vector<std::byte> state;          // a flat Cap'n Proto message; may be empty
+  std::uint64_t last_event = 0;          // the last event of its history that the state contains; 0: none
+  std::uint64_t type = 0;                // the id of the state's schema; 0: unknown
+  std::vector<std::string> questions{};  // correlation ids of those that wait for an answer
+
+  friend bool operator==(const actor_state&, const actor_state&) = default;
+};
+
+struct state_write {
+  actor_state now;
+  // The actor is forgotten. Its state, its timers, its history and the messages of its mailbox go with it. Only path and
+  // mailbox are looked at.
+  bool forget = false;
+};
+
+// Stands in front of `timer_record::due` when that is a date of the wall clock, and not the end of a duration: the two do
+// not go on alike, so that each kind has an order of its own.
+inline constexpr std::int64_t by_date = std::int64_t{1} << 62;
+
+// One path and name have at most one timer; setting it again replaces it.
+struct timer_record {
+  std::string path, name;
+  std::int64_t due = 0;     // milliseconds since 1970; with `by_date` added, by the wall clock
+  std::int64_t period = 0;  // milliseconds; 0: once
+  envelope_ptr message;     // may be null
+};
+
+struct timer_write {
+  timer_record timer;
+  bool cancel = false;  // only path and name are looked at
+};
+
+// One event of an actor's history. Numbers grow; the actor chooses them.
+struct actor_event {
+  std::string path;
+  std::uint64_t number = 0;
+  std::vector<std::byte> bytes;
+
+  friend bool operator==(const actor_event&, const actor_event&) = default;
+};
+
+// How far an actor's mailbox was used by a turn that leaves the stored state as it is. The actor is known already.
+struct mailbox_use {
+  std::string path;
+  mailbox_id mailbox{};
+  sequence used{};
+};
+
+// A message that an exchange has seen, or has forgotten again.
+struct seen_write {
+  mailbox_id exchange{};
+  seen_messages::change what;
+};
+
+// The messages that this node has last taken from one outbox of another node. It is written together with them, so that none is
+// taken twice: ADR 16.
+struct receipt {
+  mailbox_id outbox{};
+  node_number from{};
+  std::uint64_t number = 0;           // counts the receipts of this outbox
+  std::vector<sequence_range> taken;  // sequences in the outbox
+
+  friend bool operator==(const receipt&, const receipt&) = default;
+};
+
+// A small value that belongs to a replicated mailbox, and is copied and erased with it. The store does not know what it means.
+struct mailbox_record {
+  mailbox_id of{};
+  std::string key;    // up to 64 octets
+  std::string value;  // empty: the record is erased
+};
+
+// These are written in one transaction with a mailbox's batch, whole or not at all. Writing it again changes nothing, as
+// long as nothing newer of the same actor was written in between. Forgotten actors are forgotten first, so that one turn
+// may replace an actor; then comes the rest, in the order of the fields.
+struct atomic_writes {
+  std::vector<transfer> transfers;
+  std::vector<state_write> states;
+  std::vector<timer_write> timers;
+  std::vector<actor_event> events;
+  // (path, number): events up to this number, which a snapshot (the state) has made needless.
+  std::vector<std::pair<std::string, std::uint64_t>> prune_events;
+  std::vector<mailbox_use> uses;
+  std::vector<seen_write> seen;
+  std::vector<bin_entry> binned{};  // parts of entries that come into the bin
+  std::vector<bin_id> unbinned{};   // entries of the batch's mailbox that leave it
+  std::vector<receipt> receipts{};
+  std::vector<mailbox_record> records{};
+};
+
+[[nodiscard]] result<void> check_actor_path(std::string_view path);
+
+// `refused`, with what is wrong: a store never writes such a thing, so whoever builds `atomic_writes` out of what
+// others ask for looks here first.
+[[nodiscard]] result<void> check(const atomic_writes& writes);
+
+}  // namespace posthorn

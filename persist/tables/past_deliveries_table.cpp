@@ -1,0 +1,167 @@
+#include "persist/tables/past_deliveries_table.hpp"
+
+#include "mailbox/message/field_table.hpp"
+#include "persist/lmdb/keys.hpp"
+#include "persist/lmdb/record.hpp"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <vector>
+
+namespace posthorn {
+
+namespace {
+
+constexpr std::size_t head_size = 8, returned_size = 12;
+// A bit of `returns`, in the record of one message: it was handed out again, and has not come back.
+constexpr std::uint16_t is_out = 0x8000;
+
+// The key of one message: a number that no mailbox has, so that a program that knows only whole mailboxes passes it over. Two
+// messages may share one, if more than 2^31 mailboxes or 2^32 messages lie between them: the record says which it is.
+constexpr std::uint64_t is_message = std::uint64_t{1} << 63;
+id_key key_of(mailbox_id mailbox, sequence at) noexcept {
+  // A node and the schema of its cluster both count from 1.
+  const std::uint64_t apart = source_of(mailbox) == id_source::schema ? 1U << 30 : 0;
+  return id_key{is_message | (mailbox.value ^ apart) << 32 | (at.value & UINT32_MAX)};
+}
+
+char* put(char* to, const past_deliveries::returned_message& m) noexcept {
+  big_endian::store(to, m.at.value);
+  big_endian::store(to + 8, m.attempts);
+  big_endian::store(to + 10, m.returns);
+  return to + returned_size;
+}
+
+struct noted_message {
+  mailbox_id mailbox{};
+  past_deliveries::returned_message counts;
+};
+
+// Reads a record whose key is that of a message.
+result<noted_message> as_noted(const past_deliveries& record) {
+  if (record.returned.size() != 1) return corrupted("the record of a message's deliveries has an odd size");
+  noted_message out{{record.doubtful_up_to.value}, record.returned.front()};
+  out.counts.out = (out.counts.returns & is_out) != 0;
+  out.counts.returns = static_cast<std::uint16_t>(out.counts.returns & (is_out - 1));
+  return out;
+}
+
+}  // namespace
+
+result<past_deliveries> read_past_deliveries(std::span<const std::byte> key,
+                                             std::span<const std::byte> value) {
+  if (key.size() != 8) return corrupted("the key of past deliveries has an odd size");
+  const auto bytes = read_plain_record(value, seed_of_key(key));
+  if (!bytes) return bytes.error();
+  if (bytes->size() < head_size || (bytes->size() - head_size) % returned_size != 0)
+    return corrupted("the record of past deliveries has an odd size");
+  past_deliveries out;
+  out.doubtful_up_to = {big_endian::load<std::uint64_t>(bytes->data())};
+  out.returned.reserve((bytes->size() - head_size) / returned_size);
+  for (auto rest = bytes->subspan(head_size); !rest.empty(); rest = rest.subspan(returned_size)) {
+    out.returned.push_back({{big_endian::load<std::uint64_t>(rest.data())},
+                            big_endian::load<std::uint16_t>(rest.data() + 8),
+                            big_endian::load<std::uint16_t>(rest.data() + 10)});
+  }
+  return out;
+}
+
+result<void> past_deliveries_table::open(const write_transaction& txn) {
+  return check_lmdb(mdb_dbi_open(txn.handle(), "deliveries", MDB_CREATE, &table_), "opening a table");
+}
+
+result<void> past_deliveries_table::write(write_transaction& txn, mailbox_id mailbox,
+                                          const past_deliveries& known) const {
+  // The id of an outbox between journals would be taken for the key of a message.
+  if ((mailbox.value & is_message) != 0) return {};
+  if (known.interrupted) return txn.erase(table_, id_key{mailbox.value});
+  std::vector<std::byte> bytes(head_size + known.returned.size() * returned_size);
+  auto* to = reinterpret_cast<char*>(bytes.data());
+  big_endian::store(to, known.doubtful_up_to.value);
+  to += head_size;
+  for (const auto& m : known.returned) to = put(to, m);
+  const id_key key{mailbox.value};
+  const auto buffer = txn.reserve(table_, key, record::header_size + bytes.size());
+  if (!buffer) return buffer.error();
+  write_record(*buffer, {0, bytes}, seed_of_key(key));
+  return {};
+}
+
+result<void> past_deliveries_table::note(write_transaction& txn, mailbox_id mailbox,
+                                         std::span<const past_deliveries::returned_message> counts) const {
+  std::array<std::byte, head_size + returned_size> bytes{};
+  for (auto m : counts) {
+    if (m.is_nothing()) continue;
+    const auto key = key_of(mailbox, m.at);
+    m.returns =
+        static_cast<std::uint16_t>(std::min<std::uint16_t>(m.returns, is_out - 1) | (m.out ? is_out : 0));
+    auto* to = reinterpret_cast<char*>(bytes.data());
+    big_endian::store(to, mailbox.value);
+    put(to + head_size, m);
+    const auto buffer = txn.reserve(table_, key, record::header_size + bytes.size());
+    if (!buffer) return buffer.error();
+    write_record(*buffer, {0, bytes}, seed_of_key(key));
+  }
+  return {};
+}
+
+result<void> past_deliveries_table::forget(write_transaction& txn, mailbox_id mailbox,
+                                           std::span<const past_deliveries::returned_message> counts) const {
+  for (const auto& m : counts) {
+    if (!m.is_nothing()) continue;
+    if (auto r = txn.erase(table_, key_of(mailbox, m.at)); !r) return r;
+  }
+  return {};
+}
+
+result<void> past_deliveries_table::forget(write_transaction& txn, mailbox_id mailbox,
+                                           std::size_t count_max) const {
+  auto c = cursor::open(txn.handle(), table_);
+  if (!c) return c.error();
+  const auto first = id_key::read(key_of(mailbox, {0}));
+  auto item = c->seek(id_key{first});
+  for (; item && *item && count_max > 0 && id_key::read((*item)->key) >> 32 == first >> 32; --count_max) {
+    if (auto r = c->erase(); !r) return r;
+    item = c->next();
+  }
+  if (!item) return item.error();
+  return {};
+}
+
+result<void> past_deliveries_table::clear(write_transaction& txn) const {
+  return check_lmdb(mdb_drop(txn.handle(), table_, 0), "clearing a table");
+}
+
+result<past_deliveries_table::content> past_deliveries_table::read(MDB_txn* txn) const {
+  content out, noted;
+  auto c = cursor::open(txn, table_);
+  if (!c) return c.error();
+  auto item = c->first();
+  for (; item && *item; item = c->next()) {
+    auto known = read_past_deliveries((*item)->key, (*item)->value);
+    if (!known) return corrupted("in table deliveries: " + known.error().text);
+    const auto key = id_key::read((*item)->key);
+    if ((key & is_message) == 0) {
+      out.emplace(mailbox_id{key}, std::move(*known));
+      continue;
+    }
+    const auto one = as_noted(*known);
+    if (!one) return corrupted("in table deliveries: " + one.error().text);
+    noted[one->mailbox].returned.push_back(one->counts);
+  }
+  if (!item) return item.error();
+  for (auto& [mailbox, its] : noted) {
+    std::sort(its.returned.begin(), its.returned.end(),
+              [](const auto& a, const auto& b) { return a.at < b.at; });
+    const auto [found, killed] = out.try_emplace(mailbox);
+    if (killed) {
+      found->second = {{std::numeric_limits<std::uint64_t>::max()}, std::move(its.returned), true};
+    } else if (found->second.returned.empty()) {
+      found->second.returned = std::move(its.returned);  // they were too many for one record
+    }
+  }
+  return out;
+}
+
+}  // namespace posthorn

@@ -1,0 +1,42 @@
+// A message that goes to several mailboxes stands in the table `messages` once, under an id that no mailbox has. Each of its
+// mailboxes has a reference to that place, and a record counts the references. docs/store.md has the format.
+//
+// The count changes in the transaction that writes or erases a reference. So it is right after any crash, and in every replica,
+// whether the messages came there by the log or by a copy.
+//
+// Errors   `corrupted`: the record of a count is damaged.
+#pragma once
+
+#include "base/result.hpp"
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/message/ids.hpp"
+#include "persist/lmdb/transaction.hpp"
+
+#include <cstddef>
+#include <cstdint>
+
+namespace posthorn {
+
+// The messages stand under the first id, and their counts under the second, with the place as sequence.
+inline constexpr mailbox_id shared_bodies = mailbox_at({}, id_source::name, 0);
+inline constexpr mailbox_id shared_counts = mailbox_at({}, id_source::name, 1);
+
+[[nodiscard]] constexpr bool holds_shared(mailbox_id id) noexcept {
+  return id == shared_bodies || id == shared_counts;
+}
+
+// A smaller message costs less than the three lookups of a reference, and is stored in each of its mailboxes.
+[[nodiscard]] inline bool is_stored_once(const envelope& message) noexcept {
+  constexpr std::size_t size_min = 512;
+  return message.is_fanned_out() && message.bytes().size() >= size_min;
+}
+
+// Messages of the same time have places near each other. Two different messages may have the same.
+[[nodiscard]] sequence shared_place_of(const envelope& message);
+
+// These move the cursor. A place without a message has the count 0.
+[[nodiscard]] result<std::uint64_t> reference_count(cursor& messages, sequence place);
+[[nodiscard]] result<void> set_reference_count(cursor& messages, sequence place, std::uint64_t count);
+[[nodiscard]] result<std::uint64_t> read_reference_count(const cursor::item& item);
+
+}  // namespace posthorn

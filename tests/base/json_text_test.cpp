@@ -1,0 +1,74 @@
+#include "base/json_text.hpp"
+
+#include "tests/mailbox/printed_result.hpp"
+
+#include <boost/json/parse.hpp>
+#include <catch2/catch_test_macros.hpp>
+
+#include <string>
+
+namespace json_text_test {
+
+using namespace posthorn;
+
+namespace {
+
+namespace json = boost::json;
+
+std::string complaint(std::string_view text) {
+  const auto out = json_value(text);
+  return out ? "" : out.error().text;
+}
+
+}  // namespace
+
+TEST_CASE("whatever octets a text has, its JSON can be read", "[json]") {
+  const json::object odd{{"name\xff", "a\xfe\"\n"}, {"list", json::array{"\xc3", "é"}}};
+  const auto text = json_text(odd);
+  const auto read = json::parse(text);
+  CHECK(read.at("name\\xFF") == "a\\xFE\"\n");
+  CHECK(read.at("list") == json::array{"\\xC3", "é"});
+  CHECK(json_text(json::array{"é"}) == "[\"é\"]");
+  const std::string all = "\"\\/\b\f\n\r\t\x01\x1f\x7f€\U0001F600";
+  CHECK(json::parse(json_text(json::object{{all, all}})) == json::object{{all, all}});
+}
+
+TEST_CASE("numbers are written as people write them", "[json]") {
+  CHECK(json_text(json::array{1, -5, UINT64_MAX, 36.8, 25.0, 0.1, -0.5, nullptr, true}) ==
+        "[1,-5,18446744073709551615,36.8,25.0,0.1,-0.5,null,true]");
+  CHECK(json_text(json::value(json::object{{"a", json::object{}}, {"b", json::array{}}})) ==
+        R"({"a":{},"b":[]})");
+}
+
+TEST_CASE("a mistake in JSON is told with its position, its cause and what to do", "[json]") {
+  CHECK(complaint("{}\r\n ").empty());
+  CHECK(complaint("") == "line 1, column 1: there is nothing in it");
+  CHECK(complaint(" \n ").find("there is nothing in it") != std::string::npos);
+  CHECK(complaint("{\n  \"a\": 1,\n}") == "line 2, column 9: a comma stands before the closing }: remove it");
+  CHECK(complaint("{\"a\": [1, 2, ]}") ==
+        "line 1, column 12: a comma stands before the closing ]: remove it");
+  CHECK(complaint("{\"é\": 'a'}") ==
+        "line 1, column 7: texts and names stand in double quotes, not in single ones");
+  CHECK(complaint("{'a': 1}") ==
+        "line 1, column 2: texts and names stand in double quotes, not in single ones");
+  CHECK(complaint("{\n// queues\n\"a\": 1}") == "line 2, column 1: JSON has no comments: remove it");
+  CHECK(complaint("{\n\"a\": 1 # one\n}") == "line 2, column 8: JSON has no comments: remove it");
+  CHECK(complaint("{\"a\": /* one */ 1}") == "line 1, column 7: JSON has no comments: remove it");
+  CHECK(complaint("{\n\"a\": [1").starts_with("line 2, column 8: it ends in the midst of something"));
+  CHECK(complaint("{\n\"a\": 1\n\"b\": 2}") == "line 3, column 1: a comma or a colon is missing before it");
+  CHECK(complaint("{\"a\": True}") == "line 1, column 7: True is not JSON: write true");
+  CHECK(complaint("{\"a\": None}") == "line 1, column 7: None is not JSON: write null");
+  CHECK(complaint("{\"a\": NaN}").ends_with("NaN is no number of JSON: write one, or null"));
+  CHECK(complaint("```json\n{}\n```").find("Markdown") != std::string::npos);
+  CHECK(complaint("{a: 1}") ==
+        "line 1, column 2: 'a' is not expected there: texts and names stand in double quotes");
+  CHECK(complaint("{\"a\": “b”}").find("word processor") != std::string::npos);
+  CHECK(complaint("{\"a\":\u00A01}").find("no-break space") != std::string::npos);
+  CHECK(complaint("{\"a\": \"b\nc\"}").find("end of a line") != std::string::npos);
+  CHECK(complaint("<html>") ==
+        "line 1, column 1: this is HTML or XML, not JSON: was a web page saved instead?");
+  CHECK(complaint("{} {}") == "line 1, column 4: something stands behind the end of the JSON: remove it");
+  CHECK(complaint(std::string(100'000, '[')).find("more than 100 brackets") != std::string::npos);
+}
+
+}  // namespace json_text_test

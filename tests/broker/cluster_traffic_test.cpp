@@ -1,0 +1,127 @@
+#include "cluster/queues/traffic.hpp"
+#include "cluster/queues/unsettled_publishes.hpp"
+#include "mailbox/message/addressed_message.hpp"
+
+#include <catch2/catch_get_random_seed.hpp>
+#include <catch2/catch_test_macros.hpp>
+
+#include <algorithm>
+#include <random>
+#include <set>
+
+namespace posthorn::cluster {
+namespace {
+
+envelope_ptr a_dead_letter() {
+  const std::string_view properties{"\x10\x00\x02", 3}, body{"body"};
+  return make_envelope("x", "key", std::as_bytes(std::span{properties}), true, std::as_bytes(std::span{body}),
+                       {true, true, 4});
+}
+
+traffic one_of_each_item() {
+  const auto message = a_dead_letter();
+  const mailbox_address to{{7}, "/", std::string{"q\0\xff", 3}};
+  const delivery given{{1}, {2}, message, true, 3, 4};
+  const auto reading = std::make_shared<const stream_reading>(
+      stream_reading{{stream_start::from::offset, 9}, {{"a", "b"}, true}});
+  traffic out{42,
+              {client_gone{{1}}, limit_answered{{2}, 3}, direct_reply{"address", message},
+               parcel{to, 5, {{{6}, "kind/1", message}}}, receipt{{7}, {}, 8, {{{1}, {2}}}}}};
+  for (const auto& call : std::vector<call_message>{
+           publish_batch{{}, {}, {{message, {1}, 2}}}, publish_batch{{}, {}, {{message, {1}, 2}}},
+           arrived{{}, {{message, {}, 0}}}, answer_held{{{{1}, outcome::released, {{{2}, {3}}}}}, {{{1}, 4}}},
+           consume{{}, {}, 1, {{2}, 3, true, 4, -5, 6, std::chrono::milliseconds{7}}, true, reading},
+           cancel_consumer{{}, 1, {2}}, fetch_message{{}, {}, 1, {2}, true}, release_holders{{{1}, {2}}},
+           purge_queue{{}, 1}, await_erased{{}, 1}, inspect_queue{{}, 1}, delete_queue{{}, 1, true, false},
+           share_limit{{}, 1, nullptr, {{2}}}}) {
+    out.items.emplace_back(queue_call{to, call, {1}, {2}, 3, "who", "why"});
+  }
+  for (const auto& news : std::vector<decltype(client_news::what)>{
+           deliver{{given}}, settled{{{{1}, 2, 3, true}}}, consumer_cancelled{{1}, true}, reply{1, done{}},
+           reply{1, refusal{refusal::kind::not_allowed, "no"}}, reply{1, queue_counts{2, 3}},
+           reply{1, messages_removed{2}}, reply{1, fetched{given, 2}}, reply{1, fetched{}}}) {
+    out.items.emplace_back(client_news{{1}, news});
+  }
+  const queue_call as{{}, consume{{}, {}, 0, {.id = {2}, .is_answered_by_proxy = true}}};
+  out.lead = {{1},
+              2,
+              3,
+              lead_step::claim,
+              4,
+              seating{5, 6, {{{7}, 8}}},
+              {{to, {{as, true, 9, {{{1}, {2}}}}}, {{{}, outcome::rejected, {{{3}, {4}}}}}}}};
+  out.items.emplace_back(queue_call{to, publish_batch{{}, {}, {}, {{}, 1, 2}}});
+  out.items.emplace_back(queue_call{to, await_erased{{}, 1, true}});
+  out.items.emplace_back(client_news{{}, reply{1, done{}, 2}, 3});
+  out.items.emplace_back(client_news{{}, consumer_cancelled{{1}, false, true, true}});
+  return out;
+}
+
+}  // namespace
+
+TEST_CASE("traffic is read as it was written, and a message for several queues travels once", "[cluster]") {
+  const auto written = frame_of(one_of_each_item());
+  CHECK(written.envelopes.size() == 1);
+  const auto read = traffic_in(written);
+  REQUIRE(read.has_value());
+  CHECK(read->items.size() == one_of_each_item().items.size());
+  const auto again = frame_of(*read);
+  CHECK((again.head.asBytes() == written.head.asBytes()));
+}
+
+TEST_CASE("damaged traffic is refused or read, and never names an envelope that is not there", "[cluster]") {
+  auto damaged = frame_of(one_of_each_item());
+  std::size_t refused_count = 0;
+  for (auto& octet : damaged.head.asBytes()) {
+    octet ^= 0x81U;
+    if (const auto read = traffic_in(damaged)) {
+      for (const auto& one : frame_of(*read).envelopes) REQUIRE(one == damaged.envelopes.front());
+    } else {
+      ++refused_count;
+    }
+    octet ^= 0x81U;
+  }
+  CHECK(refused_count > 100);
+  damaged.envelopes.clear();
+  CHECK_FALSE(traffic_in(damaged).has_value());
+}
+
+TEST_CASE("each publish that is not settled is refused once for each of its queues", "[cluster]") {
+  std::mt19937 random{Catch::getSeed()};
+  for (int round = 0; round < 200; ++round) {
+    unsettled_publishes tried;
+    std::multiset<std::pair<std::uint64_t, std::uint64_t>> left, told;
+    for (int queue = 0; queue < 3; ++queue) {
+      std::vector<arrival> batch;
+      for (std::uint64_t n = 0; n < 20; ++n) {
+        if (random() % 4 != 0) batch.push_back({nullptr, {1 + n / 10}, 1 + n % 10});
+      }
+      tried.add(batch);
+      for (const auto& one : batch) {
+        if (random() % 3 == 0) {
+          tried.settle({one.from, one.number, one.number});
+        } else {
+          left.emplace(one.from.value, one.number);
+        }
+      }
+    }
+    for (const auto& some : tried.refuse_all()) {
+      REQUIRE(some.rejected);
+      for (auto n = some.first; n <= some.last; ++n) told.emplace(some.by.value, n);
+    }
+    REQUIRE(told == left);
+    REQUIRE(tried.refuse_all().empty());
+  }
+}
+
+TEST_CASE("a message leaves the outbox of a kind as it came, with the name of its actor", "[cluster]") {
+  const auto message = a_dead_letter();
+  const std::string name(255, 'n');
+  const auto back = take_address(*with_address(name, *message));
+  REQUIRE(back.has_value());
+  CHECK(back->to == name);
+  CHECK(std::ranges::equal(back->message->bytes(), message->bytes()));
+  CHECK_FALSE(take_address(*message).has_value());
+}
+
+}  // namespace posthorn::cluster
