@@ -19,7 +19,7 @@ struct event_subscriber {
   // fixed after construction
   event_filter filter;
   event_bus::callback tell;
-  std::function<void(node_context::severity, const std::string&)> log;
+  std::function<void(const std::string&)> warn;
   bool at_once = false;  // it has no thread
   bool hears_this_node = true;
 
@@ -47,11 +47,10 @@ struct event_subscriber {
     try {
       tell(e);
     } catch (const std::exception& thrown) {
-      log(node_context::severity::warning, "a subscriber of events threw at " + e.path + " " +
-                                               std::string{to_string(e.kind)} + ": " + thrown.what());
+      warn("a subscriber of events threw at " + e.path + " " + std::string{to_string(e.kind)} + ": " +
+           thrown.what());
     } catch (...) {
-      log(node_context::severity::warning,
-          "a subscriber of events threw something that is no std::exception");
+      warn("a subscriber of events threw something that is no std::exception");
     }
   }
 
@@ -151,9 +150,9 @@ std::uint64_t subscription::dropped() const {
   return who_->dropped;
 }
 
-event_bus::event_bus(node_context& node)
-    : node_{node},
-      dropped_{node.system.metrics().counter_singleton(
+event_bus::event_bus(caf::actor_system& system, environment node)
+    : node_{std::move(node)},
+      dropped_{system.metrics().counter_singleton(
           "posthorn", "events-dropped", "Events that did not fit into a subscriber's queue.", "1", true)},
       subscribers_{std::make_shared<detail::event_subscribers>()} {}
 
@@ -165,8 +164,8 @@ subscription event_bus::subscribe(event_filter filter, callback tell, hearing ho
   filter.waiting_max = std::max<std::size_t>(filter.waiting_max, 1);
   who->filter = std::move(filter);
   who->tell = std::move(tell);
-  who->log = node_.log;
-  who->at_once = node_.simulated != nullptr || how == hearing::at_once;
+  who->warn = node_.warn;
+  who->at_once = node_.is_simulated() || how == hearing::at_once;
   who->hears_this_node = how != hearing::by_feed;
   subscription out;
   out.who_ = who;
@@ -191,8 +190,7 @@ event_bus::callback event_bus::feed_of(const subscription& whose) const {
 
 void event_bus::publish(const supervision_event& e) {
   for (const auto all = subscribers_->now(); const auto& who : *all) {
-    if (who->wants(e) && !who->put({node_.clock.date(), e.path, e.kind, e.why, e.restarts, 0}))
-      dropped_->inc();
+    if (who->wants(e) && !who->put({node_.date(), e.path, e.kind, e.why, e.restarts, 0})) dropped_->inc();
   }
 }
 

@@ -11,7 +11,9 @@
 #pragma once
 
 #include "actors/supervisor_state.hpp"
-#include "broker/node_context.hpp"
+
+#include <caf/fwd.hpp>
+#include <caf/telemetry/counter.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -21,6 +23,8 @@
 #include <vector>
 
 namespace posthorn {
+
+struct supervision_event;
 
 // The events of an actor.
 using event_kind = supervisor_effects::event_kind;
@@ -74,7 +78,14 @@ class event_bus {
 public:
   using callback = std::function<void(const event&)>;
 
-  explicit event_bus(node_context& node);
+  // What the bus needs from its node.
+  struct environment {
+    std::function<void(const std::string&)> warn;  // writes a log line
+    std::function<std::int64_t()> date;            // milliseconds since 1970
+    std::function<bool()> is_simulated;            // if so, subscribers get no threads
+  };
+
+  event_bus(caf::actor_system& system, environment node);
   ~event_bus();
   event_bus(const event_bus&) = delete;
   event_bus& operator=(const event_bus&) = delete;
@@ -92,7 +103,7 @@ public:
   void close();
 
 private:
-  node_context& node_;
+  environment node_;
   caf::telemetry::int_counter* dropped_;
   std::shared_ptr<detail::event_subscribers> subscribers_;
 };

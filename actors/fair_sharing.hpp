@@ -45,10 +45,11 @@ private:
   bool few_last_ = false;
 };
 
-// The actor behind a mailbox that runs none of the program's code: a queue or a stream.
-[[nodiscard]] bool is_of_queue(const caf::resumable& actor) noexcept;
-// The actor behind the mailbox of a durable actor.
-[[nodiscard]] bool is_of_durable_actor(const caf::resumable& actor) noexcept;
+// Names the two classes of actor of which a node may have very many: mailboxes that run none of the program's code, and mailboxes
+// that do. Call it once, before the first actor system is made.
+void set_mailbox_actor_classes(const std::type_info& built_in, const std::type_info& of_program) noexcept;
+[[nodiscard]] bool is_built_in_mailbox_actor(const caf::resumable& actor) noexcept;
+[[nodiscard]] bool is_program_mailbox_actor(const caf::resumable& actor) noexcept;
 
 class fair_sharing : public caf::policy::unprofiled {
 public:
@@ -79,9 +80,9 @@ public:
     auto& shared = d(self);
     // A single thread serves all.
     auto& of_program = self->num_workers() > 1 ? shared.of_program : shared.of_node;
-    if (is_of_queue(*job)) {
+    if (is_built_in_mailbox_actor(*job)) {
       if (!run_here::take(job) && !woken_together::take(shared, job)) add(shared, shared.of_node, job, true);
-    } else if (is_of_durable_actor(*job)) {
+    } else if (is_program_mailbox_actor(*job)) {
       add(shared, of_program, job, true);
     } else {
       add(shared, is_own(typeid(*job)) ? shared.of_node : of_program, job, false);

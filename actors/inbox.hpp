@@ -7,7 +7,7 @@
 // Threads     `post`, `depth` and `attach` from any; `next`, `done` and `close` from the actor that is attached.
 #pragma once
 
-#include "broker/messages.hpp"
+#include "actors/runtime_messages.hpp"
 
 #include <caf/send.hpp>
 

@@ -1,7 +1,5 @@
 #include "actors/simulation.hpp"
 
-#include "broker/node_context.hpp"
-
 #include <caf/abstract_actor.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/detail/test_actor_clock.hpp>
@@ -19,11 +17,6 @@ namespace {
 constexpr std::size_t steps_max = 10'000'000;
 
 }  // namespace
-
-void node_context::at_fault_point(std::string_view point) {
-  if (simulated != nullptr) return simulated->reached(point);
-  if (point == faults.crash_at && times_reached.fetch_add(1) + 1 == faults.crash_on) std::_Exit(86);
-}
 
 simulation::simulation(std::uint64_t seed, std::int64_t start_at)
     : seed_{seed}, state_{seed}, start_at_{start_at}, now_{std::chrono::milliseconds{start_at}} {}

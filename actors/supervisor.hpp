@@ -34,7 +34,12 @@
 namespace posthorn {
 
 class supervisor;
-struct problem;
+
+// A supervisor that has less than half of its restarts left.
+struct low_restarts {
+  std::string path;
+  std::string reason;  // how many are left, and which child used the last one
+};
 
 // A child as a program gives it: its rules, and how it is started and stopped.
 struct child_definition {
@@ -169,8 +174,8 @@ public:
   // names. Costs a fraction of `walk`, and keeps nobody waiting: the lock is taken for some children at a time.
   [[nodiscard]] result<group_glance> glance(std::string_view path, std::size_t named_max,
                                             const std::function<void(const child_glance&)>& visit) const;
-  // Adds a problem for each supervisor from here down that has less than half of its restarts left.
-  void find_low_restarts(std::vector<problem>& out) const;
+  // Adds an entry for each supervisor from here down that has less than half of its restarts left.
+  void find_low_restarts(std::vector<low_restarts>& out) const;
   // The actor of a path now; null when it does not run.
   [[nodiscard]] caf::actor find(std::string_view path) const;
   // From the root: "/", or "/vhosts/%2F".

@@ -1,6 +1,5 @@
 // The tree of supervisors as an operator sees it: paths, reports, and what may be done to the actor of a path.
 #include "actors/supervisor.hpp"
-#include "broker/problems.hpp"
 
 #include <utility>
 #include <vector>
@@ -260,7 +259,7 @@ result<group_glance> supervisor::glance(std::string_view path, std::size_t named
   return out;
 }
 
-void supervisor::find_low_restarts(std::vector<problem>& out) const {
+void supervisor::find_low_restarts(std::vector<low_restarts>& out) const {
   std::vector<std::shared_ptr<supervisor>> subs;
   {
     const std::lock_guard guard{mutex_};
@@ -276,7 +275,7 @@ void supervisor::find_low_restarts(std::vector<problem>& out) const {
       });
       if (last)
         reason += "; " + std::string{last->name} + " spent the last one: " + last->last_failure->reason;
-      out.push_back({problem_kind::restarts_low, path_, std::move(reason)});
+      out.push_back({path_, std::move(reason)});
     }
   }
   for (const auto& sub : subs) {

@@ -18,8 +18,8 @@ inline constexpr caf::type_id_t first_free_type_id = caf::first_custom_type_id;
 // The node's own ids, and behind them room for those of later versions.
 inline constexpr caf::type_id_t first_own_type_id = 4000, own_type_ids_max = 200;
 
-// Tells CAF of the node's messages, before the first actor system. `refused`: the program has given one of their ids to a
-// message of its own.
-[[nodiscard]] result<void> make_own_types_known();
+// Returns `refused` if the program has given an id in [begin, end) to a message of its own. CAF would end the process when such an
+// id is registered a second time.
+[[nodiscard]] result<void> check_type_ids_unused(caf::type_id_t begin, caf::type_id_t end);
 
 }  // namespace posthorn

@@ -81,7 +81,9 @@ struct broker::runtime {
         system{std::make_unique<caf::actor_system>(config)},
         context{*system, opened,
                 simulated == nullptr ? node_clock::source{} : [simulated] { return simulated->clocks(); }},
-        bus{context} {
+        bus{*system,
+            {[this](const std::string& line) { context.log(node_context::severity::warning, line); },
+             [this] { return context.clock.date(); }, [this] { return context.simulated != nullptr; }}} {
     context.unread = &unread;
     context.quotas = &quotas;
     if (simulated == nullptr) return;

@@ -116,7 +116,10 @@ std::vector<problem> broker::problems() const {
     out.push_back({problem_kind::journal, "/journal", "the disk is full, and acknowledgements are not kept"});
   for (auto& one : node.unread->problems()) out.push_back(std::move(one));
   find_damaged_replicas(*this, out);
-  tree().find_low_restarts(out);
+  std::vector<low_restarts> low;
+  tree().find_low_restarts(low);
+  for (auto& one : low)
+    out.push_back({problem_kind::restarts_low, std::move(one.path), std::move(one.reason)});
   for (auto& one : piles().find(node, vhosts())) out.push_back(std::move(one));
   node.quotas->find_problems(out);
   if (node.others != nullptr) node.others->find_stalled_outboxes(node, out);

@@ -6,7 +6,7 @@ lease_schema = static_library('lease_schema', lease_capnp, include_directories: 
 broker = static_library('broker',
   'access_proposer.cpp', 'access_registry.cpp', 'actor_registry.cpp', 'actor_registry_leads.cpp', 'alarms.cpp', 'broker.cpp',
   'broker_access.cpp', 'broker_events.cpp', 'broker_metrics.cpp', 'broker_problems.cpp', 'event_exchange.cpp',
-  'failure_streak.cpp', 'former_member.cpp', 'health_history.cpp', 'message_tracer.cpp', 'metrics_text.cpp', 'node_events.cpp',
+  'failure_streak.cpp', 'former_member.cpp', 'health_history.cpp', 'message_tracer.cpp', 'messages.cpp', 'metrics_text.cpp', 'node_context.cpp', 'node_events.cpp',
   'node_numbers.cpp', 'password_checker.cpp', 'port_factory.cpp', 'problems.cpp', 'queue_problems.cpp', 'quota_book.cpp',
   'stranded_letters.cpp', 'test_node.cpp',
   'durable/actor_homes.cpp', 'durable/actor_kind.cpp', 'durable/actor_mailbox.cpp', 'durable/client.cpp', 'durable/crash_log.cpp',

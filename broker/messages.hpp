@@ -4,7 +4,7 @@
 // Ownership   messages are moved from sender to receiver; the envelopes in them are shared and never change.
 #pragma once
 
-#include "actors/type_ids.hpp"
+#include "actors/runtime_messages.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
@@ -24,9 +24,6 @@
 
 namespace posthorn {
 
-struct work;
-struct tick;
-struct look_around;
 struct deliver;
 struct settled;
 struct reply;
@@ -36,10 +33,7 @@ struct alarm_changed;
 
 }  // namespace posthorn
 
-CAF_BEGIN_TYPE_ID_BLOCK(posthorn_node, posthorn::first_own_type_id)
-CAF_ADD_TYPE_ID(posthorn_node, (posthorn::work))
-CAF_ADD_TYPE_ID(posthorn_node, (posthorn::tick))
-CAF_ADD_TYPE_ID(posthorn_node, (posthorn::look_around))
+CAF_BEGIN_TYPE_ID_BLOCK(posthorn_node, caf::id_block::posthorn_runtime::end)
 CAF_ADD_TYPE_ID(posthorn_node, (posthorn::deliver))
 CAF_ADD_TYPE_ID(posthorn_node, (posthorn::settled))
 CAF_ADD_TYPE_ID(posthorn_node, (posthorn::reply))
@@ -49,9 +43,6 @@ CAF_ADD_TYPE_ID(posthorn_node, (posthorn::alarm_changed))
 CAF_END_TYPE_ID_BLOCK(posthorn_node)
 
 #define POSTHORN_LOCAL_MESSAGE(name) CAF_ALLOW_UNSAFE_MESSAGE_TYPE(posthorn::name)
-POSTHORN_LOCAL_MESSAGE(work)
-POSTHORN_LOCAL_MESSAGE(tick)
-POSTHORN_LOCAL_MESSAGE(look_around)
 POSTHORN_LOCAL_MESSAGE(deliver)
 POSTHORN_LOCAL_MESSAGE(settled)
 POSTHORN_LOCAL_MESSAGE(reply)
@@ -69,16 +60,9 @@ using connection_actor =
                      caf::result<void>(consumer_cancelled), caf::result<void>(close_connection),
                      caf::result<void>(alarm_changed)>;
 
-// An actor whose messages stand in an inbox (actors/inbox.hpp): through CAF it is only told that there are some, and,
-// by itself, that time has passed.
-using worker_actor = caf::typed_actor<caf::result<void>(work), caf::result<void>(tick)>;
-
-struct work {};
-struct tick {
-  std::uint64_t number = 0;  // of the timer that was set; an actor ignores those that it has set anew since
-};
-// To a supervisor.
-struct look_around {};
+// Registers the messages of the runtime and of the broker with CAF. Call it before the first actor system is made. Returns
+// `refused` if the program has given one of their type ids to a message of its own.
+[[nodiscard]] result<void> make_own_types_known();
 
 // A port is the address and the state of an actor, and outlives it: broker/queues/queue.hpp, broker/queues/vhost.hpp,
 // broker/access_registry.hpp.

@@ -15,12 +15,9 @@ SUFFIXES = (".hpp", ".capnp.h", ".capnp")
 # Headers that programs may include by the path that they had in a released version, and where they are now.
 MOVED = {
     "actors/history.hpp": "broker/durable/history.hpp",
-    "actors/event_bus.hpp": "actors/event_bus.hpp",
-    "actors/plain_actors.hpp": "actors/plain_actors.hpp",
     "actors/queue.hpp": "broker/queues/queue.hpp",
     "actors/router.hpp": "broker/durable/router.hpp",
     "actors/supervision.hpp": "actors/supervisor_state.hpp",
-    "actors/supervisor.hpp": "actors/supervisor.hpp",
     "actors/turn.hpp": "broker/durable/turn.hpp",
     "access/directory.hpp": "access/access_registry.hpp",
 }

@@ -1,6 +1,6 @@
 #include "net/http/message.hpp"
 
-#include "management/api/json_answer.hpp"
+#include "base/json_text.hpp"
 
 #include <boost/beast/http/status.hpp>
 #include <boost/json/object.hpp>
@@ -24,9 +24,10 @@ std::string_view code_of(unsigned status) {
 }  // namespace
 
 response error_response(unsigned status, std::string_view reason, std::string_view code) {
-  return json_response(boost::json::object{{"error", text_of(code.empty() ? code_of(status) : code)},
-                                           {"reason", text_of(reason)}},
-                       status);
+  const auto string_of = [](std::string_view text) { return boost::json::string(text.data(), text.size()); };
+  const boost::json::object body{{"error", string_of(code.empty() ? code_of(status) : code)},
+                                 {"reason", string_of(reason)}};
+  return {status, "application/json", json_text(body), {}};
 }
 
 response error_response(const error& failure, unsigned when_overloaded) {

@@ -1,7 +1,7 @@
 #include "actors/run_here.hpp"
 
 #include "actors/node_scheduler.hpp"
-#include "actors/type_ids.hpp"
+#include "broker/messages.hpp"
 
 #include <caf/all.hpp>
 #include <catch2/catch_test_macros.hpp>

@@ -68,7 +68,7 @@ public:
   garden() {
     static const bool types_known = [] {
       caf::core::init_global_meta_objects();
-      caf::init_global_meta_objects<caf::id_block::posthorn_node>();
+      caf::init_global_meta_objects<caf::id_block::posthorn_runtime>();
       return true;
     }();
     REQUIRE(types_known);
