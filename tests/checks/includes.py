@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Checks that includes point down the list of folders only, and that the pure core stays pure.
+"""Checks that includes point down the layers only, also between the subfolders of a layer, and that the pure core stays pure.
+
+Files that lie directly in a layer's folder are what its subfolders share, or what puts them together: they have no place in the
+order of the subfolders.
 
 usage: includes.py [--self-test] [ROOT]
 """
@@ -8,22 +11,58 @@ import re
 import sys
 import tempfile
 
-# From the bottom up. A file may include its own floor and those below it.
-FLOORS = ["mailbox", "access", "persist", "actors", "cluster", "dashboard", "gateway", "posthorn", "node"]
+# From the bottom up, each with its subfolders from the bottom up. A file may include its own folder and those below it.
+LAYERS = {
+    "base": [],
+    "mailbox": ["message", "queue", "routing", "stream"],
+    "access": ["definitions"],
+    "persist": ["lmdb", "tables", "store", "replicas", "tools"],
+    "actors": [],
+    "net": ["http"],
+    "broker": ["queues", "journal", "durable"],
+    "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
+                "recovery", "standby", "discovery", "clock"],
+    "dashboard": [],
+    "gateway": ["core", "amqp091"],
+    "client": [],
+    "management": ["views", "api", "live", "peers", "repair", "local"],
+    "posthorn": [],
+    "node": ["config"],
+    "cli": ["terminal", "bench", "cluster", "rabbitmq", "commands"],
+}
+ORDER = list(LAYERS)
 
-# A floor never includes these, whatever library brings them.
+# A layer never includes these, whatever library brings them.
 BARRED = {
+    "base": ["caf/", "lmdb.h", "boost/asio"],
     "mailbox": ["caf/", "lmdb.h", "boost/asio", "thread", "mutex", "shared_mutex", "condition_variable", "future",
                 "fstream", "iostream", "unistd.h", "sys/", "random"],
     "persist": ["caf/", "boost/asio"],
+    "actors": ["mailbox/", "access/"],
+    "net": ["caf/"],
 }
 BARRED["access"] = BARRED["mailbox"]
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]')
 
 
+def is_above(target, path):
+    """Whether the included file `target` is in a higher layer than `path`, or in a higher subfolder of the same layer."""
+    here, there = path.split("/")[:-1], target.split("/")[:-1]
+    if not there or there[0] not in LAYERS:
+        return False
+    if there[0] != here[0]:
+        return ORDER.index(there[0]) > ORDER.index(here[0])
+    subfolders = LAYERS[here[0]]
+    if len(here) < 2 or len(there) < 2 or here[1] not in subfolders or there[1] not in subfolders:
+        return False
+    return subfolders.index(there[1]) > subfolders.index(here[1])
+
+
 def faults_of(path, lines):
-    floor, in_text = path.split("/")[0], False
+    layer, in_text = path.split("/")[0], False
+    if path.count("/") > 1 and path.split("/")[1] not in LAYERS[layer]:
+        yield f"{path}: its folder is not listed in LAYERS of tests/checks/includes.py"
     for number, line in enumerate(lines, 1):
         was_in_text, opened = in_text, line.rfind('R"(')
         in_text = ')"' not in line[max(opened, 0):] if in_text or opened >= 0 else False
@@ -31,21 +70,20 @@ def faults_of(path, lines):
         if was_in_text or not found:
             continue
         quoted, target = found.group(1) == '"', found.group(2)
-        above = target.split("/")[0]
         if quoted and "/" not in target:
             yield f'{path}:{number}: "{target}" is not written from the root of the tree'
-        if "/" in target and above in FLOORS and FLOORS.index(above) > FLOORS.index(floor):
-            yield f"{path}:{number}: {floor}/ includes {target}, which is above it"
-        for barred in BARRED.get(floor, []):
+        if is_above(target, path):
+            yield f"{path}:{number}: {os.path.dirname(path)}/ includes {target}, which is above it"
+        for barred in BARRED.get(layer, []):
             if target == barred or (target.startswith(barred) and not barred[-1].isalpha()) \
                     or target.startswith(barred + "/") or (barred == "boost/asio" and target == "boost/asio.hpp"):
-                yield f"{path}:{number}: {floor}/ must do without <{target}>"
+                yield f"{path}:{number}: {layer}/ must do without <{target}>"
 
 
 def check(root):
     faults, count = [], 0
-    for floor in FLOORS:
-        for folder, _, names in os.walk(os.path.join(root, floor)):
+    for layer in LAYERS:
+        for folder, _, names in os.walk(os.path.join(root, layer)):
             for name in sorted(names):
                 if name.endswith((".hpp", ".cpp")):
                     path = os.path.join(folder, name)
@@ -61,8 +99,12 @@ def self_test():
         ("mailbox/a.hpp", '#include "persist/lmdb/environment.hpp"', 1),
         ("persist/a.cpp", "#include <broker/queues/queue.hpp>", 1),
         ("actors/a.cpp", '  #  include "gateway/amqp091/wire.hpp"', 1),
-        ("gateway/http/a.cpp", '#include "node/config/settings.hpp"', 1),
-        ("gateway/http/a.cpp", '#include "server.hpp"', 1),
+        ("net/http/a.cpp", '#include "node/config/settings.hpp"', 1),
+        ("net/http/a.cpp", '#include "server.hpp"', 1),
+        ("persist/lmdb/a.cpp", '#include "persist/tables/seen_table.hpp"', 1),
+        ("persist/tables/a.cpp", '#include "persist/lmdb/keys.hpp"\n#include "persist/store.hpp"', 0),
+        ("persist/unlisted/a.cpp", "", 1),
+        ("actors/a.cpp", '#include "mailbox/message/envelope.hpp"', 1),
         ("mailbox/a.cpp", "#include <caf/all.hpp>", 1),
         ("mailbox/a.cpp", "#include <thread>", 1),
         ("persist/a.cpp", "#include <boost/asio.hpp>", 1),
