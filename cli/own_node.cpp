@@ -102,7 +102,7 @@ result<void> find_own_node(const node_choice& given, node_access& access) {
   const bool is_at_url = token && is_url_of(*token, access.url);
   if (has_option && given.has_url && !is_at_url)
     return refused("the node of " + directory.string() + " does not listen at " + access.url +
-                   ": give only one");
+                   ": give either --url or --data-dir");
   access.follows_data_dir =
       !given.has_url && (guess.is_named || (token && !is_at_url && may_follow_default(*token, access)));
   if (access.follows_data_dir && token) access.url = url_of_listener(token->listeners.front());

@@ -52,30 +52,30 @@ private:
 };
 
 // CLI11 gives each option a line of its own; these would not fit a screen.
-constexpr const char* bench_help = R"(Load a broker, any that speaks AMQP 0-9-1, and measure it
+constexpr const char* bench_help = R"(Benchmark any AMQP 0-9-1 broker: throughput and latency
 Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
-       posthorn bench declare [OPTIONS]   measures declaring; has its own --help
+       posthorn bench declare [OPTIONS]   times queue declares; see its --help
   --uri URI                     amqp://USER:PASSWORD@HOST:PORT/VHOST
-  --timeout SECONDS             Longest wait for an answer of the broker (30)
-  --producers N --consumers N   Connections that publish (1), that consume (1)
-  --channels N --threads N      Channels of each (1), threads for all (8)
+  --timeout SECONDS             Time limit for a response from the broker (30)
+  --producers N --consumers N   Publishing (1) and consuming (1) connections
+  --channels N --threads N      Channels per connection (1), total threads (8)
   --queues N --queue-type TYPE  Durable queues (1); classic, quorum, ...
-  --queue-argument NAME=VALUE   A further argument of the queues; repeatable
-  --priorities N --reject-every N   N priorities in turn; reject one of N (0)
-  --exchange TYPE               direct, fanout, topic, headers (the default one)
+  --queue-argument NAME=VALUE   Extra queue argument; repeatable
+  --priorities N --reject-every N   Use N priorities; reject 1 in N (0)
+  --exchange TYPE               direct, fanout, topic, headers (none: default)
   --keys N --fan-out N          Keys per queue (1), queues per message (1)
-  --size BYTES                  1024; in turn 100,5000; at random 100-5000
-  --rate N                      Messages per second of all (0: as many as go),
+  --size BYTES                  1024; alternating 100,5000; random 100-5000
+  --rate N                      Total messages per second (0: unlimited),
                                 or in steps RATE:SECONDS,RATE:SECONDS,...
-  --consumer-rate N             Messages per second of all (0: as they come)
+  --consumer-rate N             Total consumed per second (0: unlimited)
   --confirm N --mandatory       Unconfirmed per channel (1000; 0: no confirms)
   --prefetch N --ack-every N    Unacknowledged messages (1000), per ack (100)
-  --auto-ack --transient        No acks; messages that need not survive
+  --auto-ack --transient        No acks; non-persistent messages
   --seconds N --count N         Seconds to measure (10), or messages to send
-  --idle-connections N --idle-queues N   Others that do nothing meanwhile (0)
-  --broker-pid PID              Tell its memory, and that of each idle one in kB
-  --name NAME --keep            Of queues (posthorn-bench); use and leave them
-  --histogram --json            All latencies, in ms; JSON, latencies in us
+  --idle-connections N --idle-queues N   Extra idle ones (0)
+  --broker-pid PID              Report its memory, and kB per idle object
+  --name NAME --keep            Queue prefix (posthorn-bench); keep the queues
+  --histogram --json            Latency histogram in ms; JSON, latencies in us
 )";
 
 struct bench_options {
@@ -101,8 +101,8 @@ std::string contradiction_in(const load_options& load) {
   }
   const bool has_own_exchange = !load.exchange_type.empty();
   if (load.fan_out > 1 && (!has_own_exchange || load.exchange_type == "fanout")) {
-    return "--fan-out needs an --exchange of type direct, topic or headers; one of type fanout reaches all "
-           "queues";
+    return "--fan-out needs an --exchange of type direct, topic or headers; a fanout exchange always reaches "
+           "all queues";
   }
   if (load.fan_out > load.queues) return "--fan-out cannot be more than --queues";
   if (load.keys > 1 && (!has_own_exchange || load.exchange_type == "fanout")) {
@@ -119,7 +119,7 @@ std::string contradiction_in(const load_options& load) {
   constexpr std::uint64_t memory_max = std::uint64_t{1} << 30U;
   const auto window = std::uint64_t{std::bit_ceil(load.confirm_window + 1)} * 32;
   if (load.confirm_window != 0 && window * load.channels * load.producers > memory_max) {
-    return "so many channels with so large a --confirm need more than 1 GiB of memory";
+    return "this many channels with this --confirm would need more than 1 GiB of memory: lower one of them";
   }
   return {};
 }
@@ -216,22 +216,21 @@ void add_number(CLI::App& command, const char* name, Value& value, const char* h
 }
 
 void add_declare(CLI::App& bench, command_context& context, const std::shared_ptr<bench_options>& options) {
-  auto* command =
-      bench.add_subcommand("declare", "Measure declaring durable queues, one by one and pipelined");
+  auto* command = bench.add_subcommand("declare", "Measure durable queue declares, serial and pipelined");
   auto& chosen = options->declare;
   command->add_option("--uri", options->uri, "amqp://USER:PASSWORD@HOST:PORT/VHOST")->option_text("URI");
-  add_number(*command, "--timeout", options->timeout, "Longest wait for an answer, in seconds (30)", 0.01,
+  add_number(*command, "--timeout", options->timeout, "Time limit for a response, in seconds (30)", 0.01,
              86400);
-  add_number(*command, "--queues", chosen.queues, "Queues in each of the two ways (5000)", 1, 1'000'000);
-  add_number(*command, "--window", chosen.window, "Requests ahead of their answers (1000)", 1, 100'000);
+  add_number(*command, "--queues", chosen.queues, "Queues to declare in each mode (5000)", 1, 1'000'000);
+  add_number(*command, "--window", chosen.window, "Maximum pipelined requests in flight (1000)", 1, 100'000);
   command->add_option("--queue-type", chosen.queue_type, "classic, quorum, ... (x-queue-type)")
       ->option_text("TYPE");
   command->add_option("--name", chosen.name, "Queues are NAME-declare-0 ... (posthorn-bench)")
       ->option_text("NAME");
-  command->add_option("--broker-pid", chosen.broker_pid, "Process whose memory per queue is told, in kB")
+  command->add_option("--broker-pid", chosen.broker_pid, "Broker process, to report memory per queue in kB")
       ->check(CLI::Range(1, 1 << 30))
       ->option_text("PID");
-  command->add_flag("--keep", chosen.keep, "Leave the queues");
+  command->add_flag("--keep", chosen.keep, "Do not delete the queues afterwards");
   command->callback([&context, options, &bench] {
     // Options that describe a load would do nothing here.
     for (const auto* option : bench.get_options()) {
@@ -245,7 +244,7 @@ void add_declare(CLI::App& bench, command_context& context, const std::shared_pt
 }  // namespace
 
 void add_bench(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("bench", "Load a broker and measure it");
+  auto* command = app.add_subcommand("bench", "Benchmark a broker: throughput and latency");
   const auto options = std::make_shared<bench_options>();
   auto& load = options->load;
   const auto number = [&](const char* name, auto& value, double min, double max) {
@@ -289,8 +288,9 @@ void add_bench(CLI::App& app, command_context& context) {
   command->add_flag("--histogram", options->histogram);
   add_declare(*command, context, options);  // first, or its --help would be the one of `bench`
   command->formatter_fn([](const CLI::App*, const std::string&, CLI::AppFormatMode mode) -> std::string {
-    return mode == CLI::AppFormatMode::Normal ? bench_help
-                                              : "  bench                    Load a broker and measure it\n";
+    return mode == CLI::AppFormatMode::Normal
+               ? bench_help
+               : "  bench                    Benchmark a broker: throughput and latency\n";
   });
   command->require_subcommand(0, 1);
   command->callback([&context, command, options] {

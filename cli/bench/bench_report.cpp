@@ -136,7 +136,7 @@ std::string megabytes(std::uint64_t bytes) { return fixed(static_cast<double>(by
 std::string idle_text(const idle_report& idle) {
   std::string out;
   if (idle.before) {
-    out += "\nthe broker held " + megabytes(idle.before->resident) + " before, " +
+    out += "\nthe broker used " + megabytes(idle.before->resident) + " before, " +
            megabytes(idle.before->anonymous) + " of it without the store's file\n";
   }
   if (idle.connections != 0) {
@@ -247,10 +247,10 @@ std::string bench_text(const load_report& report, bool has_load, bool histogram)
   const auto warn = [&](std::uint64_t count, const char* what) {
     if (count != 0) out += '\n' + with_thousands(count) + ' ' + what + '\n';
   };
-  warn(report.nacked, "messages were refused (nack)");
-  warn(report.returned, "messages came back, for no queue wanted them");
+  warn(report.nacked, "messages were rejected (nack)");
+  warn(report.returned, "messages were returned as unroutable");
   warn(report.unconfirmed, "messages were never confirmed");
-  warn(report.unexpected, "confirms came for messages that did not wait for one");
+  warn(report.unexpected, "confirms arrived for messages that were not awaiting one");
   warn(report.missing, "messages were published and never consumed");
   if (report.was_blocked) {
     out += "\nthe broker blocked publishers for a while" +
@@ -287,7 +287,7 @@ std::string declare_text(const declare_report& report) {
   add("deleted pipelined", report.removed);
   auto out = rates.to_string() + '\n' + latencies.to_string();
   if (report.before && report.after) {
-    out += "\nthe broker held " + megabytes(report.before->resident) + " before; a queue takes " +
+    out += "\nthe broker used " + megabytes(report.before->resident) + " before; a queue takes " +
            growth_text(*report.before, *report.after, report.one_by_one.count + report.pipelined.count) +
            '\n';
   }
@@ -297,14 +297,14 @@ std::string declare_text(const declare_report& report) {
 std::string standstill::news(const load_second& second) {
   if (second.blocked_reason != told_reason_) {
     told_reason_ = second.blocked_reason;
-    return told_reason_.empty() ? "the broker lets publishers go on"
-                                : "the broker lets nobody publish: " + told_reason_;
+    return told_reason_.empty() ? "the broker has unblocked publishers"
+                                : "the broker has blocked publishers: " + told_reason_;
   }
   const bool moves = second.counts.published + second.counts.confirmed + second.counts.consumed != 0;
   seconds_ = moves || second.is_after ? 0 : seconds_ + 1;
   constexpr unsigned worth_telling = 5;
   if (seconds_ != worth_telling || is_paced_ || !told_reason_.empty()) return {};
-  return "nothing has moved for " + std::to_string(worth_telling) + " s, and the broker does not say why";
+  return "no progress for " + std::to_string(worth_telling) + " s, and the broker gives no reason";
 }
 
 std::string progress_text(const load_second& second) {
@@ -316,7 +316,7 @@ std::string progress_text(const load_second& second) {
   add(second.counts.published, "published/s");
   add(second.counts.confirmed, "confirmed/s");
   add(second.counts.consumed, "consumed/s");
-  if (!second.blocked_reason.empty()) out += "  publishers wait";
+  if (!second.blocked_reason.empty()) out += "  publishers blocked";
   if (second.delivery.count() != 0) {
     out += "  p50 " + milliseconds(second.delivery.quantile(0.5)) + " p99 " +
            milliseconds(second.delivery.quantile(0.99)) + " ms";

@@ -36,11 +36,11 @@ void load_thread::join() {
 
 result<void> load_thread::start() {
   epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
-  if (epoll_ < 0) return system_failure("the connections cannot be watched");
+  if (epoll_ < 0) return system_failure("cannot poll the connections");
   try {
     thread_ = std::thread{[this] { run(); }};
   } catch (const std::system_error& failure) {
-    return refused("a thread of the load cannot be started: " + std::string{failure.what()});
+    return refused("cannot start a load thread: " + std::string{failure.what()});
   }
   return {};
 }
@@ -92,7 +92,7 @@ result<void> load_thread::wait() {
       }
     }
   }
-  if (count < 0 && errno != EINTR) return system_failure("the connections cannot be watched");
+  if (count < 0 && errno != EINTR) return system_failure("cannot poll the connections");
   for (int i = 0; i < count; ++i) {
     const auto& event = events[static_cast<std::size_t>(i)];
     const auto index = static_cast<std::size_t>(event.data.u64);
@@ -141,7 +141,7 @@ result<void> load_thread::watch(std::size_t index, unsigned interest) {
   event.data.u64 = index;
   const int how = one.is_watched ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
   if (::epoll_ctl(epoll_, how, one.connection->socket(), &event) != 0) {
-    return system_failure("a connection cannot be watched");
+    return system_failure("cannot poll a connection");
   }
   one.interest = interest;
   one.is_watched = true;

@@ -21,7 +21,7 @@ result<process_memory> process_memory::from_status(std::string_view text) {
     return number_from<std::uint64_t>(line.substr(0, line.find(' ')));
   };
   const auto resident = kibibytes("VmRSS:");
-  if (!resident) return refused("the system does not tell how much memory the process has");
+  if (!resident) return refused("the system does not report the memory use of the process");
   return process_memory{*resident * 1024, kibibytes("RssAnon:").value_or(*resident) * 1024};
 }
 

@@ -18,8 +18,9 @@ constexpr double rounding = 1e-6;
 
 result<rate_plan> rate_plan::parse(std::string_view text) {
   const auto wrong = [&] {
-    return refused("the rate " + std::string{text} +
-                   " is none: expected messages per second, at most 1000000000, or steps RATE:SECONDS,...");
+    return refused(
+        "the rate " + std::string{text} +
+        " is invalid: expected messages per second, at most 1000000000, or steps RATE:SECONDS,...");
   };
   const auto parts = parts_of(text);
   rate_plan out;

@@ -34,9 +34,9 @@ result<void> request_pipe::wait_until_below(std::size_t count) {
     if (*received) {
       give_up_at = std::chrono::steady_clock::now() + answer_time_;
     } else if (std::chrono::steady_clock::now() > give_up_at) {
-      return error{errc::unreachable, "the broker did not answer within " +
+      return error{errc::unreachable, "the broker did not respond within " +
                                           std::to_string(answer_time_.count()) + " ms; " +
-                                          std::to_string(sent_at_.size()) + " requests wait"};
+                                          std::to_string(sent_at_.size()) + " requests are pending"};
     }
   }
   return {};

@@ -11,7 +11,7 @@ result<size_plan> size_plan::parse(std::string_view text) {
   const auto wrong = [&] {
     return refused(
         "the size " + std::string{text} +
-        " is none: expected bytes, at most 536870912, several as A,B,... or random ones as MIN-MAX");
+        " is invalid: expected bytes, at most 536870912, a list A,B,... or a random range MIN-MAX");
   };
   size_plan out;
   out.sizes_.clear();

@@ -83,7 +83,7 @@ result<backup_plan> plan_backup(const std::vector<backup_member>& members,
       parts = {std::string{notes_part}, std::string{own_part}};
     } else if (!names.empty()) {
       out.gaps.push_back("the node " + in_quotes(member.name) +
-                         " does not answer, and only it has the content of " + sorted_and_joined(names));
+                         " does not respond, and it has the only copy of " + sorted_and_joined(names));
     }
   }
   for (const auto& [group, names] : residents.of_group) {
@@ -96,8 +96,8 @@ result<backup_plan> plan_backup(const std::vector<backup_member>& members,
     out.leaderless.push_back(group);
     out.gaps.push_back(
         "group " + std::to_string(group.value) + " has no leader, and " +
-        (source ? "its replica on " + in_quotes(members[*source].name) + " may lack the newest content of "
-                : "no node that answers has the content of ") +
+        (source ? "its replica on " + in_quotes(members[*source].name) + " may lack the latest data of "
+                : "no reachable node has the data of ") +
         sorted_and_joined(names));
   }
   return out;

@@ -39,7 +39,7 @@ result<std::string> wait_for_change(const command_context& context, const result
     if (state && state->status == 200) return text_at(body_as_json(*taken), "former_store");
     if (std::chrono::steady_clock::now() >= end) {
       return overloaded(
-          "the node has taken the order, but is not ready after " + std::to_string(seconds) +
+          "the node accepted the command, but is not ready after " + std::to_string(seconds) +
           " s: " + (state ? state->body.substr(0, state->body.find('\n')) : state.error().text));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds{50});  // how often a node that starts is asked
@@ -51,7 +51,7 @@ exit_code tell_change(const command_context& context, bool is_clustered, const s
   if (context.is_json)
     return show_json(context, boost::json::object{{"clustered", is_clustered}, {"former_store", former}});
   if (!context.is_quiet)
-    context.out << printable(words) << "\nits former store lies in " << printable(former) << '\n';
+    context.out << printable(words) << "\nits former store is in " << printable(former) << '\n';
   return exit_code::ok;
 }
 
@@ -61,12 +61,12 @@ exit_code tell_later_join(const command_context& context, const std::string& add
   if (context.is_json) return show_json(context, answer);
   if (context.is_quiet) return exit_code::ok;
   if (part(answer, "member") == true) {
-    context.out << "the node is a member of that cluster already\n";
+    context.out << "the node is already a member of that cluster\n";
   } else {
     context.out << "the node joins the cluster of " << printable(address) << " at start_app\n";
   }
   if (const auto former = text_at(answer, "former_store"); !former.empty())
-    context.out << "its former store lies in " << printable(former) << '\n';
+    context.out << "its former store is in " << printable(former) << '\n';
   return exit_code::ok;
 }
 
@@ -82,17 +82,17 @@ exit_code join_a_cluster(const command_context& context, const cluster_change& g
   if (!now) return context.fail(now.error());
   // A node that no longer knows the user has the cluster's users.
   if (now->status != 401 && items_at(body_as_json(*now), "nodes").size() < 2)
-    return context.fail(refused("the node could not join, and runs as it did before: its log says why"));
+    return context.fail(refused("the node could not join, and runs as before: see its log for the reason"));
   return tell_change(
       context, true,
-      "the node has joined the cluster of " + given.address + ", whose users count from now on", *former);
+      "the node has joined the cluster of " + given.address + ", whose users apply from now on", *former);
 }
 
 exit_code leave_the_cluster(const command_context& context, const cluster_change& given) {
   const auto* const path = given.is_forced ? "/api/cluster/leave?force=true" : "/api/cluster/leave";
   const auto former = wait_for_change(context, http_order_ok(context.access, {"POST", path}), given.seconds);
   if (!former) return context.fail(former.error());
-  return tell_change(context, false, "the node has left its cluster and runs alone, with the same users",
+  return tell_change(context, false, "the node has left its cluster and runs standalone, with the same users",
                      *former);
 }
 
@@ -125,34 +125,37 @@ exit_code join_cluster_at(const command_context& context, const std::string& add
 }
 
 void add_cluster(CLI::App& app, command_context& context) {
-  auto* group = app.add_subcommand("cluster", "Several nodes as one broker: see, join, leave, try");
+  auto* group = app.add_subcommand("cluster", "Inspect, join, leave and maintain a cluster");
   group->require_subcommand(1);
   group->fallthrough();
   add_cluster_status(*group, context);
   add_cluster_recover(*group, context);
   add_cluster_care(*group, context);
 
-  const auto [transfer, lead] =
-      add_verb(*group, context, "transfer", "Let another node lead a replicated queue", transfer_a_lead);
+  const auto [transfer, lead] = add_verb(*group, context, "transfer",
+                                         "Move a replicated queue's leader to another node", transfer_a_lead);
   auto* const queue =
-      transfer->add_option("QUEUE", lead->queue, "All queues of its group go with it")->option_text(" ");
-  transfer->add_option("--to", lead->to, "A node that has a replica of it")->required()->option_text("NODE");
+      transfer->add_option("QUEUE", lead->queue, "The other queues in its Raft group move with it")
+          ->option_text(" ");
+  transfer->add_option("--to", lead->to, "New leader; must have a replica of the queue")
+      ->required()
+      ->option_text("NODE");
   transfer->add_option("--vhost", lead->vhost, "The virtual host (/)")->option_text("NAME");
-  transfer->add_option("--group", lead->group, "A group instead, as `cluster status` shows it")
+  transfer->add_option("--group", lead->group, "A Raft group instead; see `cluster status`")
       ->option_text("ID")
       ->check(CLI::PositiveNumber)
       ->excludes(queue);
 
   const auto [join, joining] =
-      add_verb(*group, context, "join", "Make a node without queues a member of a cluster", join_a_cluster);
+      add_verb(*group, context, "join", "Join an empty node to a cluster", join_a_cluster);
   join->add_option("HOST:PORT", joining->address, "The --cluster address of any member")
       ->required()
       ->option_text(" ");
-  const auto [leave, leaving] = add_verb(
-      *group, context, "leave", "Take the node out of its cluster; it runs on alone", leave_the_cluster);
-  leave->add_flag("--force", leaving->is_forced, "Even if durable queues are lost with it");
+  const auto [leave, leaving] =
+      add_verb(*group, context, "leave", "Leave the cluster and run standalone", leave_the_cluster);
+  leave->add_flag("--force", leaving->is_forced, "Leave even if durable queues are lost");
   for (const auto& [verb, given] : {std::pair{join, joining}, std::pair{leave, leaving}}) {
-    verb->add_option("--wait", given->seconds, "For the node to start anew (60)")
+    verb->add_option("--wait", given->seconds, "Time to wait for the node to restart (60)")
         ->option_text("SECONDS")
         ->check(CLI::Range(1U, 86400U));
   }
@@ -160,12 +163,13 @@ void add_cluster(CLI::App& app, command_context& context) {
   add_cluster_promote(*group, context);
 
   const auto [local, plan] = add_verb(*group, context, "start-local",
-                                      "Try a cluster on this machine; Ctrl+C stops it", run_local_cluster);
-  local->add_option("N", plan->count, "How many nodes, up to 9 (3)")
+                                      "Run a test cluster on this machine until Ctrl+C", run_local_cluster);
+  local->add_option("N", plan->count, "Number of nodes, up to 9 (3)")
       ->check(CLI::Range(1U, local_cluster_plan::count_max))
       ->option_text(" ");
-  local->add_option("--data-dir", plan->directory, "Keeps their data (posthorn-cluster)")->option_text("DIR");
-  local->add_option("--port", plan->port, "The first for AMQP (5701); HTTP is 10000 above")
+  local->add_option("--data-dir", plan->directory, "Directory for their data (posthorn-cluster)")
+      ->option_text("DIR");
+  local->add_option("--port", plan->port, "First AMQP port (5701); HTTP ports are 10000 higher")
       ->option_text("PORT")
       ->check(CLI::Range(1024U, 45000U));
 }

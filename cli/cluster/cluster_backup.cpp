@@ -53,7 +53,7 @@ public:
       boost::system::error_code failed;
       const auto told = boost::json::parse(answer->body, failed);
       if (!part(told, "clock_ahead").is_int64())
-        return refused("what answers at " + access_.url + " is no Posthorn node");
+        return refused("the server at " + access_.url + " is not a Posthorn node");
       one.schema_index = number_at(told, "schema_index");
       one.clock_ahead = part(told, "clock_ahead").get_int64();
       for (const auto& each : items_at(told, "replicas"))
@@ -117,7 +117,7 @@ result<copied_definitions> newest_definitions(const node_access& access,
   const auto newest = std::max_element(members.begin(), members.end(), [](const auto& a, const auto& b) {
     return std::pair{a.has_snapshot, a.schema_index} < std::pair{b.has_snapshot, b.schema_index};
   });
-  if (newest == members.end() || !newest->has_snapshot) return refused("no node of the cluster answers");
+  if (newest == members.end() || !newest->has_snapshot) return refused("no node of the cluster responds");
   node_snapshots later{access, {*newest}};
   if (auto r = later.take(); !r) return r.error();
   copied_definitions out;
@@ -173,7 +173,7 @@ result<cluster_moment> take_moment(const node_access& access) {
   out.plan = std::move(*plan);
   if (part(*cluster, "majority") != true)
     out.plan.gaps.emplace_back(
-        "the node that was asked reaches no majority, and may lack the newest definitions");
+        "the queried node cannot reach a majority, and may lack the latest definitions");
   const auto& leaderless = out.plan.leaderless;
   out.may_get_better = (is_any_slow && !out.plan.gaps.empty()) ||
                        std::any_of(leaderless.begin(), leaderless.end(),
@@ -195,18 +195,18 @@ result<void> check_asker(const node_access& access) {
   if (!who) return who.error();
   const auto& tags = items_at(*who, "tags");
   if (std::find(tags.begin(), tags.end(), "administrator") == tags.end())
-    return refused("a backup has all messages and users, so it takes an administrator: give --user");
+    return refused("a backup contains all messages and users, so it needs an administrator: use --user");
   const auto cluster = http_get_json(access, "/api/cluster");
   if (!cluster) return cluster.error();
   const auto overview = http_get_json(access, "/api/overview");
   if (!overview) return overview.error();
   for (const auto& one : items_at(*cluster, "nodes")) {
     if (part(one, "standby") == true && text_at(one, "name") == text_at(*overview, "node"))
-      return refused("the node at " + access.url + " is a standby: give --url of a node of the main site");
+      return refused("the node at " + access.url + " is a standby: set --url to a node of the main site");
   }
   if (part(*cluster, "clustered") == true) return {};
   return refused("the node at " + access.url +
-                 " is alone: copy it on its machine with `posthorn backup DATA_DIR TARGET`");
+                 " is standalone: back it up on its machine with `posthorn backup DATA_DIR TARGET`");
 }
 
 // The nodes take turns, so that none waits long enough to close its snapshot.
@@ -223,7 +223,7 @@ result<void> fetch_all(cluster_moment& from, merged_store& into, std::uint64_t r
       has_more = true;
       auto piece = from.snapshots->fetch(members[i], parts.back(), places[i]);
       if (!piece)
-        return error{piece.error().code, "the backup was cut off, so make it again: " + piece.error().text};
+        return error{piece.error().code, "the backup was interrupted; run it again: " + piece.error().text};
       total += piece->data.size();
       if (auto r = into.add(members[i].number, members[i].clock_ahead, parts.back(), std::move(piece->data));
           !r)
@@ -242,9 +242,9 @@ result<void> fetch_all(cluster_moment& from, merged_store& into, std::uint64_t r
 }
 
 error refusal_of_gaps(const std::vector<std::string>& gaps) {
-  std::string text = "the backup would not be whole: ";
+  std::string text = "the backup would be incomplete: ";
   for (const auto& one : gaps) text += one + "; ";
-  return refused(text + "start the nodes that are down, or go on without that with --partial");
+  return refused(text + "start the nodes that are down, or skip their data with --partial");
 }
 
 }  // namespace

@@ -84,7 +84,7 @@ result<std::uint64_t> bring_queue_in(const command_context& context, former_node
   if (remains->committed().empty() || from.cluster() == 0) return to.count();
   note.add(key, remains->committed());
   if (const auto noted = note.put(context.access); !noted)
-    context.err << "posthorn: these messages are doubled if they are brought in again: " << noted.error().text
+    context.err << "posthorn: importing these messages again would duplicate them: " << noted.error().text
                 << '\n';
   return to.count();
 }
@@ -92,14 +92,13 @@ result<std::uint64_t> bring_queue_in(const command_context& context, former_node
 exit_code tell_brought_in(const command_context& context, const boost::json::array& kept,
                           const former_node& from) {
   if (from.has_more_than_queues())
-    context.err
-        << "posthorn: keep the directory: its durable actors, delayed messages or dead letters on their way "
-           "are not brought in (docs/recovery.md)\n";
+    context.err << "posthorn: keep the directory: its durable actors, delayed messages and in-flight dead "
+                   "letters are not imported (docs/recovery.md)\n";
   if (context.is_json) return show_json(context, kept);
   if (context.is_quiet) return exit_code::ok;
   if (!kept.empty())
     return show_list(context, kept, {{"vhost", "vhost"}, {"kept in", "queue"}, {"messages", "messages"}});
-  context.out << "its queues have no message that the cluster has not had\n";
+  context.out << "the directory has no messages that are new to the cluster\n";
   return exit_code::ok;
 }
 
@@ -110,14 +109,14 @@ exit_code bring_in(const command_context& context, const std::string& directory,
   const auto now = http_get_json(context.access, "/api/cluster");
   if (!now) return context.fail(now.error());
   if (part(*now, "clustered") != true)
-    return context.fail(
-        refused("the node of --url is alone: name a node of the cluster that is to get the messages"));
+    return context.fail(refused(
+        "the node at --url is standalone: name a node of the cluster that should receive the messages"));
   auto from = former_node::open(directory);
   if (!from) return context.fail(from.error());
   if (queue.empty() && id_in_hex(from->cluster()) == text_at(*now, "id")) {
-    return context.fail(refused(
-        "the directory is from this very cluster. Start its node, which brings in by itself what recovered "
-        "queues lack; if it was forgotten, name the queue to bring in"));
+    return context.fail(
+        refused("the directory belongs to this cluster. Start its node, which imports the missing messages "
+                "of recovered queues automatically; if the node was forgotten, name the queue to import"));
   }
   auto note = recovery_note::fetch(context.access, id_in_hex(from->cluster()));
   if (!note) return context.fail(note.error());
@@ -128,7 +127,7 @@ exit_code bring_in(const command_context& context, const std::string& directory,
     is_found = true;
     const auto count = bring_queue_in(context, *from, one, *note);
     if (!count) {
-      return context.fail({count.error().code, "cannot bring in the queue " + in_quotes(one.name) +
+      return context.fail({count.error().code, "cannot import the queue " + in_quotes(one.name) +
                                                    " of vhost " + in_quotes(one.vhost) + ": " +
                                                    count.error().text +
                                                    "; the directory still has all its messages"});

@@ -64,13 +64,13 @@ exit_code rebalance_the_cluster(const command_context& context, const rebalance_
   const auto all = last_answer_to(context, "/api/cluster", given.seconds, is_over);
   if (!all) return context.fail(all.error());
   if (!is_over(*all)) {
-    context.err << "posthorn: the cluster still spreads its groups after " << given.seconds
-                << " s, and goes on: `posthorn cluster status` shows the copies\n";
+    context.err << "posthorn: the cluster is still rebalancing after " << given.seconds
+                << " s, and continues in the background: see `posthorn cluster status`\n";
     return exit_code::check_failed;
   }
   if (context.is_json) return show_json(context, *all);
   if (!context.is_quiet)
-    context.out << (items_at(*all, "groups").empty() ? "there is nothing to spread\n"
+    context.out << (items_at(*all, "groups").empty() ? "there is nothing to rebalance\n"
                                                      : shares_in_words(*all));
   return exit_code::ok;
 }
@@ -90,12 +90,12 @@ exit_code drain_a_node(const command_context& context, const drain_order& given)
   if (!now) return context.fail(now.error());
   const auto leads = number_at(*now, "leads");
   if (part(*now, "being_drained") != true) {
-    context.err << "posthorn: " << printable(*name) << " was resumed or started anew meanwhile\n";
+    context.err << "posthorn: " << printable(*name) << " was resumed or restarted in the meantime\n";
     return exit_code::check_failed;
   }
   if (!is_over(*now)) {
     context.err << "posthorn: " << printable(*name) << " still leads " << groups_in_words(leads) << " after "
-                << given.seconds << " s, and goes on handing over: see `posthorn cluster status`\n";
+                << given.seconds << " s, and the handover continues: see `posthorn cluster status`\n";
     return exit_code::check_failed;
   }
   if (leads != 0) {
@@ -104,7 +104,7 @@ exit_code drain_a_node(const command_context& context, const drain_order& given)
   }
   if (context.is_json) return show_json(context, *now);
   if (!context.is_quiet)
-    context.out << printable(*name) << " is drained, until it starts anew or `posthorn cluster resume`\n";
+    context.out << printable(*name) << " is drained until it restarts or you run `posthorn cluster resume`\n";
   return exit_code::ok;
 }
 
@@ -116,20 +116,21 @@ exit_code resume_a_node(const command_context& context, const drain_order& given
 
 void add_cluster_care(CLI::App& group, command_context& context) {
   const auto [drain, draining] =
-      add_verb(group, context, "drain", "Take leads and new work from a node, before it stops", drain_a_node);
+      add_verb(group, context, "drain", "Move leaders and new work off a node before a stop", drain_a_node);
   const auto [resume, resuming] =
       add_verb(group, context, "resume", "Put a drained node back into service", resume_a_node);
   for (const auto& [verb, given] : {std::pair{drain, draining}, std::pair{resume, resuming}})
-    verb->add_option("NODE", given->node, "Its name (the node of --url)")->option_text(" ");
+    verb->add_option("NODE", given->node, "Node name (the node at --url)")->option_text(" ");
   drain->add_flag("--close-clients", draining->closes_clients,
-                  "Close its clients with 320, and take no new ones");
-  const auto [rebalance, spreading] = add_verb(
-      group, context, "rebalance", "Spread leads and replicas over the nodes now", rebalance_the_cluster);
-  rebalance->add_flag("--reset", spreading->resets, "Also replicas that were added or removed by hand");
-  drain->add_option("--timeout", draining->seconds, "For its leads to go (60)")
+                  "Also close its clients (320) and reject new ones");
+  const auto [rebalance, spreading] =
+      add_verb(group, context, "rebalance", "Rebalance leaders and replicas across the nodes now",
+               rebalance_the_cluster);
+  rebalance->add_flag("--reset", spreading->resets, "Also move replicas that were placed by hand");
+  drain->add_option("--timeout", draining->seconds, "Time to wait for its leaders to move (60)")
       ->option_text("SECONDS")
       ->check(CLI::Range(1U, 86400U));
-  rebalance->add_option("--timeout", spreading->seconds, "For the moves to end (600)")
+  rebalance->add_option("--timeout", spreading->seconds, "Time to wait for the moves to finish (600)")
       ->option_text("SECONDS")
       ->check(CLI::Range(1U, 86400U));
 }

@@ -34,15 +34,15 @@ exit_code show_recoveries(const command_context& context) {
   if (context.is_json) return show_json(context, *now);
   const auto &standing = items_at(*now, "standing"), &recovered = items_at(*now, "recovered");
   if (standing.empty()) {
-    context.out << "no queue stands still\n";
+    context.out << "no queue is unavailable\n";
   } else {
-    context.out << "these queues stand still, because they have no leader:\n";
+    context.out << "these queues are unavailable because they have no leader:\n";
     show_list(
         context, standing,
         {{"vhost", "vhost"}, {"queue", "queue"}, {"group", "group"}, {"can be recovered from", "survivors"}});
   }
   if (recovered.empty()) return exit_code::ok;
-  context.out << "these are recovered, and nodes may still have more of their messages:\n";
+  context.out << "these queues are recovered, but other nodes may still have more of their messages:\n";
   return show_list(context, recovered, {{"vhost", "vhost"}, {"queue", "queue"}, {"waits for", "awaited"}});
 }
 
@@ -62,16 +62,17 @@ exit_code found_new_cluster(const command_context& context, const recovery_order
   const auto held = ask_about_recovery(context, {"GET", "/api/cluster/recover/held"});
   if (!held) return context.fail(held.error());
   if (text_at(*held, "node") != given.from) {
-    return context.fail(refused("the node of --url is " + in_quotes(text_at(*held, "node")) +
-                                ": a new cluster is made of that one, so give the --url of " +
+    return context.fail(refused("the node at --url is " + in_quotes(text_at(*held, "node")) +
+                                ": the new cluster is formed from that node, so use the --url of " +
                                 in_quotes(given.from)));
   }
   if (const auto code = promote_by_force(context); code != exit_code::ok) return code;
   if (const auto noted = recovery_note{text_at(*held, "cluster"), *held}.put(context.access); !noted)
-    context.err << "posthorn: --from-dir will double what this node had: " << noted.error().text << '\n';
+    context.err << "posthorn: --from-dir will duplicate the messages that this node had: "
+                << noted.error().text << '\n';
   if (!context.is_json && !context.is_quiet)
-    context.out << "If the disk of one turns up, `posthorn cluster recover --from-dir DIR` brings in what it "
-                   "still has.\n";
+    context.out << "If you get a lost node's disk back, `posthorn cluster recover --from-dir DIR` imports "
+                   "its remaining messages.\n";
   return exit_code::ok;
 }
 
@@ -88,12 +89,12 @@ exit_code recover_a_queue(const command_context& context, const recovery_order& 
   if (context.is_quiet) return exit_code::ok;
   const auto queue = printable(given.queue), from = printable(given.from);
   if (part(*done, "messages").is_null()) {
-    context.out << queue << " goes on as soon as " << from << " has copied its messages; its log says when\n";
+    context.out << queue << " resumes as soon as " << from << " has copied its messages; see its log\n";
   } else {
-    context.out << queue << " goes on with the " << number_at(*done, "messages") << " messages that " << from
+    context.out << queue << " resumes with the " << number_at(*done, "messages") << " messages that " << from
                 << " had\n";
   }
-  context.out << "if a lost node comes back with more, they are kept in " << queue << ".recovered\n";
+  context.out << "if a lost node returns with more messages, they are kept in " << queue << ".recovered\n";
   return exit_code::ok;
 }
 
@@ -101,14 +102,16 @@ exit_code recover_a_queue(const command_context& context, const recovery_order& 
 
 void add_cluster_recover(CLI::App& group, command_context& context) {
   const auto [verb, given] =
-      add_verb(group, context, "recover", "Let a queue go on from its last replica", recover_a_queue);
-  auto* const queue = verb->add_option("QUEUE", given->queue, "Without one, it lists those that stand still")
-                          ->option_text(" ");
-  auto* const from = verb->add_option("--from", given->from, "The node whose replica counts")
+      add_verb(group, context, "recover", "Recover a queue from its last surviving replica", recover_a_queue);
+  auto* const queue =
+      verb->add_option("QUEUE", given->queue, "If omitted, list the queues that have no leader")
+          ->option_text(" ");
+  auto* const from = verb->add_option("--from", given->from, "The node whose replica to use")
                          ->option_text("NODE")
                          ->needs(queue);
-  verb->add_flag("--force", given->is_forced, "Without a majority: found a new cluster there")->needs(from);
-  verb->add_option("--from-dir", given->directory, "Brings in what a former member's data directory has")
+  verb->add_flag("--force", given->is_forced, "Without a majority: form a new cluster on that node")
+      ->needs(from);
+  verb->add_option("--from-dir", given->directory, "Import messages from a former member's data directory")
       ->option_text("DIR")
       ->excludes(from);
   verb->add_option("--vhost", given->vhost, "The virtual host (/)")->option_text("NAME");

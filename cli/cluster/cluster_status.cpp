@@ -61,7 +61,7 @@ std::string members_as_text(const json::value& all, const terminal& screen) {
                           : leader.empty() ? "none: an election is under way"
                                            : leader + ", in term " + std::to_string(number_at(all, "term"))});
   if (part(all, "spreading") == true)
-    head.add_row({"groups", "are being spread, or will be when the nodes are calm"});
+    head.add_row({"groups", "are being rebalanced, or will be once the nodes are stable"});
   return head.to_string() + '\n' + table.to_string(screen);
 }
 
@@ -69,7 +69,7 @@ std::string replica_in_words(const json::value& replica) {
   if (part(replica, "node").is_null()) return "(forgotten)";
   const auto lag = number_at(replica, "lag");
   return text_at(replica, "node") + (part(replica, "running") != true     ? " (down)"
-                                     : part(replica, "gets_copy") == true ? " (gets a copy)"
+                                     : part(replica, "gets_copy") == true ? " (receiving a copy)"
                                      : part(replica, "votes") != true     ? " (no vote)"
                                      : lag != 0 ? " (" + with_thousands(lag) + " behind)"
                                                 : "");
@@ -105,21 +105,21 @@ exit_code print_cluster_status(const command_context& context) {
                 << standbys_as_text(*all, context.screen);
   } else {
     context.out
-        << "This node is alone. Started with --cluster, it founds a cluster and keeps all that it has.\n"
+        << "This node is standalone. Start it with --cluster to form a cluster that keeps all its data.\n"
            "To try three nodes on this machine: posthorn cluster start-local 3\n";
   }
   return part(*all, "majority") == true ? exit_code::ok : exit_code::check_failed;
 }
 
 void add_cluster_status(CLI::App& group, command_context& context) {
-  group.add_subcommand("status", "Nodes and groups; ends with 1 without a majority")->callback([&context] {
+  group.add_subcommand("status", "Show nodes and groups; exit 1 without a majority")->callback([&context] {
     context.action = [&context] { return print_cluster_status(context); };
   });
   const auto name = std::make_shared<std::string>();
   const auto is_forced = std::make_shared<bool>(false);
-  auto* forget = group.add_subcommand("forget", "Takes out a node that is gone for good");
-  forget->add_option("NODE", *name, "Its name; it must not run")->required()->option_text(" ");
-  forget->add_flag("--force", *is_forced, "Also if queues live on it: they are lost");
+  auto* forget = group.add_subcommand("forget", "Remove a permanently lost node from the cluster");
+  forget->add_option("NODE", *name, "Node name; the node must be stopped")->required()->option_text(" ");
+  forget->add_flag("--force", *is_forced, "Even if it has queues, which are then lost");
   forget->callback([&context, name, is_forced] {
     context.action = [&context, name, is_forced] {
       return order(context, "DELETE",

@@ -15,7 +15,7 @@ namespace posthorn {
 
 result<former_node> former_node::open(const std::filesystem::path& directory) {
   if (std::error_code unknown; !std::filesystem::exists(directory / "data.mdb", unknown))
-    return refused(directory.string() + " has no store: name the data directory of a node that is stopped");
+    return refused(directory.string() + " has no store: name the data directory of a stopped node");
   former_node out;
   auto opened = store::open({.directory = directory});
   if (!opened) return opened.error();
@@ -62,7 +62,8 @@ result<void> former_node::read_log(const std::filesystem::path& directory) {
   if (!standing) return standing.error();
   const auto log = cluster::open_cluster_directory(directory, standing->name);
   if (!log)
-    return refused(log.error().text + ". To bring in what its store has, move the folder 'cluster' aside");
+    return refused(log.error().text +
+                   ". To import the messages in its store, move the folder 'cluster' aside");
   cluster_ = standing->cluster.value;
   store_id_ = standing->store.value;
   std::map<group_id, std::set<mailbox_id>> wanted;

@@ -142,10 +142,9 @@ private:
     if (is_stopping_) return;
     if (WIFEXITED(status) && WEXITSTATUS(status) == not_executed)
       return give_up(refused("cannot run posthornd: install it beside posthorn, or on the PATH"));
-    if (!are_all_ready())
-      return give_up(refused(one.node.name + " could not start: its lines above say why"));
-    if (!any_runs()) return give_up(refused("all nodes have ended"));
-    tell(one, "has ended, and the others go on; `posthornd --config " + one.node.settings_file.string() +
+    if (!are_all_ready()) return give_up(refused(one.node.name + " could not start: see its output above"));
+    if (!any_runs()) return give_up(refused("all nodes have exited"));
+    tell(one, "has exited; the others keep running. `posthornd --config " + one.node.settings_file.string() +
                   "` starts it again");
   }
 
@@ -157,7 +156,7 @@ private:
                      std::to_string(one.process)});
     const auto& first = children_.front().node;
     context_.out << "\nThe cluster is ready; Ctrl+C stops it."
-                 << (first.port == plan_.port ? "" : " The usual ports are in use, so it has these:")
+                 << (first.port == plan_.port ? "" : " The default ports are in use, so it uses these:")
                  << "\n\n"
                  << table.to_string(context_.screen) << "\nUser  guest, with the password guest\nData  "
                  << printable(plan_.directory) << "\nTry   posthorn --url http://" << first.management()
@@ -211,8 +210,8 @@ exit_code run_local_cluster(const command_context& context, const local_cluster_
   std::error_code failure;
   std::filesystem::create_directories(plan.directory, failure);
   if (failure)
-    return context.fail(
-        refused("cannot make " + plan.directory + ": " + failure.message() + "; choose another --data-dir"));
+    return context.fail(refused("cannot create " + plan.directory + ": " + failure.message() +
+                                "; choose another --data-dir"));
   const auto lock = directory_lock::take(plan.directory);
   if (!lock) return context.fail(lock.error());
   const auto nodes = lay_out_nodes(plan);

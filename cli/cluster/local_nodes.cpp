@@ -41,7 +41,7 @@ result<void> make_cluster_secret(const std::filesystem::path& file) {
   if (std::error_code ignored; std::filesystem::exists(file, ignored)) return {};
   std::array<unsigned char, 64> chance{};
   if (::getentropy(chance.data(), chance.size()) != 0)
-    return refused("the system gives no random numbers for a secret");
+    return refused("cannot get random bytes for the cluster secret");
   std::string text;
   for (const auto one : chance) text += "0123456789abcdef"[one % 16];
   return write_private_file(file, text + '\n');
@@ -54,7 +54,7 @@ std::string local_settings_of(const local_node& one, const std::filesystem::path
       {"amqp.listen", one.amqp()},     {"http.listen", one.management()},
       {"http.metrics_listen", "none"}, {"cluster.listen", one.links()},
       {"cluster.nodes", listed},       {"cluster.secret_file", (directory / "secret").string()}};
-  std::string out = "# `posthorn cluster start-local` writes this file anew at each start.\n";
+  std::string out = "# `posthorn cluster start-local` overwrites this file at each start.\n";
   for (const auto& [key, value] : lines) out += key + (" = " + toml_string(value)) + '\n';
   return out;
 }
@@ -70,8 +70,8 @@ result<std::vector<local_node>> lay_out_nodes(const local_cluster_plan& plan) {
     if (std::filesystem::exists(directory / name_at(index), ignored)) count_before = index + 1;
   }
   if (count_before > plan.count) {
-    return refused(plan.directory + " holds a cluster of " + std::to_string(count_before) +
-                   " nodes: start as many, or choose another --data-dir");
+    return refused(plan.directory + " contains a cluster of " + std::to_string(count_before) +
+                   " nodes: start the same number, or choose another --data-dir");
   }
   const auto port = first_free_port(plan);
   if (!port) return port.error();

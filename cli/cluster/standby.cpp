@@ -21,7 +21,7 @@ struct promotion_order {
 
 std::string lag_in_words(const boost::json::value& of) {
   const auto seconds = decimal_at(of, "lag_seconds");
-  if (!seconds) return part(of, "lag_entries").is_null() ? "unknown" : "no whole copy";
+  if (!seconds) return part(of, "lag_entries").is_null() ? "unknown" : "no complete copy";
   return human_duration(std::chrono::milliseconds{std::llround(*seconds * 1000)});
 }
 
@@ -45,15 +45,14 @@ result<boost::json::value> await_own_cluster(const command_context& context, con
     auto now = http_get_json(context.access, "/api/cluster");
     if (!now) return now;
     if (text_at(*now, "id") == former)
-      return refused(
-          "the node has stopped before its promotion was decided, and nothing was changed: ask again");
+      return refused("the node stopped before its promotion was decided, and nothing was changed: try again");
     const auto& groups = items_at(*now, "groups");
     if (std::none_of(groups.begin(), groups.end(),
                      [](const auto& one) { return part(one, "leader").is_null(); }))
       return now;
   }
-  return overloaded("the node has taken the order, but is not ready after " + std::to_string(seconds) +
-                    " s: its log says why");
+  return overloaded("the node accepted the command, but is not ready after " + std::to_string(seconds) +
+                    " s: see its log for the reason");
 }
 
 std::string promotion_as_text(const boost::json::value& told, std::chrono::nanoseconds took) {
@@ -61,18 +60,18 @@ std::string promotion_as_text(const boost::json::value& told, std::chrono::nanos
   table.add_row({"promoted", "the node serves clients, in the new cluster " + text_at(told, "cluster")});
   table.add_row({"took (RTO)", human_duration(took)});
   if (part(told, "caught_up") == true) {
-    table.add_row({"lag (RPO)", "none: it has all that was confirmed before this command"});
+    table.add_row({"lag (RPO)", "none: it has everything that was confirmed before this command"});
   } else if (decimal_at(told, "lag_seconds")) {
-    table.add_row({"lag (RPO)",
-                   lag_in_words(told) + ": it has all that was confirmed until " + recovery_point_of(told)});
+    table.add_row({"lag (RPO)", lag_in_words(told) + ": it has everything that was confirmed until " +
+                                    recovery_point_of(told)});
   }
   if (const auto count = number_at(told, "queues_without_copy"); count != 0)
-    table.add_row({"empty", so_many_queues(count) + " of which it had no whole copy"});
+    table.add_row({"empty", so_many_queues(count) + " of which it had no complete copy"});
   if (const auto count = number_at(told, "unreplicated_queues"); count != 0)
     table.add_row({"empty", so_many_queues(count) +
                                 " with one replica; the policy key ha-mode would have kept the messages"});
   return table.to_string() +
-         "Other standby nodes join it by themselves. The nodes of the former cluster cannot: keep clients "
+         "Other standby nodes join it automatically. The nodes of the former cluster cannot: keep clients "
          "away from them.\n";
 }
 
@@ -83,7 +82,7 @@ exit_code promote_a_node(const command_context& context, const promotion_order& 
   if (!taken) return context.fail(taken.error());
   boost::system::error_code ignored;
   auto told = boost::json::parse(taken->body, ignored);
-  if (!told.is_object()) return context.fail(refused("the node's answer cannot be read"));
+  if (!told.is_object()) return context.fail(refused("cannot parse the node's response"));
   const auto now = await_own_cluster(context, text_at(told, "former_cluster"), given.seconds);
   if (!now) return context.fail(now.error());
   const auto took = std::chrono::steady_clock::now() - began;
@@ -101,10 +100,10 @@ exit_code promote_by_force(const command_context& context) {
 }
 
 void add_cluster_promote(CLI::App& group, command_context& context) {
-  const auto [verb, given] =
-      add_verb(group, context, "promote", "Make a standby a cluster that serves clients", promote_a_node);
-  verb->add_flag("--force", given->is_forced, "Also if the main site runs, or if this is no standby");
-  verb->add_option("--wait", given->seconds, "For the node to start anew (60)")
+  const auto [verb, given] = add_verb(group, context, "promote",
+                                      "Promote a standby to a cluster that serves clients", promote_a_node);
+  verb->add_flag("--force", given->is_forced, "Even if the main site is up or this is not a standby");
+  verb->add_option("--wait", given->seconds, "Time to wait for the node to restart (60)")
       ->option_text("SECONDS")
       ->check(CLI::Range(1U, 86400U));
 }
@@ -125,7 +124,8 @@ std::string standbys_as_text(const boost::json::value& cluster, const terminal& 
   return '\n' + table.to_string(screen) +
          (count == 0 ? ""
                      : "The messages of " + so_many_queues(count) +
-                           " with one replica are not followed; the policy key ha-mode changes that.\n");
+                           " with one replica are not replicated to standbys; set the policy key ha-mode to "
+                           "include them.\n");
 }
 
 }  // namespace posthorn

@@ -33,7 +33,7 @@ struct actors_options {
 
 // Seen before the node is asked, because they are slips of the command line. Everything else the node knows better.
 std::optional<std::string> fault_of(const std::string& path) {
-  if (path.empty()) return "the path is empty: / is the whole tree, /vhosts a part of it";
+  if (path.empty()) return "the path is empty: use / for the whole tree, or a path such as /vhosts";
   if (path.front() != '/') return "a path starts with '/': did you mean /" + printable(path) + '?';
   return std::nullopt;
 }
@@ -80,19 +80,19 @@ std::string when(std::uint64_t milliseconds_since_1970) {
 
 std::string shutdown_text(const json::value& rules) {
   const auto way = text_at(rules, "shutdown");
-  if (way == "brutal_kill") return "killed at once";
-  if (way == "infinity") return "asked to end, and waited for";
-  return "asked to end, killed after " + human_duration(ms_at(rules, "shutdown_ms"));
+  if (way == "brutal_kill") return "killed immediately";
+  if (way == "infinity") return "asked to stop, with no time limit";
+  return "asked to stop, killed after " + human_duration(ms_at(rules, "shutdown_ms"));
 }
 
 std::string back_off_text(const json::value& back_off) {
-  if (back_off.is_null()) return "none: it starts again at once";
+  if (back_off.is_null()) return "none: restarts immediately";
   std::string out =
       human_duration(ms_at(back_off, "min_ms")) + " to " + human_duration(ms_at(back_off, "max_ms"));
   if (const auto jitter = decimal_at(back_off, "jitter"); jitter && *jitter > 0) {
-    out += ", up to " + std::to_string(std::llround(*jitter * 100)) + " % more by chance";
+    out += ", up to " + std::to_string(std::llround(*jitter * 100)) + " % random jitter";
   }
-  return out + ", the first again after " + human_duration(ms_at(back_off, "reset_after_ms"));
+  return out + ", reset after " + human_duration(ms_at(back_off, "reset_after_ms"));
 }
 
 std::string limit_text(const json::value& rules, std::string_view key) {
@@ -117,11 +117,11 @@ std::string as_text(const json::value& actor) {
   if (!part(actor, "mailbox_depth").is_null()) {
     const auto waiting = number_at(actor, "mailbox_depth");
     table.add_row(
-        {"mailbox", with_thousands(waiting) + (waiting == 1 ? " message waits" : " messages wait")});
+        {"mailbox", with_thousands(waiting) + (waiting == 1 ? " message waiting" : " messages waiting")});
     table.add_row(
         {"handled", with_thousands(number_at(actor, "handled")) + " messages since the node started"});
     const auto mean = decimal_at(actor, "processing_mean_us");
-    table.add_row({"processing", from_microseconds(decimal_at(actor, "processing_us")) + " in all" +
+    table.add_row({"processing", from_microseconds(decimal_at(actor, "processing_us")) + " in total" +
                                      (mean ? ", " + from_microseconds(mean) + " each on average" : "")});
     const auto busy = decimal_at(actor, "busy_for_us").value_or(0);
     table.add_row({"busy", busy > 0 ? "for " + from_microseconds(busy) + " now" : "no"});
@@ -132,8 +132,8 @@ std::string as_text(const json::value& actor) {
     table.add_row({"back-off", back_off_text(part(rules, "back_off"))});
     const auto& budget = part(rules, "budget");
     const bool has_no_end = number_at(budget, "restarts") == std::numeric_limits<std::uint32_t>::max();
-    table.add_row({"budget", budget.is_null() ? "its supervisor's"
-                             : has_no_end     ? "none: it is always started again"
+    table.add_row({"budget", budget.is_null() ? "shared with its supervisor"
+                             : has_no_end     ? "none: always restarted"
                                               : intensity_text(budget)});
     table.add_row({"shutdown", shutdown_text(rules)});
     table.add_row({"start deadline", limit_text(rules, "start_deadline_ms")});
@@ -176,11 +176,11 @@ std::string consequence(const json::value& actor, bool is_kill) {
   const auto path = text_at(actor, "path");
   const auto& rules = part(actor, "rules");
   const bool is_supervisor = !part(actor, "children").is_null();
-  if (rules.is_null()) return "the node starts it again, and its children go on";
+  if (rules.is_null()) return "the node restarts it, and its children keep running";
   const std::string by = "its supervisor " + supervisor_of(path);
-  if (text_at(rules, "restart") == "temporary") return "it is not started again";
-  if (is_kill) return by + (is_supervisor ? " starts it again, and its children go on" : " starts it again");
-  return by + (is_supervisor ? " starts it again when it and its children have ended" : " starts it again");
+  if (text_at(rules, "restart") == "temporary") return "it will not be restarted";
+  if (is_kill) return by + (is_supervisor ? " restarts it, and its children keep running" : " restarts it");
+  return by + (is_supervisor ? " restarts it after it and its children have stopped" : " restarts it");
 }
 
 exit_code give_order(const command_context& context, const std::string& path, bool is_kill) {
@@ -200,7 +200,7 @@ exit_code give_order(const command_context& context, const std::string& path, bo
     out["then"] = follows;
     context.out << json::serialize(out) << '\n';
   } else {
-    context.out << (is_kill ? "killed " : "asked to end: ") << printable(shown) << "; " << printable(follows)
+    context.out << (is_kill ? "killed " : "asked to stop: ") << printable(shown) << "; " << printable(follows)
                 << '\n';
   }
   return exit_code::ok;
@@ -214,7 +214,7 @@ exit_code show_events(const command_context& context, std::uint64_t count) {
     return exit_code::ok;
   }
   if (events->empty()) {
-    context.out << "nothing has befallen any actor yet\n";
+    context.out << "no actor events yet\n";
     return exit_code::ok;
   }
   using align = text_table::align;
@@ -254,35 +254,39 @@ exit_code show_state(const command_context& context, const std::string& name) {
               << with_thousands(number_at(*answer, "turns")) << " turns, schema version "
               << number_at(*answer, "schema_version") << '\n'
               << (state.is_null() ? with_thousands(number_at(*answer, "state_bytes")) +
-                                        " bytes that the node's program cannot read"
+                                        " bytes that the node's program cannot decode"
                                   : printable(json::serialize(state)))
               << '\n';
   return exit_code::ok;
 }
 
 void add_durable_actors(CLI::App& actors, command_context& context) {
-  auto* find = actors.add_subcommand("find", "Durable actors, also asleep, by their names");
+  auto* find = actors.add_subcommand("find", "Find durable actors by name, including idle ones");
   find->fallthrough();
   const auto prefix = std::make_shared<std::string>();
   const auto count = std::make_shared<std::uint64_t>(100);
-  find->add_option("PREFIX", *prefix, "Such as order/2026")->required()->option_text(" ");
-  find->add_option("--count", *count, "How many (100)")->check(CLI::Range(1, 10'000))->option_text("N");
+  find->add_option("PREFIX", *prefix, "Name prefix, such as order/2026")->required()->option_text(" ");
+  find->add_option("--count", *count, "Maximum number of results (100)")
+      ->check(CLI::Range(1, 10'000))
+      ->option_text("N");
   find->callback([&context, prefix, count] {
     context.action = [&context, prefix, count] { return find_actors(context, *prefix, *count); };
   });
-  auto* state = actors.add_subcommand("state", "What a durable actor knows");
+  auto* state = actors.add_subcommand("state", "Show the state of a durable actor");
   state->fallthrough();
   const auto name = std::make_shared<std::string>();
-  state->add_option("NAME", *name, "Such as order/7")->required()->option_text(" ");
+  state->add_option("NAME", *name, "Actor name, such as order/7")->required()->option_text(" ");
   state->callback(
       [&context, name] { context.action = [&context, name] { return show_state(context, *name); }; });
 }
 
 void add_actors_events(CLI::App& actors, command_context& context) {
-  auto* events = actors.add_subcommand("events", "What befell them, the newest first");
+  auto* events = actors.add_subcommand("events", "List supervision events, newest first");
   events->fallthrough();
   const auto count = std::make_shared<std::uint64_t>(20);
-  events->add_option("--count", *count, "How many (20)")->check(CLI::Range(1, 10'000))->option_text("N");
+  events->add_option("--count", *count, "Maximum number of events (20)")
+      ->check(CLI::Range(1, 10'000))
+      ->option_text("N");
   events->callback(
       [&context, count] { context.action = [&context, count] { return show_events(context, *count); }; });
 }
@@ -290,18 +294,18 @@ void add_actors_events(CLI::App& actors, command_context& context) {
 }  // namespace
 
 void add_actors(CLI::App& app, command_context& context) {
-  auto* actors = app.add_subcommand("actors", "The supervision tree: see it, kill or restart a part");
+  auto* actors = app.add_subcommand("actors", "Inspect the supervision tree; kill or restart actors");
   actors->require_subcommand(1);
   actors->fallthrough();
   const auto options = std::make_shared<actors_options>();
 
-  auto* tree = actors->add_subcommand("tree", "Draw the tree, or what is below one actor");
+  auto* tree = actors->add_subcommand("tree", "Print the supervision tree, or a subtree");
   tree->fallthrough();
-  tree->add_option("PATH", options->path, "Such as /vhosts/%2F/queues (/: everything)")->option_text(" ");
-  tree->add_option("--depth", options->depth, "Levels below it (all; 0: only itself)")
+  tree->add_option("PATH", options->path, "Subtree, such as /vhosts/%2F/queues (/)")->option_text(" ");
+  tree->add_option("--depth", options->depth, "Levels to show (all; 0: only the actor itself)")
       ->check(CLI::Range(0, 1000))
       ->option_text("N");
-  tree->add_option("--children", options->children, "Of each supervisor (20; with --json: all)")
+  tree->add_option("--children", options->children, "Children per supervisor (20; with --json: all)")
       ->check(CLI::Range(std::uint64_t{1}, children_limit))
       ->option_text("N");
   tree->callback(
@@ -311,17 +315,19 @@ void add_actors(CLI::App& app, command_context& context) {
     auto* command = actors->add_subcommand(name, help);
     command->fallthrough();
     const auto path = std::make_shared<std::string>();
-    command->add_option("PATH", *path, "As `posthorn actors tree` writes it")->required()->option_text(" ");
+    command->add_option("PATH", *path, "Actor path, as shown by `posthorn actors tree`")
+        ->required()
+        ->option_text(" ");
     command->callback(
         [&context, path, run] { context.action = [&context, path, run] { return run(context, *path); }; });
   };
-  with_path("show", "All that is known of one actor",
+  with_path("show", "Show the details of one actor",
             [](const command_context& c, const std::string& path) { return show_actor(c, path); });
   add_actors_events(*actors, context);
   add_durable_actors(*actors, context);
-  with_path("kill", "End one now; its supervisor goes by its rules",
+  with_path("kill", "Kill an actor; its supervisor's rules then apply",
             [](const command_context& c, const std::string& path) { return give_order(c, path, true); });
-  with_path("restart", "Have one end, and start it again",
+  with_path("restart", "Stop an actor gracefully and start it again",
             [](const command_context& c, const std::string& path) { return give_order(c, path, false); });
 }
 

@@ -72,15 +72,15 @@ public:
       return *this;
     }
     command& of_operator() {
-      app->add_flag("--operator", options->of_operator, "An operator policy, which caps the others");
+      app->add_flag("--operator", options->of_operator, "Use operator policies, which cap other policies");
       return *this;
     }
     command& with_plan() {
-      app->add_flag("--plan", options->is_plan, "Only show which queues would change, and how");
+      app->add_flag("--plan", options->is_plan, "Dry run: show which queues would change, and how");
       return *this;
     }
     command& if_there() {
-      app->add_flag("--if-exists", options->if_exists, "Content when there is none");
+      app->add_flag("--if-exists", options->if_exists, "Succeed if it does not exist");
       return *this;
     }
     command& in_vhost(bool must = false) {
@@ -124,7 +124,7 @@ json::array tags_of(const command_context& c, const access_options& o) {
     for (const auto& tag : words_of(given)) {
       if (std::find(known_tags.begin(), known_tags.end(), tag) == known_tags.end()) {
         const auto near = closest_word(tag, {known_tags.begin(), known_tags.end()});
-        c.err << "posthorn: warning: the tag '" << printable(tag) << "' allows nothing here"
+        c.err << "posthorn: warning: the tag '" << printable(tag) << "' grants no access"
               << (near.empty() ? "" : ": did you mean '" + std::string{near} + "'?") << '\n';
       }
       out.push_back(text_of(tag));
@@ -142,24 +142,24 @@ exit_code put_user(const command_context& c, const access_options& o, bool is_ne
     return exit_code::wrong_usage;
   }
   if (password->starts_with(' ') || password->ends_with(' ')) {
-    c.err << "posthorn: warning: the password has a space around it, which is part of it\n";
+    c.err << "posthorn: warning: the password starts or ends with a space, which counts as part of it\n";
   }
   json::object body;
   body[o.is_hashed || has_none ? "password_hash" : "password"] = text_of(*password);
   if (is_new) body["tags"] = tags_of(c, o);
   return order(c, "PUT", "/api/users/" + percent_encoded(o.name) + (is_new ? "?if-new" : "?if-present"), body,
-               is_new ? "added user " + o.name + ": give it permissions with `posthorn permissions set`"
-                      : "user " + o.name + " has another password");
+               is_new ? "added user " + o.name + ": grant permissions with `posthorn permissions set`"
+                      : "user " + o.name + " has a new password");
 }
 
 exit_code set_tags(const command_context& c, const access_options& o) {
   return order(c, "PUT", "/api/users/" + percent_encoded(o.name) + "?if-present",
-               json::object{{"tags", tags_of(c, o)}}, "user " + o.name + " has other tags");
+               json::object{{"tags", tags_of(c, o)}}, "user " + o.name + " has new tags");
 }
 
 exit_code check_user(const command_context& c, const access_options& o) {
   const auto password = !o.password.empty()     ? result<std::string>{o.password}
-                        : has_somebody_to_ask() ? ask_for_password("Password of " + o.name + ": ")
+                        : has_somebody_to_ask() ? ask_for_password("Password for " + o.name + ": ")
                                                 : password_in_line(std::cin);
   if (!password) return c.fail(password.error());
   auto as_that_user = c.access;
@@ -174,12 +174,12 @@ exit_code check_user(const command_context& c, const access_options& o) {
       answer->status == 200 ||
       text_at(json::parse(answer->body, none), "reason").starts_with("not allowed: the user has");
   if (!is_right) return c.fail(refused("user " + o.name + " cannot log in with this password"));
-  if (!c.is_quiet) c.out << "the password is right\n";
+  if (!c.is_quiet) c.out << "the password is correct\n";
   return exit_code::ok;
 }
 
 void take_new_password(group::command& to) {
-  to.takes("PASSWORD", &access_options::password, "Asked for; or a line on standard input");
+  to.takes("PASSWORD", &access_options::password, "If omitted: prompted for, or read from standard input");
   to.app->get_option("PASSWORD")->each([o = to.options.get()](const std::string&) {
     o->has_password = true;
   });
@@ -187,8 +187,8 @@ void take_new_password(group::command& to) {
 }
 
 void add_users(CLI::App& app, command_context& context) {
-  group users{app, context, "users", "Who may log in, with which tags"};
-  users.add("list", "All users and their tags", [](const command_context& c, const access_options&) {
+  group users{app, context, "users", "Manage users, passwords and tags"};
+  users.add("list", "List users and their tags", [](const command_context& c, const access_options&) {
     return list(c, "/api/users", {{"NAME", "name"}, {"TAGS", "tags"}, {"LIMITS", "limits"}});
   });
   const auto with_tags = [](group::command& to, const char* name, bool must) {
@@ -198,43 +198,44 @@ void add_users(CLI::App& app, command_context& context) {
     if (must) option->expected(0, -1);
   };
   auto added =
-      users.add("add", "Add a user, who may do nothing yet",
+      users.add("add", "Add a user, without any permissions",
                 [](const command_context& c, const access_options& o) { return put_user(c, o, true); });
-  added.needs("NAME", &access_options::name, "Of the user");
+  added.needs("NAME", &access_options::name, "User name");
   take_new_password(added);
   added.app->add_flag("--pre-hashed-password", added.options->is_hashed,
                       "PASSWORD is a salted SHA-256, in Base64");
   with_tags(added, "--tags", false);
   auto changed =
-      users.add("password", "Give a user another password",
+      users.add("password", "Change a user's password",
                 [](const command_context& c, const access_options& o) { return put_user(c, o, false); });
-  changed.needs("NAME", &access_options::name, "Of the user");
+  changed.needs("NAME", &access_options::name, "User name");
   take_new_password(changed);
-  auto tagged = users.add("tags", "Set the tags of a user; without any: none", set_tags);
-  tagged.needs("NAME", &access_options::name, "Of the user");
+  auto tagged = users.add("tags", "Replace a user's tags; give none to clear them", set_tags);
+  tagged.needs("NAME", &access_options::name, "User name");
   with_tags(tagged, "TAGS", true);
   users
-      .add("delete", "Delete a user with its permissions and connections",
+      .add("delete", "Delete a user, its permissions and its connections",
            [](const command_context& c, const access_options& o) {
              return order_to_delete(c, "/api/users/" + percent_encoded(o.name), "deleted user " + o.name,
                                     o.if_exists);
            })
       .if_there()
-      .needs("NAME", &access_options::name, "Of the user");
-  users.add("check", "Whether a password is right", check_user)
-      .needs("NAME", &access_options::name, "Of the user")
-      .takes("PASSWORD", &access_options::password, "Asked for; or a line on standard input");
+      .needs("NAME", &access_options::name, "User name");
+  users.add("check", "Check a user's password", check_user)
+      .needs("NAME", &access_options::name, "User name")
+      .takes("PASSWORD", &access_options::password, "If omitted: prompted for, or read from standard input");
 }
 
 exit_code trace(const command_context& c, const std::string& vhost, bool is_on) {
   return order(c, "PUT", "/api/vhosts/" + percent_encoded(vhost), json::object{{"tracing", is_on}},
-               is_on ? "copies of the messages of " + vhost + " go to its exchange amq.rabbitmq.trace"
-                     : "no more copies of the messages of " + vhost);
+               is_on
+                   ? "tracing is on: messages in " + vhost + " are copied to its exchange amq.rabbitmq.trace"
+                   : "tracing is off in " + vhost);
 }
 
 void add_vhosts(CLI::App& app, command_context& context) {
-  group vhosts{app, context, "vhosts", "Virtual hosts: exchanges and queues of their own"};
-  vhosts.add("list", "All virtual hosts", [](const command_context& c, const access_options&) {
+  group vhosts{app, context, "vhosts", "Manage virtual hosts"};
+  vhosts.add("list", "List virtual hosts", [](const command_context& c, const access_options&) {
     return list(c, "/api/vhosts",
                 {{"NAME", "name"}, {"DESCRIPTION", "description"}, {"DEFAULT TYPE", "default_queue_type"}});
   });
@@ -247,18 +248,18 @@ void add_vhosts(CLI::App& app, command_context& context) {
     if (o.if_missing) {
       const auto there = http_get(c.access, path);
       if (there && there->status == 200) {
-        if (!c.is_quiet) c.out << "virtual host " << printable(o.name) << " is there\n";
+        if (!c.is_quiet) c.out << "virtual host " << printable(o.name) << " already exists\n";
         return exit_code::ok;
       }
     }
     return order(c, "PUT", path + "?if-new", body, "added virtual host " + o.name);
   });
-  added.needs("NAME", &access_options::name, "Of the virtual host")
-      .takes("--description", &access_options::description, "For people")
+  added.needs("NAME", &access_options::name, "Virtual host name")
+      .takes("--description", &access_options::description, "Free-form description")
       .takes("--default-queue-type", &access_options::queue_type, "classic, quorum or stream");
   added.app->add_flag("--if-missing", added.options->if_missing,
-                      "Content when it is there, and changes nothing");
-  added.app->add_option("--tags", added.options->tags, "For people, too")->delimiter(',')->option_text("A,B");
+                      "Succeed without changes if it already exists");
+  added.app->add_option("--tags", added.options->tags, "Free-form tags")->delimiter(',')->option_text("A,B");
   vhosts
       .add("delete", "Delete a virtual host with its queues and messages",
            [](const command_context& c, const access_options& o) {
@@ -266,13 +267,13 @@ void add_vhosts(CLI::App& app, command_context& context) {
                                     "deleted virtual host " + o.name, o.if_exists);
            })
       .if_there()
-      .needs("NAME", &access_options::name, "Of the virtual host");
+      .needs("NAME", &access_options::name, "Virtual host name");
   vhosts
-      .add("trace", "Send copies of all its messages to amq.rabbitmq.trace",
+      .add("trace", "Copy all its messages to amq.rabbitmq.trace",
            [](const command_context& c, const access_options& o) { return trace(c, o.vhost, true); })
       .in_vhost();
   vhosts
-      .add("trace-off", "Send no more copies",
+      .add("trace-off", "Stop copying messages to amq.rabbitmq.trace",
            [](const command_context& c, const access_options& o) { return trace(c, o.vhost, false); })
       .in_vhost();
 }
@@ -283,7 +284,7 @@ std::string permission_path(const char* kind, const access_options& o) {
 
 void add_permission_check(group& permissions) {
   permissions
-      .add("check", "May a user do this? Names the pattern that decides",
+      .add("check", "Check a permission and show the deciding pattern",
            [](const command_context& c, const access_options& o) {
              const auto key = o.routing_key.empty() ? "" : "&routing_key=" + percent_encoded(o.routing_key);
              return show_permission_plan(c, permission_path("permissions", o) +
@@ -293,13 +294,13 @@ void add_permission_check(group& permissions) {
       .in_vhost()
       .needs("USER", &access_options::name, "Who")
       .needs("PERMISSION", &access_options::permission, "configure, write or read")
-      .needs("NAME", &access_options::resource, "The queue or exchange")
-      .takes("--routing-key", &access_options::routing_key, "With this key, at a topic exchange");
+      .needs("NAME", &access_options::resource, "Queue or exchange name")
+      .takes("--routing-key", &access_options::routing_key, "Routing key, for a topic exchange");
 }
 
 void add_permissions(CLI::App& app, command_context& context) {
-  group permissions{app, context, "permissions", "What users may configure, write and read"};
-  permissions.add("list", "All permissions", [](const command_context& c, const access_options&) {
+  group permissions{app, context, "permissions", "Manage configure, write and read permissions"};
+  permissions.add("list", "List permissions", [](const command_context& c, const access_options&) {
     return list(c, "/api/permissions",
                 {{"VHOST", "vhost"},
                  {"USER", "user"},
@@ -308,7 +309,7 @@ void add_permissions(CLI::App& app, command_context& context) {
                  {"READ", "read"}});
   });
   permissions
-      .add("set", "Set a user's patterns; '' is nothing, .* everything",
+      .add("set", "Set a user's patterns; '' matches nothing, .* all",
            [](const command_context& c, const access_options& o) {
              return order(c, "PUT", permission_path("permissions", o),
                           json::object{{"configure", text_of(o.configure)},
@@ -318,11 +319,11 @@ void add_permissions(CLI::App& app, command_context& context) {
            })
       .in_vhost()
       .needs("USER", &access_options::name, "Whose")
-      .needs("CONFIGURE", &access_options::configure, "Pattern of what it may declare and delete")
-      .needs("WRITE", &access_options::write, "Pattern of what it may publish and bind to")
-      .needs("READ", &access_options::read, "Pattern of what it may consume and bind from");
+      .needs("CONFIGURE", &access_options::configure, "Pattern of names it may declare and delete")
+      .needs("WRITE", &access_options::write, "Pattern of names it may publish and bind to")
+      .needs("READ", &access_options::read, "Pattern of names it may consume and bind from");
   permissions
-      .add("clear", "Take a user's permissions away",
+      .add("clear", "Remove a user's permissions",
            [](const command_context& c, const access_options& o) {
              return order_to_delete(c, permission_path("permissions", o),
                                     "user " + o.name + " has no permissions in virtual host " + o.vhost,
@@ -332,16 +333,17 @@ void add_permissions(CLI::App& app, command_context& context) {
       .in_vhost()
       .needs("USER", &access_options::name, "Whose");
   add_permission_check(permissions);
-  permissions.add("list-topic", "All topic permissions", [](const command_context& c, const access_options&) {
-    return list(c, "/api/topic-permissions",
-                {{"VHOST", "vhost"},
-                 {"USER", "user"},
-                 {"EXCHANGE", "exchange"},
-                 {"WRITE", "write"},
-                 {"READ", "read"}});
-  });
+  permissions.add("list-topic", "List topic permissions",
+                  [](const command_context& c, const access_options&) {
+                    return list(c, "/api/topic-permissions",
+                                {{"VHOST", "vhost"},
+                                 {"USER", "user"},
+                                 {"EXCHANGE", "exchange"},
+                                 {"WRITE", "write"},
+                                 {"READ", "read"}});
+                  });
   permissions
-      .add("set-topic", "Set which keys a user may use at a topic exchange",
+      .add("set-topic", "Set a user's routing key patterns for an exchange",
            [](const command_context& c, const access_options& o) {
              return order(c, "PUT", permission_path("topic-permissions", o),
                           json::object{{"exchange", text_of(o.exchange)},
@@ -351,23 +353,23 @@ void add_permissions(CLI::App& app, command_context& context) {
            })
       .in_vhost()
       .needs("USER", &access_options::name, "Whose")
-      .needs("EXCHANGE", &access_options::exchange, "Of type topic")
-      .needs("WRITE", &access_options::write, "Pattern of the keys that it may publish with")
-      .needs("READ", &access_options::read, "Pattern of the keys that it may bind with");
+      .needs("EXCHANGE", &access_options::exchange, "Topic exchange name")
+      .needs("WRITE", &access_options::write, "Pattern of routing keys it may publish with")
+      .needs("READ", &access_options::read, "Pattern of routing keys it may bind with");
   permissions
-      .add("clear-topic", "Take a user's topic permissions away",
+      .add("clear-topic", "Remove a user's topic permissions",
            [](const command_context& c, const access_options& o) {
              json::object body;
              if (!o.exchange.empty()) body["exchange"] = text_of(o.exchange);
              return order_to_delete(
                  c, permission_path("topic-permissions", o),
-                 "user " + o.name + " has fewer topic permissions in virtual host " + o.vhost, o.if_exists,
+                 "user " + o.name + " had topic permissions removed in virtual host " + o.vhost, o.if_exists,
                  body);
            })
       .if_there()
       .in_vhost()
       .needs("USER", &access_options::name, "Whose")
-      .takes("EXCHANGE", &access_options::exchange, "Those of one exchange only");
+      .takes("EXCHANGE", &access_options::exchange, "Only for this exchange");
 }
 
 std::string policies_path(const access_options& o) {
@@ -378,9 +380,9 @@ std::string policy_path(const access_options& o) {
 }
 
 void add_policies(CLI::App& app, command_context& context) {
-  group policies{app, context, "policies", "What is laid down for queues and exchanges by name"};
+  group policies{app, context, "policies", "Apply settings to queues and exchanges by pattern"};
   policies
-      .add("list", "All policies",
+      .add("list", "List policies",
            [](const command_context& c, const access_options& o) {
              const auto which = o.has_vhost ? '/' + percent_encoded(o.vhost) : std::string{};
              return list(c, policies_path(o) + which,
@@ -397,7 +399,7 @@ void add_policies(CLI::App& app, command_context& context) {
     boost::system::error_code failure;
     auto definition = json::parse(o.definition, failure);
     if (failure || !definition.is_object()) {
-      c.err << "posthorn: the definition is a JSON object, as '{\"max-length\": 1000}'\n";
+      c.err << "posthorn: the definition must be a JSON object, such as '{\"max-length\": 1000}'\n";
       return exit_code::wrong_usage;
     }
     const json::object body{{"pattern", text_of(o.pattern)},
@@ -408,14 +410,15 @@ void add_policies(CLI::App& app, command_context& context) {
     return order(c, "PUT", policy_path(o), body, "set policy " + o.name + " in virtual host " + o.vhost);
   });
   set.in_vhost()
-      .needs("NAME", &access_options::name, "Of the policy")
-      .needs("PATTERN", &access_options::pattern, "Of the names that it is for")
-      .needs("DEFINITION", &access_options::definition, "JSON, as '{\"max-length\": 1000}'")
+      .needs("NAME", &access_options::name, "Policy name")
+      .needs("PATTERN", &access_options::pattern, "Pattern of queue and exchange names to match")
+      .needs("DEFINITION", &access_options::definition, "JSON, such as '{\"max-length\": 1000}'")
       .takes("--apply-to", &access_options::apply_to,
              "all, queues, classic_queues, quorum_queues,\nstreams, exchanges")
       .with_plan()
       .of_operator();
-  set.app->add_option("--priority", set.options->priority, "The highest one applies (0)")->option_text("N");
+  set.app->add_option("--priority", set.options->priority, "The matching policy with the highest wins (0)")
+      ->option_text("N");
   policies
       .add("clear", "Delete a policy",
            [](const command_context& c, const access_options& o) {
@@ -425,7 +428,7 @@ void add_policies(CLI::App& app, command_context& context) {
            })
       .if_there()
       .in_vhost()
-      .needs("NAME", &access_options::name, "Of the policy")
+      .needs("NAME", &access_options::name, "Policy name")
       .of_operator()
       .with_plan();
 }
@@ -434,7 +437,7 @@ void add_policies(CLI::App& app, command_context& context) {
 template <class Run>
 exit_code with_limited(const command_context& c, const access_options& o, Run run) {
   if (o.has_vhost == o.has_user) {
-    c.err << "posthorn: say whose limit it is: either --vhost NAME or --user NAME\n";
+    c.err << "posthorn: specify either --vhost NAME or --user NAME\n";
     return exit_code::wrong_usage;
   }
   return run((o.has_vhost ? "/api/vhost-limits/" + percent_encoded(o.vhost)
@@ -449,8 +452,8 @@ void of_user(group::command& to, const char* help) {
 }
 
 void add_limits(CLI::App& app, command_context& context) {
-  group limits{app, context, "limits", "How many connections, channels and queues; quotas"};
-  auto listing = limits.add("list", "Those of virtual hosts, and those of users",
+  group limits{app, context, "limits", "Limit connections, channels and queues; set quotas"};
+  auto listing = limits.add("list", "List the limits of virtual hosts and users",
                             [](const command_context& c, const access_options&) {
                               const auto first = list(
                                   c, "/api/vhost-limits",
@@ -458,28 +461,30 @@ void add_limits(CLI::App& app, command_context& context) {
                               if (first != exit_code::ok) return first;
                               return list(c, "/api/user-limits", {{"USER", "user"}, {"LIMITS", "value"}});
                             });
-  auto set = limits.add("set", "Set one; -1 is none", [](const command_context& c, const access_options& o) {
-    return with_limited(c, o, [&](const std::string& path) {
-      return order(c, "PUT", path, json::object{{"value", o.value}}, "set the limit " + o.limit);
-    });
-  });
+  auto set = limits.add(
+      "set", "Set a limit; -1 means no limit", [](const command_context& c, const access_options& o) {
+        return with_limited(c, o, [&](const std::string& path) {
+          return order(c, "PUT", path, json::object{{"value", o.value}}, "set the limit " + o.limit);
+        });
+      });
   set.in_vhost(true).needs("LIMIT", &access_options::limit,
-                           "max-connections, max-queues, quota-bytes,\nquota-rate; of users max-channels");
+                           "max-connections, max-queues, quota-bytes,\n"
+                           "quota-rate; for users also max-channels");
   const auto in_bytes = [o = set.options.get()](const std::string& text) {
     const auto size = o->limit == "quota-bytes" ? size_from(text) : std::nullopt;
     return size ? std::to_string(*size) : text;
   };
-  set.app->add_option("NUMBER", set.options->value, "How many, or a size like 10GiB; -1: no limit")
+  set.app->add_option("NUMBER", set.options->value, "A number, or a size such as 10GiB; -1: no limit")
       ->transform(in_bytes)
       ->required()
       ->option_text(" ");
   of_user(set, "The user");
-  auto clear = limits.add("clear", "Take one away", [](const command_context& c, const access_options& o) {
+  auto clear = limits.add("clear", "Remove a limit", [](const command_context& c, const access_options& o) {
     return with_limited(c, o, [&](const std::string& path) {
-      return order(c, "DELETE", path, std::nullopt, "there is no limit " + o.limit);
+      return order(c, "DELETE", path, std::nullopt, "cleared the limit " + o.limit);
     });
   });
-  clear.in_vhost(true).needs("LIMIT", &access_options::limit, "As it was set");
+  clear.in_vhost(true).needs("LIMIT", &access_options::limit, "Limit name, as for `limits set`");
   of_user(clear, "The user");
 }
 
@@ -489,29 +494,31 @@ exit_code close_everywhere(const command_context& c, const std::string& reason) 
   for (const auto& each : *vhosts) {
     const auto name = text_at(each, "name");
     const auto code = order(c, "DELETE", "/api/connections/vhost/" + percent_encoded(name), std::nullopt,
-                            "asked those of " + name + " to go", reason);
+                            "closing the connections of " + name, reason);
     if (code != exit_code::ok) return code;
   }
   return exit_code::ok;
 }
 
 void add_connections(CLI::App& app, command_context& context) {
-  group connections{app, context, "connections", "Those of clients"};
-  auto close = connections.add(
-      "close", "Close all of one virtual host or user",
-      [](const command_context& c, const access_options& o) {
-        if (o.is_global && !o.has_vhost && !o.has_user) return close_everywhere(c, o.reason);
-        if (o.is_global || o.has_vhost == o.has_user) {
-          c.err << "posthorn: say whose: either --vhost NAME or --user NAME, or --global\n";
-          return exit_code::wrong_usage;
-        }
-        const auto path =
-            o.has_vhost ? "vhost/" + percent_encoded(o.vhost) : "username/" + percent_encoded(o.limited);
-        return order(c, "DELETE", "/api/connections/" + path, std::nullopt, "asked them to go", o.reason);
-      });
-  close.in_vhost(true).needs("REASON", &access_options::reason, "What clients are told");
+  group connections{app, context, "connections", "Close client connections"};
+  auto close = connections.add("close", "Close all connections of a virtual host or user",
+                               [](const command_context& c, const access_options& o) {
+                                 if (o.is_global && !o.has_vhost && !o.has_user)
+                                   return close_everywhere(c, o.reason);
+                                 if (o.is_global || o.has_vhost == o.has_user) {
+                                   c.err
+                                       << "posthorn: specify one of --vhost NAME, --user NAME or --global\n";
+                                   return exit_code::wrong_usage;
+                                 }
+                                 const auto path = o.has_vhost ? "vhost/" + percent_encoded(o.vhost)
+                                                               : "username/" + percent_encoded(o.limited);
+                                 return order(c, "DELETE", "/api/connections/" + path, std::nullopt,
+                                              "closing the connections", o.reason);
+                               });
+  close.in_vhost(true).needs("REASON", &access_options::reason, "Reason sent to the clients");
   of_user(close, "The user");
-  close.app->add_flag("--global", close.options->is_global, "Those of all virtual hosts");
+  close.app->add_flag("--global", close.options->is_global, "Close the connections of all virtual hosts");
 }
 
 exit_code export_definitions(const command_context& c, const access_options& o) {
@@ -524,7 +531,7 @@ exit_code export_definitions(const command_context& c, const access_options& o) 
   }
   if (const auto written = write_private_file(o.file, *body + '\n'); !written) return c.fail(written.error());
   if (!c.is_json)
-    c.out << "wrote " << printable(o.file) << "; it has hashes of passwords in it: keep it to yourself\n";
+    c.out << "wrote " << printable(o.file) << "; it contains password hashes: keep it private\n";
   return exit_code::ok;
 }
 
@@ -538,18 +545,18 @@ exit_code read_definitions(const command_context& c, const access_options& o) {
 }
 
 void add_definitions(CLI::App& app, command_context& context) {
-  group definitions{app, context, "definitions", "Users, queues, … as a file in RabbitMQ's format"};
+  group definitions{app, context, "definitions", "Export or import definitions in RabbitMQ's format"};
   auto exporting =
-      definitions.add("export", "Write users, virtual hosts, queues, bindings, …", export_definitions)
+      definitions.add("export", "Export users, virtual hosts, queues, bindings, etc.", export_definitions)
           .in_vhost(true)
-          .takes("FILE", &access_options::file, "Without it: standard output");
+          .takes("FILE", &access_options::file, "Output file (standard output)");
   auto reading =
-      definitions.add("import", "Read such a file; what is there and not in it, stays", read_definitions)
+      definitions.add("import", "Import a definitions file; other objects are kept", read_definitions)
           .in_vhost(true)
-          .takes("FILE", &access_options::file, "As RabbitMQ or Posthorn wrote it; -: standard input");
+          .takes("FILE", &access_options::file, "A RabbitMQ or Posthorn export; -: standard input");
   for (auto* const command : {exporting.app, reading.app})
     command->add_option("--format")->check(CLI::IsMember({"json"}))->group("");
-  reading.app->add_flag("--each", reading.options->lists_each, "List what became of each object");
+  reading.app->add_flag("--each", reading.options->lists_each, "Print the result for each object");
 }
 
 }  // namespace

@@ -57,15 +57,15 @@ exit_code set_alarm(const command_context& context, const std::string& resource,
 }  // namespace
 
 void add_alarms(CLI::App& app, command_context& context) {
-  auto* group = app.add_subcommand("alarms", "Why publishers have to wait; and a drill");
+  auto* group = app.add_subcommand("alarms", "List memory and disk alarms; raise one as a test");
   group->require_subcommand(1);
-  auto* list = group->add_subcommand("list", "The alarms, and what is measured");
+  auto* list = group->add_subcommand("list", "List the alarms with current values and limits");
   list->callback([&context] { context.action = [&context] { return list_alarms(context); }; });
   for (const char* how : {"raise", "clear"}) {
     const auto resource = std::make_shared<std::string>();
     auto* order = group->add_subcommand(how, std::string{how} == "raise"
-                                                 ? "Makes publishers wait, until it is cleared by hand"
-                                                 : "Takes back what was raised by hand");
+                                                 ? "Raise an alarm: blocks publishers until cleared"
+                                                 : "Clear an alarm that was raised by hand");
     order->add_option("ALARM", *resource, "memory or disk")->required()->option_text(" ");
     order->callback([&context, resource, how] {
       context.action = [&context, resource, how] { return set_alarm(context, *resource, how); };

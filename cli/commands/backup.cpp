@@ -70,15 +70,15 @@ result<std::uint64_t> write_to_file(const backup_options& options,
                                     const std::function<void(std::uint64_t)>& on_progress) {
   const fs::path path{options.to}, aside{options.to + ".copying"};
   std::error_code failed;
-  if (fs::exists(path, failed)) return refused(path.string() + " is there already; choose another name");
+  if (fs::exists(path, failed)) return refused(path.string() + " already exists; choose another name");
   const descriptor file{::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
-  if (file.get() < 0) return from_errno("cannot make " + aside.string());
+  if (file.get() < 0) return from_errno("cannot create " + aside.string());
   auto size = write_archive({options.from, file.get(), path.string(),
                              options.note.empty() ? note_of_now() : options.note, options.rate_mib << 20},
                             on_progress);
   if (size) {
     fs::rename(aside, path, failed);
-    if (failed) size = refused("cannot make " + path.string() + ": " + failed.message());
+    if (failed) size = refused("cannot create " + path.string() + ": " + failed.message());
   }
   if (!size) {
     fs::remove(aside, failed);
@@ -93,7 +93,7 @@ result<std::uint64_t> copy_to_target(const backup_options& options,
                                      const std::function<void(std::uint64_t)>& on_progress) {
   if (options.to == standard) {
     if (::isatty(STDOUT_FILENO) == 1)
-      return refused("a backup is nothing for a terminal: send it to a program or a file");
+      return refused("cannot write a backup to a terminal: redirect it to a file or a program");
     return write_archive(
         {options.from, STDOUT_FILENO, "standard output", note_of_now(), options.rate_mib << 20}, on_progress);
   }
@@ -149,7 +149,7 @@ result<void> write_note(const fs::path& directory, const cluster_copy& copy) {
   for (const auto& gap : copy.gaps) text += printable(gap) + '\n';
   const auto path = directory / note_file;
   const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
-  if (file.get() < 0) return from_errno("cannot make " + path.string());
+  if (file.get() < 0) return from_errno("cannot create " + path.string());
   return write_synced(file.get(), std::as_bytes(std::span{text}), path.string());
 }
 
@@ -157,20 +157,19 @@ result<void> write_note(const fs::path& directory, const cluster_copy& copy) {
 result<cluster_copy> fetch_cluster(const command_context& context, const backup_options& options,
                                    const std::function<void(std::uint64_t)>& on_progress) {
   if (options.to.empty() || options.to == standard)
-    return refused("the backup of a cluster is put together on a disk: name a directory, or NAME.posthorn");
+    return refused("a cluster backup cannot go to standard output: name a directory or NAME.posthorn");
   const bool is_file = options.to.ends_with(file_ending);
   const fs::path directory{is_file ? options.to + ".parts" : options.to};
   std::error_code failed;
   if (fs::exists(is_file ? fs::path{options.to} : directory / "data.mdb", failed))
-    return refused("there is a backup or a store in " + options.to +
-                   " already, and it stays: choose another name");
+    return refused("there is already a backup or a store in " + options.to + ": choose another name");
   const auto note = [&](const cluster_copy& copy) {
     return is_file ? result<void>{} : write_note(directory, copy);
   };
   auto copy = back_up_cluster({context.access, directory, options.rate_mib << 20, options.takes_gaps, note},
                               on_progress);
   if (!copy && copy.error().code == errc::overloaded) {
-    copy = overloaded("there is no room for the backup in " + directory.string() +
+    copy = overloaded("not enough disk space for the backup in " + directory.string() +
                       ": free some space, or choose another disk (" + copy.error().text + ')');
   }
   if (copy && is_file) {
@@ -200,8 +199,8 @@ exit_code copy_cluster(const command_context& context, const backup_options& opt
          options.to + " is a " + (copy->gaps.empty() ? "whole" : "partial") + " backup of the cluster", "",
          options.to, size, took);
     context.out << "nodes " << copy->node_count << ", groups " << copy->group_count << ", messages "
-                << with_thousands(copy->message_count) << "; their moments lie within "
-                << copy->spread.count() << " ms\n";
+                << with_thousands(copy->message_count) << "; snapshots taken within " << copy->spread.count()
+                << " ms\n";
     return exit_code::ok;
   }
   context.out << boost::json::serialize(boost::json::object{
@@ -229,8 +228,7 @@ std::string first_line_of(const fs::path& file) {
 result<void> check_place_for_store(const fs::path& directory, bool has_to_be_empty) {
   std::error_code failed;
   if (fs::exists(directory / "data.mdb", failed))
-    return refused("there is a store in " + directory.string() +
-                   " already, and it stays: choose another directory");
+    return refused("there is already a store in " + directory.string() + ": choose another directory");
   constexpr std::array harmless{"lost+found", "data.mdb.copying", "recent.log"};
   constexpr std::array of_node{"cluster", "cluster-choice", "next-store"};
   for (fs::directory_iterator one{directory, failed}; !failed && one != fs::directory_iterator{};
@@ -240,7 +238,7 @@ result<void> check_place_for_store(const fs::path& directory, bool has_to_be_emp
       return std::find(names.begin(), names.end(), name) != names.end();
     };
     if (is_among(of_node) || (has_to_be_empty && !is_among(harmless)))
-      return refused(directory.string() + " is not empty, for it has '" + name +
+      return refused(directory.string() + " is not empty, it contains '" + name +
                      "': choose a new or an empty directory");
   }
   return {};
@@ -254,7 +252,7 @@ exit_code restore_store(const command_context& context, const backup_options& op
   if (auto r = check_place_for_store(options.to, is_of_cluster); !r) return context.fail(r.error());
   if (is_of_cluster && note.ends_with("partial"))
     context.err << "posthorn: " << printable(options.from)
-                << " was made with --partial, and lacks what was out of reach\n";
+                << " was made with --partial, and lacks the data that was unreachable\n";
   // A copy that is a directory is one of a store: it is copied again.
   if (is_directory) return copy_store(context, options);
   const bool is_piped = options.from == standard;
@@ -269,8 +267,8 @@ exit_code restore_store(const command_context& context, const backup_options& op
   progress.clear();
   if (!done) return failed_copy(context, done.error());
   if (const auto marked = mark_as_restored(options.to); !marked) return failed_copy(context, marked.error());
-  tell(context.out, context.is_json, options.to + " is the store of " + name + ' ' + done->note, "directory",
-       options.to, done->size, std::chrono::steady_clock::now() - begin);
+  tell(context.out, context.is_json, options.to + " was restored from " + name + ' ' + done->note,
+       "directory", options.to, done->size, std::chrono::steady_clock::now() - begin);
   if (!context.is_json)
     context.out << "start a node on it: posthornd --data-dir " << options.to << '\n' << std::flush;
   return exit_code::ok;
@@ -284,7 +282,7 @@ exit_code shrink_store(const command_context& context, const std::string& direct
   const auto size = compact_store(directory, [&](std::uint64_t written) { progress.show(written >> 20); });
   progress.clear();
   if (!size) return failed_copy(context, size.error());
-  tell(context.out, context.is_json, directory + " had " + with_thousands(before) + " bytes, and is compact",
+  tell(context.out, context.is_json, directory + " was compacted from " + with_thousands(before) + " bytes",
        "directory", directory, *size, std::chrono::steady_clock::now() - begin);
   return exit_code::ok;
 }
@@ -297,16 +295,16 @@ void add_backup(CLI::App& app, command_context& context) {
         ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 30))
         ->option_text("N");
   };
-  auto* copy = app.add_subcommand("backup", "Copy a node's store or a whole cluster while it runs");
+  auto* copy = app.add_subcommand("backup", "Back up a running node or a whole cluster");
   const auto options = std::make_shared<backup_options>();
   auto* from = copy->add_option("DATA_DIR", options->from, "The node's data directory")->option_text(" ");
-  auto* to =
-      copy->add_option("TARGET", options->to, "A new directory, NAME.posthorn, or -")->option_text(" ");
+  auto* to = copy->add_option("TARGET", options->to, "New directory, NAME.posthorn, or - (standard output)")
+                 ->option_text(" ");
   auto* cluster =
-      copy->add_option("--cluster", options->to, "Instead: all of the cluster, by the node at --url")
+      copy->add_option("--cluster", options->to, "Back up the whole cluster through the node at --url")
           ->option_text("TARGET")
           ->excludes(from);
-  copy->add_flag("--partial", options->takes_gaps, "With --cluster: go on without what is out of reach")
+  copy->add_flag("--partial", options->takes_gaps, "With --cluster: skip data that is unreachable")
       ->needs(cluster)
       ->option_text(" ");
   rate(*copy, *options);
@@ -319,19 +317,17 @@ void add_backup(CLI::App& app, command_context& context) {
     };
   });
 
-  auto* restore = app.add_subcommand("restore", "Make a data directory of a copy");
+  auto* restore = app.add_subcommand("restore", "Restore a backup into a new data directory");
   const auto back = std::make_shared<backup_options>();
   back->rate_mib = 0;
-  restore->add_option("COPY", back->from, "What backup made; -: standard input")
-      ->required()
-      ->option_text(" ");
-  restore->add_option("DATA_DIR", back->to, "Becomes a data directory; holds no store yet")
+  restore->add_option("COPY", back->from, "The backup; -: standard input")->required()->option_text(" ");
+  restore->add_option("DATA_DIR", back->to, "Target directory; must not contain a store")
       ->required()
       ->option_text(" ");
   restore->callback(
       [&context, back] { context.action = [&context, back] { return restore_store(context, *back); }; });
 
-  auto* compact = app.add_subcommand("compact", "Shrink the file of a store that no node is using");
+  auto* compact = app.add_subcommand("compact", "Shrink the store file of a stopped node");
   const auto directory = std::make_shared<std::string>();
   compact->add_option("DATA_DIR", *directory, "The data directory of a stopped node")
       ->required()

@@ -64,7 +64,7 @@ std::optional<json::object> body_of(const command_context& c, const declaration_
   boost::system::error_code wrong;
   const auto arguments = o.arguments.empty() ? json::value(json::object{}) : json::parse(o.arguments, wrong);
   if (wrong || !arguments.is_object()) {
-    c.err << "posthorn: --arguments is a JSON object, such as '{\"x-max-length\": 1000}'\n";
+    c.err << "posthorn: --arguments must be a JSON object, such as '{\"x-max-length\": 1000}'\n";
     return std::nullopt;
   }
   return json::object{{"durable", !o.is_transient}, {"arguments", arguments}};
@@ -74,14 +74,14 @@ exit_code declare_queue_of(const command_context& c, const declaration_options& 
   auto body = body_of(c, o);
   if (!body) return exit_code::wrong_usage;
   if (!o.type.empty()) (*body)["arguments"].get_object()["x-queue-type"] = o.type;
-  return order(c, "PUT", path_of("queues", o), body, "the queue " + o.name + " is there");
+  return order(c, "PUT", path_of("queues", o), body, "the queue " + o.name + " is declared");
 }
 
 exit_code declare_exchange_of(const command_context& c, const declaration_options& o) {
   auto body = body_of(c, o);
   if (!body) return exit_code::wrong_usage;
   (*body)["type"] = o.type;
-  return order(c, "PUT", path_of("exchanges", o), body, "the exchange " + o.name + " is there");
+  return order(c, "PUT", path_of("exchanges", o), body, "the exchange " + o.name + " is declared");
 }
 
 std::string path_between(const declaration_options& o) {
@@ -93,7 +93,7 @@ exit_code bind_to(const command_context& c, const declaration_options& o) {
   auto body = body_of(c, o);
   if (!body) return exit_code::wrong_usage;
   (*body)["routing_key"] = o.key;
-  return order(c, "POST", path_between(o), body, o.exchange + " leads to " + o.name);
+  return order(c, "POST", path_between(o), body, o.exchange + " routes to " + o.name);
 }
 
 // All that have this key, whatever their arguments.
@@ -109,46 +109,50 @@ exit_code unbind_from(const command_context& c, const declaration_options& o) {
     ++gone;
   }
   if (gone == 0)
-    return c.fail(refused(o.exchange + " does not lead to " + o.name + " with the key '" + o.key + "'"));
-  if (!c.is_json) c.out << printable(o.exchange + " leads to " + o.name + " by that key no more") << '\n';
+    return c.fail(refused(o.exchange + " does not route to " + o.name + " with the key '" + o.key + "'"));
+  if (!c.is_json)
+    c.out << printable(o.exchange + " no longer routes to " + o.name + " with that key") << '\n';
   return exit_code::ok;
 }
 
 void add_queues(CLI::App& app, command_context& context) {
   command_maker queues{app, context, "queues", "Declare, purge and delete queues"};
-  const auto [declared, how] = queues.add("declare", "Make one, unless it is there", declare_queue_of);
-  declared->add_option("NAME", how->name, "Of the queue")->required()->option_text(" ");
+  const auto [declared, how] =
+      queues.add("declare", "Declare it, unless it already exists", declare_queue_of);
+  declared->add_option("NAME", how->name, "Queue name")->required()->option_text(" ");
   declared->add_option("--type", how->type, "classic, quorum or stream")->option_text("TYPE");
-  declared->add_flag("--transient", how->is_transient, "It and its messages end with the node");
+  declared->add_flag("--transient", how->is_transient, "The queue and its messages do not survive a restart");
   declared->add_option("--arguments", how->arguments, "Such as {\"x-max-length\": 1000}")
       ->option_text("JSON");
-  const auto [purged, whose] = queues.add("purge", "Delete the messages that wait",
+  const auto [purged, whose] = queues.add("purge", "Delete all ready messages in a queue",
                                           [](const command_context& c, const declaration_options& o) {
                                             return order(c, "DELETE", path_of("queues", o) + "/contents",
-                                                         std::nullopt, "no message waits in " + o.name);
+                                                         std::nullopt, "purged the queue " + o.name);
                                           });
-  purged->add_option("NAME", whose->name, "Of the queue")->required()->option_text(" ");
+  purged->add_option("NAME", whose->name, "Queue name")->required()->option_text(" ");
   const auto [deleted, when] = queues.add("delete", "Delete a queue with its messages",
                                           [](const command_context& c, const declaration_options& o) {
                                             return order(c, "DELETE", path_of("queues", o) + conditions_of(o),
                                                          std::nullopt, "deleted the queue " + o.name);
                                           });
-  deleted->add_option("NAME", when->name, "Of the queue")->required()->option_text(" ");
-  deleted->add_flag("--if-empty", when->if_empty, "Only if no message waits there");
+  deleted->add_option("NAME", when->name, "Queue name")->required()->option_text(" ");
+  deleted->add_flag("--if-empty", when->if_empty, "Only if it has no ready messages");
   deleted->add_flag("--if-unused", when->if_unused, "Only if it has no consumer");
 }
 
 void add_exchanges(CLI::App& app, command_context& context) {
   command_maker exchanges{app, context, "exchanges", "List, declare and delete exchanges"};
   exchanges.add(
-      "list", "All exchanges of a virtual host", [](const command_context& c, const declaration_options& o) {
+      "list", "List the exchanges of a virtual host",
+      [](const command_context& c, const declaration_options& o) {
         return list(c, "/api/exchanges/" + percent_encoded(o.vhost),
                     {{"NAME", "name"}, {"TYPE", "type"}, {"DURABLE", "durable"}, {"ARGUMENTS", "arguments"}});
       });
-  const auto [declared, how] = exchanges.add("declare", "Make one, unless it is there", declare_exchange_of);
-  declared->add_option("NAME", how->name, "Of the exchange")->required()->option_text(" ");
+  const auto [declared, how] =
+      exchanges.add("declare", "Declare it, unless it already exists", declare_exchange_of);
+  declared->add_option("NAME", how->name, "Exchange name")->required()->option_text(" ");
   declared->add_option("TYPE", how->type, "direct, fanout, topic, headers, …")->required()->option_text(" ");
-  declared->add_flag("--transient", how->is_transient, "It ends with the node");
+  declared->add_flag("--transient", how->is_transient, "The exchange does not survive a restart");
   declared->add_option("--arguments", how->arguments, "Such as {\"alternate-exchange\": \"rest\"}")
       ->option_text("JSON");
   const auto [deleted, when] =
@@ -157,13 +161,13 @@ void add_exchanges(CLI::App& app, command_context& context) {
                       return order(c, "DELETE", path_of("exchanges", o) + conditions_of(o), std::nullopt,
                                    "deleted the exchange " + o.name);
                     });
-  deleted->add_option("NAME", when->name, "Of the exchange")->required()->option_text(" ");
-  deleted->add_flag("--if-unused", when->if_unused, "Only if it leads nowhere");
+  deleted->add_option("NAME", when->name, "Exchange name")->required()->option_text(" ");
+  deleted->add_flag("--if-unused", when->if_unused, "Only if it has no bindings");
 }
 
 void add_bindings(CLI::App& app, command_context& context) {
-  command_maker bindings{app, context, "bindings", "Where exchanges lead to"};
-  bindings.add("list", "All bindings of a virtual host",
+  command_maker bindings{app, context, "bindings", "List, add and delete bindings"};
+  bindings.add("list", "List the bindings of a virtual host",
                [](const command_context& c, const declaration_options& o) {
                  return list(c, "/api/bindings/" + percent_encoded(o.vhost),
                              {{"FROM", "source"},
@@ -173,15 +177,16 @@ void add_bindings(CLI::App& app, command_context& context) {
                               {"ARGUMENTS", "arguments"}});
                });
   for (const bool is_new : {true, false}) {
-    const auto [command, which] =
-        is_new ? bindings.add("add", "Lead messages of an exchange to a queue", bind_to)
-               : bindings.add("delete", "Lead them there no more", unbind_from);
-    command->add_option("EXCHANGE", which->exchange, "Where they come from")->required()->option_text(" ");
-    command->add_option("QUEUE", which->name, "Where they go to")->required()->option_text(" ");
-    command->add_option("KEY", which->key, "The routing key, or its pattern (none)")->option_text(" ");
+    const auto [command, which] = is_new ? bindings.add("add", "Bind a queue to an exchange", bind_to)
+                                         : bindings.add("delete", "Delete a binding", unbind_from);
+    command->add_option("EXCHANGE", which->exchange, "Source exchange")->required()->option_text(" ");
+    command->add_option("QUEUE", which->name, "Destination queue")->required()->option_text(" ");
+    command->add_option("KEY", which->key, "Routing key or pattern (empty)")->option_text(" ");
     command->add_flag("--to-exchange", which->to_exchange, "QUEUE is an exchange");
     if (is_new)
-      command->add_option("--arguments", which->arguments, "For a headers exchange")->option_text("JSON");
+      command
+          ->add_option("--arguments", which->arguments, "Binding arguments, such as for a headers exchange")
+          ->option_text("JSON");
   }
 }
 

@@ -75,14 +75,14 @@ exit_code send_definitions(const command_context& context, const std::string& fi
   const auto& left_out = part(report, "left_out");
   for (const auto* texts : {&left_out, &part(report, "warnings")}) {
     if (!texts->is_array()) continue;
-    const auto* const what = texts == &left_out ? "left out: " : "warning: ";
+    const auto* const what = texts == &left_out ? "skipped: " : "warning: ";
     for (const auto& each : texts->get_array())
       context.err << "posthorn: " << what << printable(cell_of(each)) << '\n';
   }
   if (context.is_quiet) return exit_code::ok;
   context.out << "imported " << (file == "-" ? "standard input" : printable(file));
   if (left_out.is_array() && !left_out.get_array().empty())
-    context.out << " but for " << left_out.get_array().size() << " entries";
+    context.out << " except for " << left_out.get_array().size() << " entries";
   context.out << '\n';
   return exit_code::ok;
 }

@@ -75,8 +75,8 @@ exit_code report(const command_context& context, std::uint64_t count) {
 exit_code cancel_delayed(const command_context& context, const delayed_options& o) {
   if (o.all != o.ids.empty()) {
     context.err << "posthorn: "
-                << (o.all ? "--all cancels every message: leave out the ids, or --all"
-                          : "name the messages by their ids, or say --all")
+                << (o.all ? "--all cancels every message: give either ids or --all"
+                          : "give the ids of the messages, or --all")
                 << '\n';
     return exit_code::wrong_usage;
   }
@@ -106,29 +106,29 @@ exit_code cancel_delayed(const command_context& context, const delayed_options& 
 }  // namespace
 
 void add_delayed(CLI::App& app, command_context& context) {
-  auto* group = app.add_subcommand("delayed", "Messages that wait for their time in an exchange");
+  auto* group = app.add_subcommand("delayed", "List and cancel delayed messages");
   group->require_subcommand(1);
   group->fallthrough();
   const auto add = [&](const char* name, const char* help, const std::shared_ptr<delayed_options>& o) {
     auto* command = group->add_subcommand(name, help);
-    command->add_option("EXCHANGE", o->exchange, "One of the type x-delayed-message")
+    command->add_option("EXCHANGE", o->exchange, "An exchange of type x-delayed-message")
         ->required()
         ->option_text(" ");
     command->add_option("--vhost", o->vhost, "The virtual host (/)")->option_text("VHOST");
     return command;
   };
   const auto listed = std::make_shared<delayed_options>();
-  auto* list = add("list", "Those that wait, in the order in which they are due", listed);
-  list->add_option("--limit", listed->limit, "At most so many (100; up to 500)")
+  auto* list = add("list", "List delayed messages, earliest due first", listed);
+  list->add_option("--limit", listed->limit, "Maximum number of messages (100; up to 500)")
       ->check(CLI::Range(1, 500))
       ->option_text("N");
-  list->add_option("--from", listed->from, "From this one on")->option_text("ID");
+  list->add_option("--from", listed->from, "Start at this message id")->option_text("ID");
   list->callback(
       [&context, listed] { context.action = [&context, listed] { return list_delayed(context, *listed); }; });
   const auto cancelled = std::make_shared<delayed_options>();
-  auto* cancel = add("cancel", "Forgets messages: they go nowhere any more", cancelled);
-  cancel->add_option("ID", cancelled->ids, "As `list` shows them")->option_text("...");
-  cancel->add_flag("--all", cancelled->all, "All that wait there, instead");
+  auto* cancel = add("cancel", "Cancel delayed messages; they are never delivered", cancelled);
+  cancel->add_option("ID", cancelled->ids, "Message ids, as shown by `delayed list`")->option_text("...");
+  cancel->add_flag("--all", cancelled->all, "Cancel all delayed messages of the exchange");
   cancel->callback([&context, cancelled] {
     context.action = [&context, cancelled] { return cancel_delayed(context, *cancelled); };
   });

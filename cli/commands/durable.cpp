@@ -54,7 +54,7 @@ exit_code show_kinds(const command_context& c, const durable_options&) {
   if (!kinds) return c.fail(kinds.error());
   if (c.is_json) return show_json(c, *kinds);
   if (kinds->empty()) {
-    c.out << "this node has no kind of durable actors: they live in programs on libposthorn\n";
+    c.out << "this node has no durable actor kinds: they are defined by programs that use libposthorn\n";
     return exit_code::ok;
   }
   print_durable(c, *kinds, "BYTES IN MEMORY", "memory_bytes");
@@ -113,14 +113,14 @@ exit_code show_inside(const command_context& c, const durable_options& o) {
 std::optional<json::object> message_to_actor(const command_context& c, const durable_options& o) {
   const auto body = json_value(o.body);
   if (body && body->is_object()) return json::object{{"name", o.name}, {"type", o.type}, {"body", *body}};
-  c.err << "posthorn: FIELDS is a JSON object, such as '{\"amount\": 5}'\n";
+  c.err << "posthorn: FIELDS must be a JSON object, such as '{\"amount\": 5}'\n";
   return std::nullopt;
 }
 
 exit_code send_typed(const command_context& c, const durable_options& o) {
   const auto message = message_to_actor(c, o);
   if (!message) return exit_code::wrong_usage;
-  return order(c, "POST", "/api/actors/send", message, o.name + " has the message");
+  return order(c, "POST", "/api/actors/send", message, o.name + " has received the message");
 }
 
 exit_code ask_typed(const command_context& c, const durable_options& o) {
@@ -128,7 +128,7 @@ exit_code ask_typed(const command_context& c, const durable_options& o) {
   if (!message) return exit_code::wrong_usage;
   const auto timeout = duration_from(o.timeout);
   if (!timeout || timeout->count() == 0 || *timeout > std::chrono::seconds{20}) {
-    c.err << "posthorn: --within is a duration from 1ms to 20s\n";
+    c.err << "posthorn: --within must be a duration from 1ms to 20s\n";
     return exit_code::wrong_usage;
   }
   (*message)["timeout_ms"] = timeout->count();
@@ -137,8 +137,8 @@ exit_code ask_typed(const command_context& c, const durable_options& o) {
   const auto answer = json_value(came->body);
   if (!answer) return c.fail(answer.error());
   if (part(*answer, "answered") != true) {
-    return c.fail(overloaded(o.name + " has not answered within " + duration_text(*timeout) +
-                             "; the message is sent all the same"));
+    return c.fail(overloaded(o.name + " did not reply within " + duration_text(*timeout) +
+                             "; the message was still sent"));
   }
   if (c.is_json) return show_json(c, *answer);
   c.out << typed_line(*answer) << '\n';
@@ -149,24 +149,26 @@ exit_code ask_typed(const command_context& c, const durable_options& o) {
 
 void add_durable(CLI::App& app, command_context& context) {
   auto& group = *app.get_subcommand("actors");
-  add_verb(group, context, "kinds", "Kinds of durable actors, and their messages", show_kinds);
+  add_verb(group, context, "kinds", "List durable actor kinds and their message types", show_kinds);
   const auto [listing, listed] =
-      add_verb(group, context, "list", "Durable actors with figures, the busiest first", list_durable);
-  listing->add_option("PREFIX", listed->name, "Such as order/2026 (all)")->option_text(" ");
-  listing->add_option("--after", listed->after, "Go on behind this one")->option_text("NAME");
-  listing->add_option("--count", listed->count, "How many (100)")
+      add_verb(group, context, "list", "List durable actors with stats, busiest first", list_durable);
+  listing->add_option("PREFIX", listed->name, "Name prefix, such as order/2026 (all)")->option_text(" ");
+  listing->add_option("--after", listed->after, "Continue the list after this actor")->option_text("NAME");
+  listing->add_option("--count", listed->count, "Maximum number of actors (100)")
       ->check(CLI::Range(1, 1000))
       ->option_text("N");
   const auto [inside, whose] =
-      add_verb(group, context, "inside", "State, events, reminders and timers of one", show_inside);
-  inside->add_option("NAME", whose->name, "Such as order/7")->required()->option_text(" ");
-  inside->add_option("--events-before", whose->events_before, "Older events than this one")->option_text("N");
+      add_verb(group, context, "inside", "Show an actor's state, events, reminders and timers", show_inside);
+  inside->add_option("NAME", whose->name, "Actor name, such as order/7")->required()->option_text(" ");
+  inside->add_option("--events-before", whose->events_before, "Show events before this event number")
+      ->option_text("N");
   for (const bool asks : {false, true}) {
     const auto [command, message] =
-        asks ? add_verb(group, context, "ask", "Send one, and print the answer", ask_typed)
-             : add_verb(group, context, "send", "Send a durable actor a message", send_typed);
-    command->add_option("NAME", message->name, "Such as order/7")->required()->option_text(" ");
-    command->add_option("TYPE", message->type, "As `posthorn actors kinds` lists it")
+        asks
+            ? add_verb(group, context, "ask", "Send a durable actor a request and print the reply", ask_typed)
+            : add_verb(group, context, "send", "Send a durable actor a message", send_typed);
+    command->add_option("NAME", message->name, "Actor name, such as order/7")->required()->option_text(" ");
+    command->add_option("TYPE", message->type, "Message type, as listed by `posthorn actors kinds`")
         ->required()
         ->option_text(" ");
     command->add_option("FIELDS", message->body, "Such as {\"amount\": 5}")->option_text(" ");

@@ -45,7 +45,7 @@ exit_code show_node_events(const command_context& context, const event_options& 
     const auto at = moment_from(given);
     if (!at) {
       context.err << "posthorn: --" << name
-                  << " is a time, as 03:07 or '2026-01-31 03:07', or how long ago, as 2h\n";
+                  << " must be a time, such as 03:07 or '2026-01-31 03:07', or an age, such as 2h\n";
       return exit_code::wrong_usage;
     }
     path += std::string{"&"} + name + '=' + std::to_string(*at);
@@ -65,15 +65,15 @@ exit_code show_node_events(const command_context& context, const event_options& 
 }  // namespace
 
 void add_events(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("events", "What happened: failures, alarms, logins, orders");
+  auto* command = app.add_subcommand("events", "Show events: failures, alarms, logins, commands");
   const auto o = std::make_shared<event_options>();
   command->fallthrough();
-  command->add_option("--count", o->count, "How many, the newest first (20)")
+  command->add_option("--count", o->count, "Maximum number of events, newest first (20)")
       ->check(CLI::Range(1, 10'000))
       ->option_text("N");
-  command->add_option("--from", o->from, "03:07, '2026-01-31 03:07', or 2h for so long ago")
+  command->add_option("--from", o->from, "03:07, '2026-01-31 03:07', or an age such as 2h")
       ->option_text("TIME");
-  command->add_option("--to", o->to, "The same")->option_text("TIME");
+  command->add_option("--to", o->to, "End of the range; same formats as --from")->option_text("TIME");
   command->callback(
       [&context, o] { context.action = [&context, o] { return show_node_events(context, *o); }; });
 }

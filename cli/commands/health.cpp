@@ -36,9 +36,9 @@ exit_code health(const command_context& context, std::chrono::seconds wait_max) 
 }  // namespace
 
 void add_health(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("health", "Whether the node serves clients; needs no user");
+  auto* command = app.add_subcommand("health", "Check that the node serves clients; needs no login");
   const auto wait_max = std::make_shared<unsigned>(0);
-  command->add_option("--wait", *wait_max, "Until it does, at most so long")
+  command->add_option("--wait", *wait_max, "Wait up to this long for it to become healthy")
       ->option_text("SECONDS")
       ->check(CLI::Range(0U, 86400U));
   command->callback([&context, wait_max] {

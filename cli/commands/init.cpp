@@ -21,7 +21,7 @@ exit_code write_settings(const command_context& context, const std::string& path
   // "x": what somebody has written is never replaced, however close two calls are.
   std::FILE* const file = std::fopen(path.c_str(), "wxe");
   if (file == nullptr && errno == EEXIST)
-    return context.fail(refused(path + " is there already: name another file"));
+    return context.fail(refused(path + " already exists: choose another file name"));
   if (file == nullptr) return failed();
   const auto written = std::fwrite(sample_settings.data(), 1, sample_settings.size(), file);
   if (std::fclose(file) != 0 || written != sample_settings.size()) {
@@ -30,7 +30,7 @@ exit_code write_settings(const command_context& context, const std::string& path
     return failure;
   }
   context.out << "Every setting is in " << printable(path)
-              << ", as a comment with its default. A node with it:\n\n"
+              << ", as a comment with its default. To start a node with it:\n\n"
               << "  posthornd --config " << printable(path) << '\n';
   return exit_code::ok;
 }
@@ -38,7 +38,7 @@ exit_code write_settings(const command_context& context, const std::string& path
 }  // namespace
 
 void add_init(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("init", "Write a file with every setting, to change some");
+  auto* command = app.add_subcommand("init", "Write a configuration file with all the defaults");
   const auto path = std::make_shared<std::string>("posthorn.toml");
   command->add_option("FILE", *path, "A new file (posthorn.toml)")->option_text(" ");
   command->callback(

@@ -109,17 +109,17 @@ exit_code list_queues(const command_context& context, const std::string& vhost, 
 }  // namespace
 
 void add_list(CLI::App& app, command_context& context) {
-  auto* list = app.add_subcommand("list", "What a node has: list queues");
+  auto* list = app.add_subcommand("list", "List a node's queues: list queues");
   list->require_subcommand(1);
   list->fallthrough();
-  auto* queues = list->add_subcommand("queues", "All queues, with their messages and consumers");
+  auto* queues = list->add_subcommand("queues", "List queues with message and consumer counts");
   queues->fallthrough();
   const auto vhost = std::make_shared<std::string>();
-  queues->add_option("--vhost", *vhost, "Of one virtual host only")->option_text("NAME");
+  queues->add_option("--vhost", *vhost, "Only this virtual host")->option_text("NAME");
   const auto with_policies = std::make_shared<bool>(false);
-  queues->add_flag("--policies", *with_policies, "And which policies apply to them");
+  queues->add_flag("--policies", *with_policies, "Also show the policies that apply");
   const auto streams = std::make_shared<bool>(false);
-  queues->add_flag("--streams", *streams, "Streams only: offsets, and the lag of readers");
+  queues->add_flag("--streams", *streams, "Only streams, with offsets and consumer lag");
   queues->callback([&context, vhost, with_policies, streams] {
     context.action = [&context, vhost, with_policies, streams] {
       return list_queues(context, *vhost, *with_policies, *streams);

@@ -79,7 +79,7 @@ exit_code list_messages(const command_context& context, const messages_options& 
     context.out << "  " << printable(body_of(m)) << '\n';
   }
   if (answer->empty())
-    context.out << (o.filter.empty() ? "no message is there from this place on\n" : "no message fits\n");
+    context.out << (o.filter.empty() ? "no messages at or after this position\n" : "no message matches\n");
   return exit_code::ok;
 }
 
@@ -108,29 +108,33 @@ exit_code list_reasons(const command_context& context, const messages_options& o
 }  // namespace
 
 void add_messages(CLI::App& app, command_context& context) {
-  auto* group = app.add_subcommand("messages", "Look into a queue; send back, move, park messages");
+  auto* group = app.add_subcommand("messages", "Browse a queue; resend, move or park messages");
   group->require_subcommand(1);
   group->fallthrough();
   const auto add = [&](const char* name, const char* help, auto run) {
     auto* command = group->add_subcommand(name, help);
     const auto o = std::make_shared<messages_options>();
-    command->add_option("QUEUE", o->queue, "Its name, or a durable actor's")->required()->option_text(" ");
+    command->add_option("QUEUE", o->queue, "Queue or durable actor name")->required()->option_text(" ");
     command->add_option("--vhost", o->vhost, "The virtual host (/)")->option_text("VHOST");
     command->callback(
         [&context, o, run] { context.action = [&context, o, run] { return run(context, *o); }; });
     return std::pair{command, o};
   };
   const auto [list, listed] =
-      add("list", "The oldest first; nothing is taken",
+      add("list", "List messages, oldest first, without consuming them",
           [](const command_context& c, const messages_options& o) { return list_messages(c, o); });
-  list->add_option("--from", listed->from, "From this place on (0)")->option_text("PLACE");
-  list->add_option("--count", listed->count, "How many (50)")->check(CLI::Range(1, 500))->option_text("N");
-  list->add_option("--filter", listed->filter, "Only those that fit: 'key:order.* /amount<0'")
+  list->add_option("--from", listed->from, "Start at this position (0)")->option_text("PLACE");
+  list->add_option("--count", listed->count, "Maximum number of messages (50)")
+      ->check(CLI::Range(1, 500))
+      ->option_text("N");
+  list->add_option("--filter", listed->filter, "Only matching messages: 'key:order.* /amount<0'")
       ->option_text("WORDS");
   const auto [show, shown] =
-      add("show", "The whole body of one; with --json, its properties", &print_message_body);
-  show->add_option("PLACE", shown->from, "As the list shows it")->required()->option_text(" ");
-  add("reasons", "Dead letters, counted by why they died", &list_reasons);
+      add("show", "Print a message's body; --json adds its properties", &print_message_body);
+  show->add_option("PLACE", shown->from, "Position, as shown by `messages list`")
+      ->required()
+      ->option_text(" ");
+  add("reasons", "Count dead letters by reason", &list_reasons);
   add_moves(app, *group, context);
 }
 

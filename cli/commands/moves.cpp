@@ -85,7 +85,7 @@ result<std::string> move_body_of(const move_options& o) {
 
 void print_move_plan(std::ostream& out, const json::value& plan) {
   out << (part(plan, "complete") == true ? "" : "at least ") << counted_messages(number_at(plan, "count"))
-      << " would go, " << with_thousands(number_at(plan, "bytes")) << " bytes\n";
+      << " would be moved, " << with_thousands(number_at(plan, "bytes")) << " bytes\n";
   if (const auto* targets = part(plan, "targets").if_array()) {
     for (const auto& each : *targets)
       out << "  " << with_thousands(number_at(each, "count")) << " to " << printable(text_at(each, "queue"))
@@ -101,21 +101,21 @@ void print_move_plan(std::ostream& out, const json::value& plan) {
 void print_fate(std::ostream& out, const json::value& fate) {
   const auto what = text_at(fate, "what"), reason = printable(text_at(fate, "reason"));
   if (what.empty() || what == "unknown") return;
-  out << (what == "taken"   ? "it was taken from "
-          : what == "waits" ? "it waits in "
-          : what == "held"  ? "a consumer holds it in "
-          : what == "fails" ? "it fails in "
-                            : "it died again in ")
+  out << (what == "taken"   ? "it was consumed from "
+          : what == "waits" ? "it is waiting in "
+          : what == "held"  ? "it is unacked in "
+          : what == "fails" ? "it is failing in "
+                            : "it was dead-lettered again in ")
       << printable(text_at(fate, "queue")) << (reason.empty() ? "" : ": " + reason) << '\n';
 }
 
 void print_move(std::ostream& out, const json::value& move) {
   const auto action = text_at(move, "action"), queue = printable(text_at(move, "queue"));
   const auto messages = counted_messages(number_at(move, "sent"));
-  out << (action == "send-back" ? messages + " went back to where they died"
-          : action == "park"    ? messages + " went to the queue 'parked'"
+  out << (action == "send-back" ? messages + " sent back to the original queue"
+          : action == "park"    ? messages + " moved to the queue 'parked'"
           : action == "delete"  ? "queue '" + queue + "' is deleted, with " + messages
-          : action == "undo"    ? messages + " came back to '" + queue + "'"
+          : action == "undo"    ? messages + " restored to '" + queue + "'"
                                 : messages + " left '" + queue + "'")
       << '\n';
   print_fate(out, part(move, "fate"));
@@ -137,7 +137,7 @@ result<json::value> follow_move(const command_context& context, json::value move
   };
   const auto id = std::to_string(number_at(move, "id"));
   if (goes_on() && !context.is_quiet)
-    context.err << "it goes on without this command, until: posthorn moves stop " << id << '\n';
+    context.err << "the move continues in the background; to stop it: posthorn moves stop " << id << '\n';
   work_progress progress{context.err, "messages", number_at(move, "total"), context.is_quiet};
   while (goes_on()) {
     progress.show(number_at(move, "read"));
@@ -165,7 +165,7 @@ exit_code start_move(const command_context& context, const std::string& path, co
   } else if (!context.is_quiet) {
     print_move(context.out, *move);
     if (part(*move, "can_undo") == true)
-      context.err << "for 24 hours: posthorn bin undo " << number_at(*move, "id") << '\n';
+      context.err << "to undo within 24 hours: posthorn bin undo " << number_at(*move, "id") << '\n';
   }
   const auto fate = text_at(part(*move, "fate"), "what");
   const bool went_well =
@@ -175,7 +175,7 @@ exit_code start_move(const command_context& context, const std::string& path, co
 
 exit_code move_from_queue(const command_context& context, const move_options& o, const std::string& action) {
   if (action == "move" && o.to_queue.has_value() == o.to_exchange.has_value())
-    return context.fail(refused("where to? Give either --to QUEUE or --exchange NAME"));
+    return context.fail(refused("no destination: give either --to QUEUE or --exchange NAME"));
   const auto body = move_body_of(o);
   if (!body) return context.fail(body.error());
   return start_move(context,
@@ -202,23 +202,25 @@ public:
   explicit move_commands(command_context& context) : context_{context} {}
 
   void add_to_messages(CLI::App& messages) {
-    add_changes(
-        add_choice(add_for_queue(messages, "send-back", "Dead letters go to where each died", "send-back")));
-    auto& move = add_for_queue(messages, "move", "They go to another queue, or through an exchange", "move");
-    move.add_option("--to", o_->to_queue, "The target: a queue or a durable actor")->option_text("QUEUE");
-    move.add_option("--exchange", o_->to_exchange, "Or an exchange")->option_text("NAME");
-    move.add_option("--key", o_->key, "The routing key for the exchange (their own)")->option_text("KEY");
+    add_changes(add_choice(add_for_queue(messages, "send-back",
+                                         "Send dead letters back to their original queues", "send-back")));
+    auto& move = add_for_queue(messages, "move", "Move messages to another queue or to an exchange", "move");
+    move.add_option("--to", o_->to_queue, "Destination queue or durable actor")->option_text("QUEUE");
+    move.add_option("--exchange", o_->to_exchange, "Destination exchange, instead of --to")
+        ->option_text("NAME");
+    move.add_option("--key", o_->key, "Routing key for the exchange (each message's own)")
+        ->option_text("KEY");
     add_changes(add_choice(move));
     add_choice(
-        add_for_queue(messages, "park", "They go to the queue 'parked', to be sent back later", "park"));
-    add_choice(add_for_queue(messages, "empty", "They go into the bin", "empty"));
+        add_for_queue(messages, "park", "Move messages to the queue 'parked', to resend later", "park"));
+    add_choice(add_for_queue(messages, "empty", "Move messages to the trash (see `posthorn bin`)", "empty"));
   }
 
   void add_moves_group(CLI::App& app) {
-    auto& group = *app.add_subcommand("moves", "Watch, pause and stop moves of messages")
+    auto& group = *app.add_subcommand("moves", "List, pause, resume and stop message moves")
                        ->require_subcommand(1)
                        ->fallthrough();
-    add(group, "list", "Those that run, and the last ones", [](const auto& c, const auto&) {
+    add(group, "list", "List running and recent moves", [](const auto& c, const auto&) {
       return list_with_ids(c, "/api/moves",
                            {{"ID", "id"},
                             {"ACTION", "action"},
@@ -228,20 +230,21 @@ public:
                             {"STAYED", "kept"},
                             {"USER", "user"}});
     });
-    for (const auto& verb : {std::pair{"pause", "It waits"}, {"resume", "It goes on"}, {"stop", "It ends"}}) {
+    for (const auto& verb :
+         {std::pair{"pause", "Pause a move"}, {"resume", "Resume a paused move"}, {"stop", "Stop a move"}}) {
       const std::string name = verb.first;
       add_id(add(group, verb.first, verb.second, [name](const auto& c, const auto& o) {
         return order(c, "POST", "/api/moves/" + percent_encoded(o.id) + '/' + name, std::nullopt,
-                     "move " + o.id + " is told to " + name);
+                     "move " + o.id + " was asked to " + name);
       }))->required();
     }
   }
 
   void add_bin_group(CLI::App& app) {
-    auto& group = *app.add_subcommand("bin", "Undo what was emptied, moved or deleted")
+    auto& group = *app.add_subcommand("bin", "Trash: undo emptying, moving or deleting a queue")
                        ->require_subcommand(1)
                        ->fallthrough();
-    add(group, "list", "What can be undone, the newest first", [](const auto& c, const auto&) {
+    add(group, "list", "List what can be undone, newest first", [](const auto& c, const auto&) {
       return list_with_ids(c, "/api/bin",
                            {{"ID", "id"},
                             {"VHOST", "vhost"},
@@ -251,17 +254,17 @@ public:
                             {"USER", "user"},
                             {"UNTIL", "until"}});
     });
-    add_for_queue(group, "put", "Delete a queue, and keep it in the bin", "delete");
-    add_id(add(group, "undo", "Bring the messages of an entry back", [](const auto& c, const auto& o) {
+    add_for_queue(group, "put", "Delete a queue and keep it in the trash", "delete");
+    add_id(add(group, "undo", "Restore the messages of an entry", [](const auto& c, const auto& o) {
       return start_move(c, "/api/bin/" + percent_encoded(o.id) + "/undo", {}, false);
     }))->required();
-    auto& erase = add(group, "erase", "Erase entries for good", [](const auto& c, const auto& o) {
-      if (o.all != o.id.empty()) return c.fail(refused("name one entry by its id, or all of them by --all"));
+    auto& erase = add(group, "erase", "Erase entries permanently", [](const auto& c, const auto& o) {
+      if (o.all != o.id.empty()) return c.fail(refused("give the id of one entry, or --all"));
       return order(c, "DELETE", o.all ? "/api/bin" : "/api/bin/" + percent_encoded(o.id), std::nullopt,
-                   o.all ? "the bin is empty" : "entry " + o.id + " is erased");
+                   o.all ? "the trash is empty" : "entry " + o.id + " is erased");
     });
     add_id(erase);
-    erase.add_flag("--all", o_->all, "Every entry");
+    erase.add_flag("--all", o_->all, "Erase all entries");
   }
 
 private:
@@ -273,32 +276,32 @@ private:
     });
   }
   CLI::Option* add_id(CLI::App& command) {
-    return command.add_option("ID", o_->id, "As the list shows it")->option_text(" ");
+    return command.add_option("ID", o_->id, "Id, as shown by `list`")->option_text(" ");
   }
 
   CLI::App& add_for_queue(CLI::App& group, const char* name, const char* help, const char* route) {
     auto& command = add(group, name, help,
                         [route](const auto& c, const auto& o) { return move_from_queue(c, o, route); });
-    command.add_option("QUEUE", o_->queue, "Its name")->required()->option_text(" ");
+    command.add_option("QUEUE", o_->queue, "Queue name")->required()->option_text(" ");
     command.add_option("--vhost", o_->vhost, "The virtual host (/)")->option_text("VHOST");
     return command;
   }
 
   CLI::App& add_choice(CLI::App& command) {
     const CLI::Range positive{std::uint64_t{1}, std::uint64_t{1} << 62};
-    command.add_option("--filter", o_->filter, "Only those that fit: 'key:order.* /amount<0'")
+    command.add_option("--filter", o_->filter, "Only matching messages: 'key:order.* /amount<0'")
         ->option_text("WORDS");
-    command.add_option("--count", o_->count, "Only so many, the oldest first")
+    command.add_option("--count", o_->count, "Maximum number of messages, oldest first")
         ->check(positive)
         ->option_text("N");
-    command.add_option("--place", o_->place, "Only the one at this place")
+    command.add_option("--place", o_->place, "Only the message at this position")
         ->check(positive)
         ->option_text("PLACE");
-    command.add_option("--rate", o_->rate, "So many in a second (no limit)")
+    command.add_option("--rate", o_->rate, "Maximum messages per second (no limit)")
         ->check(positive)
         ->option_text("N");
-    command.add_flag("--plan", o_->wants_plan, "Say what would happen, and do nothing");
-    command.add_flag("--erase", o_->erases, "Keep nothing in the bin");
+    command.add_flag("--plan", o_->wants_plan, "Dry run: show what would happen");
+    command.add_flag("--erase", o_->erases, "Do not keep a copy in the trash");
     return command;
   }
 
@@ -308,13 +311,13 @@ private:
       command.add_option(name, into, help)->allow_extra_args(false)->option_text(text);
     };
     many("--set", o_->set_fields, "Set a field of the JSON body", "/FIELD=VALUE");
-    many("--remove", o_->remove_fields, "Remove such a field", "/FIELD");
+    many("--remove", o_->remove_fields, "Remove a field of the JSON body", "/FIELD");
     many("--set-header", o_->set_headers, "Set a header", "NAME=VALUE");
     many("--remove-header", o_->remove_headers, "Remove a header", "NAME");
-    command.add_option("--body", o_->body, "A new body for the one at --place")
+    command.add_option("--body", o_->body, "New body for the message at --place")
         ->needs("--place")
         ->option_text("TEXT");
-    command.add_flag("--try", o_->is_trial, "Send one, and wait for what becomes of it");
+    command.add_flag("--try", o_->is_trial, "Send one message and wait for the outcome");
   }
 
   command_context& context_;

@@ -27,8 +27,8 @@ exit_code show_policy_plan(const command_context& context, const char* method, c
   const auto plan = boost::json::parse(answer->body, none);
   const auto* const changes = part(plan, "changes").if_array();
   if (changes == nullptr)
-    return context.fail(
-        refused("this node knows no plans, and has carried the order out: see `posthorn policies list`"));
+    return context.fail(refused(
+        "this node does not support --plan, and has applied the change: see `posthorn policies list`"));
   if (context.is_json) {
     context.out << answer->body << '\n';
     return exit_code::ok;
@@ -52,7 +52,8 @@ exit_code show_permission_plan(const command_context& context, const std::string
   if (!plan) return context.fail(plan.error());
   const auto* const allowed = part(*plan, "allowed").if_bool();
   if (allowed == nullptr)
-    return context.fail(refused("this node knows no plans: see `posthorn permissions list`"));
+    return context.fail(
+        refused("this node does not support permission checks: see `posthorn permissions list`"));
   if (context.is_json) {
     context.out << boost::json::serialize(*plan) << '\n';
   } else if (!context.is_quiet) {

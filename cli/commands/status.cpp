@@ -53,12 +53,12 @@ std::string as_text(const json::value& overview, const std::string& health) {
   table.add_row({"published", count(messages, "publish") + " since start"});
   table.add_row({"delivered", count(messages, "deliver_get") + " since start"});
   const auto memory_limit = number_at(overview, "mem_limit");
-  table.add_row(
-      {"memory",
-       mebibytes(number_at(overview, "mem_used")) +
-           (memory_limit == 0 ? std::string{} : " (publishers wait above " + mebibytes(memory_limit) + ')')});
+  table.add_row({"memory", mebibytes(number_at(overview, "mem_used")) +
+                               (memory_limit == 0
+                                    ? std::string{}
+                                    : " (publishers are blocked above " + mebibytes(memory_limit) + ')')});
   table.add_row({"store", mebibytes(number_at(overview, "store_used"))});
-  table.add_row({"disk free", mebibytes(number_at(overview, "disk_free")) + " (writes wait below " +
+  table.add_row({"disk free", mebibytes(number_at(overview, "disk_free")) + " (writes are blocked below " +
                                   mebibytes(number_at(overview, "disk_free_limit")) + ')'});
   return table.to_string();
 }
@@ -128,10 +128,10 @@ exit_code status(const command_context& context, bool is_familiar) {
 }  // namespace
 
 void add_status(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("status", "One node at a glance; ends with 1 if it is unhealthy");
+  auto* command = app.add_subcommand("status", "Show a node's status; exit 1 if it is unhealthy");
   const auto formatter = std::make_shared<std::string>();
   const auto is_of_cluster = std::make_shared<bool>(false);
-  command->add_option("--formatter", *formatter, "json: as rabbitmqctl has it")
+  command->add_option("--formatter", *formatter, "json: the format of rabbitmqctl")
       ->option_text("FORMAT")
       ->check(CLI::IsMember({"json", "table", "pretty_table"}))
       ->group("");

@@ -85,7 +85,7 @@ std::optional<std::int64_t> reading_start_from(const std::string& text) {
 exit_code read_from_stream(const command_context& c, const stream_options& o) {
   const auto since = reading_start_from(o.since);
   if (!o.since.empty() && !since) {
-    c.err << "posthorn: --since is a duration such as 10min, or a time such as '2026-01-31 12:00:00'\n";
+    c.err << "posthorn: --since must be a duration such as 10min, or a time such as '2026-01-31 12:00:00'\n";
     return exit_code::wrong_usage;
   }
   const auto from = since ? "time=" + std::to_string(std::max<std::int64_t>(0, *since))
@@ -101,7 +101,7 @@ exit_code read_from_stream(const command_context& c, const stream_options& o) {
          text_at(one, "routing_key"),
          (text_at(one, "payload_encoding") == "base64" ? "base64: " : "") + text_at(one, "payload")});
   }
-  c.out << (all->empty() ? "the stream has no message from there on\n" : table.to_string(c.screen));
+  c.out << (all->empty() ? "the stream has no messages from that point on\n" : table.to_string(c.screen));
   return exit_code::ok;
 }
 
@@ -110,19 +110,21 @@ exit_code read_from_stream(const command_context& c, const stream_options& o) {
 void add_streams(CLI::App& app, command_context& context) {
   auto& group = *app.get_subcommand("queues");
   const auto [streams, which] =
-      add_verb(group, context, "streams", "Streams, and how far behind their readers are", show_streams);
-  streams->add_option("NAME", which->name, "Show each reader of this one")->option_text(" ");
+      add_verb(group, context, "streams", "List streams and the lag of their consumers", show_streams);
+  streams->add_option("NAME", which->name, "Show each consumer of this stream")->option_text(" ");
   streams->add_option("--vhost", which->vhost, "The virtual host (/)")->option_text("NAME");
   const auto [reading, from] =
       add_verb(group, context, "read", "Read a stream from an offset or a time", read_from_stream);
-  reading->add_option("NAME", from->name, "The stream")->required()->option_text(" ");
+  reading->add_option("NAME", from->name, "Stream name")->required()->option_text(" ");
   reading->add_option("--vhost", from->vhost, "The virtual host (/)")->option_text("NAME");
   auto* const offset =
-      reading->add_option("--offset", from->offset, "From here on (the first)")->option_text("N");
+      reading->add_option("--offset", from->offset, "Start at this offset (the first)")->option_text("N");
   reading->add_option("--since", from->since, "10min, or '2026-01-31 12:00:00'")
       ->excludes(offset)
       ->option_text("TIME");
-  reading->add_option("--count", from->count, "How many (50)")->check(CLI::Range(1, 500))->option_text("N");
+  reading->add_option("--count", from->count, "Maximum number of messages (50)")
+      ->check(CLI::Range(1, 500))
+      ->option_text("N");
 }
 
 }  // namespace posthorn

@@ -56,7 +56,7 @@ std::string about_node(const json::value& overview) {
   const std::chrono::seconds uptime{number_at(overview, "uptime") / 1000};
   const bool is_low = part(overview, "mem_alarm") == true || part(overview, "disk_free_alarm") == true;
   std::string out = printable(text_at(overview, "node")) + ", up " + human_duration(uptime) +
-                    (is_low ? ": PUBLISHERS WAIT, see `posthorn alarms list`" : "") + '\n';
+                    (is_low ? ": PUBLISHERS BLOCKED, see `posthorn alarms list`" : "") + '\n';
   out += "per second  " + rate_at(passed, "publish") + " published, " + rate_at(passed, "deliver_get") +
          " delivered, " + rate_at(passed, "ack") + " acknowledged\n";
   out += "messages    " + count(waiting, "messages_ready") + " ready, " +
@@ -128,11 +128,11 @@ exit_code top(const command_context& context, const top_options& wanted) {
 
 void add_top(CLI::App& app, command_context& context) {
   const auto wanted = std::make_shared<top_options>();
-  auto* const command = app.add_subcommand("top", "The node as it lives: rates, and the busiest queues");
-  command->add_option("--interval", wanted->interval, "Between two pictures (2)")
+  auto* const command = app.add_subcommand("top", "Show live message rates and the busiest queues");
+  command->add_option("--interval", wanted->interval, "Time between updates (2)")
       ->option_text("SECONDS")
       ->check(CLI::Range(1, 3600));
-  command->add_option("--count", wanted->count, "So many pictures, and no more")->option_text("N");
+  command->add_option("--count", wanted->count, "Exit after this many updates")->option_text("N");
   command->add_option("--sort", wanted->sort, "rate, ready, consumers or memory (rate)")
       ->option_text("BY")
       ->check(CLI::IsMember({"rate", "ready", "consumers", "memory"}));

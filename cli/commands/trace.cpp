@@ -26,7 +26,7 @@ struct trace_options {
 exit_code start_tracing(const command_context& c, const trace_options& o) {
   const auto duration = duration_from(o.duration);
   if (!duration || *duration < std::chrono::seconds{1} || *duration > std::chrono::minutes{10}) {
-    c.err << "posthorn: --for is a duration from 1s to 10min\n";
+    c.err << "posthorn: --for must be a duration from 1s to 10min\n";
     return exit_code::wrong_usage;
   }
   json::object watch{{"vhost", o.vhost}, {"count", o.count}, {"seconds", duration->count() / 1000}};
@@ -36,11 +36,11 @@ exit_code start_tracing(const command_context& c, const trace_options& o) {
   if (!o.header.empty()) watch["header"] = o.header;
   return order(
       c, "POST", "/api/trace", watch,
-      "the trace runs for " + duration_text(*duration) + ": `posthorn trace show` says what it has seen");
+      "the trace runs for " + duration_text(*duration) + ": `posthorn trace show` prints the results");
 }
 
 exit_code stop_tracing(const command_context& c, const trace_options&) {
-  return order(c, "DELETE", "/api/trace", std::nullopt, "no trace runs any more");
+  return order(c, "DELETE", "/api/trace", std::nullopt, "the trace is stopped");
 }
 
 void print_traced(const command_context& c, const json::value& message) {
@@ -73,7 +73,7 @@ exit_code show_tracing(const command_context& c, const trace_options& o) {
   if (c.is_json) return show_json(c, *found);
   const auto state = text_at(*found, "state");
   if (state == "none") {
-    c.out << "there is no trace: `posthorn trace start` begins one\n";
+    c.out << "there is no trace: `posthorn trace start` starts one\n";
     return exit_code::ok;
   }
   c.out << with_thousands(messages.size()) << (messages.size() == 1 ? " message" : " messages")
@@ -83,7 +83,8 @@ exit_code show_tracing(const command_context& c, const trace_options& o) {
                 : "runs until " + human_time(static_cast<std::int64_t>(number_at(*found, "ends_at"))))
         << '\n';
   if (const auto lost = number_at(*found, "stations_lost"); lost != 0)
-    c.out << "the oldest " << with_thousands(lost) << " stations have made room for newer ones\n";
+    c.out << "the oldest " << with_thousands(lost)
+          << " trace events were dropped to make space for newer ones\n";
   for (const auto& message : messages) {
     if (part(message, "stations").is_array()) print_traced(c, message);
   }
@@ -93,7 +94,7 @@ exit_code show_tracing(const command_context& c, const trace_options& o) {
 exit_code show_route(const command_context& c, const trace_options& o) {
   const auto headers = json_value(o.headers);
   if (!headers || !headers->is_object()) {
-    c.err << "posthorn: --headers is a JSON object, such as '{\"kind\": \"invoice\"}'\n";
+    c.err << "posthorn: --headers must be a JSON object, such as '{\"kind\": \"invoice\"}'\n";
     return exit_code::wrong_usage;
   }
   json::object message{{"routing_key", o.key}, {"payload", ""}, {"payload_encoding", "string"}};
@@ -108,10 +109,10 @@ exit_code show_route(const command_context& c, const trace_options& o) {
   const auto tell = [&c, &plan](const char* words, const char* field) {
     if (!items_at(*plan, field).empty()) c.out << words << printable(cell_of(part(*plan, field))) << '\n';
   };
-  if (part(*plan, "routed") != true) c.out << "nobody gets it: it is dropped\n";
-  tell("it goes to ", "queues");
-  tell("chance chooses anew for each message among ", "by_chance");
-  tell("no binding fits before it reaches the alternate exchange ", "alternates");
+  if (part(*plan, "routed") != true) c.out << "no queue receives it: it is dropped\n";
+  tell("it is routed to ", "queues");
+  tell("each message is routed at random to one of ", "by_chance");
+  tell("no binding matches, so it reaches the alternate exchange ", "alternates");
   const auto& bindings = items_at(*plan, "bindings");
   if (bindings.empty()) return exit_code::ok;
   return show_list(
@@ -122,29 +123,36 @@ exit_code show_route(const command_context& c, const trace_options& o) {
 }  // namespace
 
 void add_trace(CLI::App& app, command_context& context) {
-  auto& group = *app.add_subcommand("trace", "Follow messages from station to station");
+  auto& group = *app.add_subcommand("trace", "Trace messages through the broker");
   group.require_subcommand(1);
   group.fallthrough();
   const auto [start, watch] =
-      add_verb(group, context, "start", "Follow the next messages that fit", start_tracing);
+      add_verb(group, context, "start", "Trace the next messages that match", start_tracing);
   start->add_option("--vhost", watch->vhost, "The virtual host (/)")->option_text("NAME");
-  start->add_option("--exchange", watch->exchange, "They are published to it")->option_text("NAME");
-  start->add_option("--routing-key", watch->key, "Their key fits, such as order.*")->option_text("PATTERN");
-  start->add_option("--queue", watch->queue, "They go to this queue, actor, or KIND/")->option_text("NAME");
-  start->add_option("--header", watch->header, "They have this header")->option_text("NAME[=VALUE]");
-  start->add_option("--count", watch->count, "How many (1000)")->check(CLI::Range(1, 1000))->option_text("N");
-  start->add_option("--for", watch->duration, "How long (10min)")->option_text("TIME");
+  start->add_option("--exchange", watch->exchange, "Only messages published to this exchange")
+      ->option_text("NAME");
+  start->add_option("--routing-key", watch->key, "Only matching routing keys, such as order.*")
+      ->option_text("PATTERN");
+  start->add_option("--queue", watch->queue, "Only messages to this queue, actor, or KIND/")
+      ->option_text("NAME");
+  start->add_option("--header", watch->header, "Only messages with this header")->option_text("NAME[=VALUE]");
+  start->add_option("--count", watch->count, "Maximum number of messages (1000)")
+      ->check(CLI::Range(1, 1000))
+      ->option_text("N");
+  start->add_option("--for", watch->duration, "Duration of the trace (10min)")->option_text("TIME");
   const auto [show, shown] =
-      add_verb(group, context, "show", "The stations of each; --json saves them", show_tracing);
+      add_verb(group, context, "show", "Show each message's trace events; --json to save them", show_tracing);
   show->add_option("NUMBER", shown->number, "Only this message")
       ->check(CLI::Range(1, 1000))
       ->option_text(" ");
-  add_verb(group, context, "stop", "End the trace; it can still be shown", stop_tracing);
+  add_verb(group, context, "stop", "Stop the trace; its results stay available", stop_tracing);
 
   const auto [route, tried] = add_verb(*app.get_subcommand("exchanges"), context, "route",
-                                       "Where a message would go; none is published", show_route);
-  route->add_option("EXCHANGE", tried->exchange, "Its name, or amq.default")->required()->option_text(" ");
-  route->add_option("KEY", tried->key, "The routing key (none)")->option_text(" ");
+                                       "Show where a message would go, without publishing", show_route);
+  route->add_option("EXCHANGE", tried->exchange, "Exchange name, or amq.default")
+      ->required()
+      ->option_text(" ");
+  route->add_option("KEY", tried->key, "Routing key (empty)")->option_text(" ");
   route->add_option("--headers", tried->headers, "Such as {\"kind\": \"invoice\"}")->option_text("JSON");
   route->add_option("--vhost", tried->vhost, "The virtual host (/)")->option_text("NAME");
 }

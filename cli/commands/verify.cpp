@@ -74,16 +74,16 @@ std::string as_text(const verify_report& report) {
   add("messages", report.messages);
   add("bytes", report.message_bytes, "in their bodies");
   add("actors", report.actors, "with a durable state");
-  add("timers", report.timers, "of theirs");
+  add("timers", report.timers, "of durable actors");
   add("actor events", report.actor_events, "in their journals");
-  add("tree events", report.tree_events, "failures, restarts and alike, the latest");
-  add("access", report.access, "users, virtual hosts and what is laid down for them");
-  if (report.seen != 0) add("seen", report.seen, "messages that exchanges remember");
-  if (report.transient != 0) add("transient", report.transient, "go at the next start");
-  if (report.to_be_erased != 0) add("buried", report.to_be_erased, "consumed, and still to be erased");
+  add("tree events", report.tree_events, "recent failures, restarts and similar events");
+  add("access", report.access, "users, virtual hosts and their settings");
+  if (report.seen != 0) add("seen", report.seen, "message ids that exchanges remember");
+  if (report.transient != 0) add("transient", report.transient, "removed at the next start");
+  if (report.to_be_erased != 0) add("buried", report.to_be_erased, "consumed, not yet erased");
   if (report.unfinished != 0)
-    add("unfinished", report.unfinished, "cut off while written, go at the next start");
-  if (report.logged != 0) add("logged", report.logged, "commits that the next start takes out of the log");
+    add("unfinished", report.unfinished, "partly written, removed at the next start");
+  if (report.logged != 0) add("logged", report.logged, "commits that the next start replays from the log");
   for (const auto& [group, one] : report.replicas) {
     table.add_row({"group " + std::to_string(group), with_thousands(one.messages),
                    "messages at index " + std::to_string(one.index) + ", checksum " + checksum_text(one)});
@@ -118,7 +118,7 @@ exit_code verify_store(const command_context& context, const std::string& direct
 }  // namespace
 
 void add_verify(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("verify", "Read every record of a store that no node is using");
+  auto* command = app.add_subcommand("verify", "Check every record in a stopped node's store");
   const auto directory = std::make_shared<std::string>();
   command->add_option("DATA_DIR", *directory, "The data directory of a stopped node")
       ->required()

@@ -136,7 +136,8 @@ exit_code auth_attempts(const command_context& context, const given_words&) {
 exit_code check_deprecated(const command_context& context, const given_words&) {
   const auto used = http_get_list(context.access, "/api/deprecated-features/used");
   if (!used) return context.fail(used.error());
-  if (!used->empty()) return context.fail(refused("some are used: see list_deprecated_features --used"));
+  if (!used->empty())
+    return context.fail(refused("deprecated features are in use: see list_deprecated_features --used"));
   if (!context.is_quiet) context.out << "ok\n";
   return exit_code::ok;
 }
@@ -192,7 +193,8 @@ constexpr std::array<familiar_check, 16> checks = {
 void add_familiar_checks(CLI::App& app, command_context& context) {
   for (const auto& each : checks) {
     const auto given = std::make_shared<given_words>();
-    auto* const command = app.add_subcommand(each.name, "As rabbitmq-diagnostics and rabbitmq-queues do");
+    auto* const command =
+        app.add_subcommand(each.name, "Compatible with rabbitmq-diagnostics and rabbitmq-queues");
     command->fallthrough();
     command->group("");
     if (each.word != nullptr) command->add_option(each.word, given->word)->required()->option_text(" ");
@@ -213,7 +215,7 @@ void add_familiar_checks(CLI::App& app, command_context& context) {
           ->check(CLI::IsMember({"table", "pretty_table", "json"}));
     }
     if (std::string_view{each.name} == "check_certificate_expiration") {
-      command->add_option("--within", given->within, "How many (4)")->option_text("N");
+      command->add_option("--within", given->within, "Number of units (4)")->option_text("N");
       command->add_option("--unit", given->unit, "days, weeks, months or years (weeks)")->option_text("UNIT");
     }
     command->callback([&context, run = each.run, given] {

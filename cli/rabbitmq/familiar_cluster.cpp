@@ -29,8 +29,8 @@ result<std::string> find_member(const command_context& context, const std::strin
 exit_code forget_by_node_name(const command_context& context, const node_words& given) {
   if (given.is_offline) {
     return context.fail(
-        refused("there is no --offline: ask a member that runs, or see `posthorn cluster recover --help` if "
-                "the majority is gone for good"));
+        refused("--offline is not supported: run the command on a running member, or see `posthorn cluster "
+                "recover --help` if the majority is permanently lost"));
   }
   const auto name = find_member(context, given.node);
   if (!name) return context.fail(name.error());
@@ -41,7 +41,8 @@ exit_code forget_by_node_name(const command_context& context, const node_words& 
                              return text_at(node, "name") == *name && part(node, "running") == true &&
                                     part(node, "answers") != true;
                            });
-    return is_silent ? overloaded(*name + " does not answer, and does not count as down") : result<void>{};
+    return is_silent ? overloaded(*name + " does not respond, but is not yet considered down")
+                     : result<void>{};
   });
   if (!is_decided) return context.fail(is_decided.error());
   return order(context, "DELETE",
@@ -57,9 +58,9 @@ exit_code await_members(const command_context& context, const node_words& given)
     const auto count = std::count_if(nodes->begin(), nodes->end(), [](const auto& node) {
       return part(node, "running") == true && part(node, "standby") != true;
     });
-    running = std::to_string(count) + (count == 1 ? " node runs" : " nodes run");
+    running = std::to_string(count) + (count == 1 ? " node is running" : " nodes are running");
     if (std::cmp_greater_equal(count, given.count)) return {};
-    return overloaded(running + ", and not " + std::to_string(given.count));
+    return overloaded(running + ", expected " + std::to_string(given.count));
   });
   return enough ? tell_outcome(context, running) : context.fail(enough.error());
 }
@@ -71,7 +72,7 @@ exit_code await_spare_replica(const command_context& context, const node_words& 
     const auto told = http_get_ok(context.access, "/api/health/checks/node-is-quorum-critical");
     return told ? result<void>{} : told.error();
   });
-  return is_spare ? tell_outcome(context, *name + " may stop") : context.fail(is_spare.error());
+  return is_spare ? tell_outcome(context, *name + " can be stopped safely") : context.fail(is_spare.error());
 }
 
 exit_code transfer_by_node_name(const command_context& context, const node_words& given) {
@@ -131,8 +132,7 @@ exit_code move_replicas(const command_context& context, const node_words& given,
     share = share_in_words(*now, *name);
     const auto open = count_open_moves(*now, *name);
     if (open == 0) return {};
-    return overloaded("replicas of " + std::to_string(open) +
-                      " groups still move: cluster_status shows them");
+    return overloaded("replicas of " + std::to_string(open) + " groups are still moving: see cluster_status");
   });
   return moved ? tell_outcome(context, share) : context.fail(moved.error());
 }
@@ -147,7 +147,8 @@ exit_code take_replicas_from(const command_context& context, const node_words& g
 
 exit_code rebalance_any_type(const command_context& context, const node_words& given) {
   if (given.vhost_pattern != ".*" || given.queue_pattern != ".*")
-    context.err << "posthorn: warning: the patterns are ignored: queues share groups, and all are spread\n";
+    context.err << "posthorn: warning: the patterns are ignored: queues share groups, and all groups are "
+                   "rebalanced\n";
   return rebalance_the_cluster(context, {.seconds = given.seconds});
 }
 
@@ -161,11 +162,11 @@ exit_code change_service(const command_context& context, const node_words& given
 }
 
 void take_node(CLI::App& command, node_words& given) {
-  command.add_option("NODE", given.node, "Its name, or rabbit@HOST")->required()->option_text(" ");
+  command.add_option("NODE", given.node, "Node name, or rabbit@HOST")->required()->option_text(" ");
 }
 
 void take_queue_and_node(CLI::App& command, node_words& given) {
-  command.add_option("QUEUE", given.queue, "All queues of its group go with it")
+  command.add_option("QUEUE", given.queue, "Also affects the other queues in its Raft group")
       ->check(
           CLI::Validator{[](const std::string& name) { return name.empty() ? "the name is empty" : ""; }, ""})
       ->required()
@@ -183,61 +184,63 @@ void take_patterns(CLI::App& command, node_words& given) {
 
 void add_replica_verbs(CLI::App& app, command_context& context) {
   const auto [grow, grown] =
-      add_node_verb(app, context, "grow", "Give a node replicas of the replicated queues", add_replicas_on);
+      add_node_verb(app, context, "grow", "Add replicas of replicated queues to a node", add_replicas_on);
   take_node(*grow, *grown);
-  grow->add_option("WHICH", grown->choice, "all, or even: those with an even number of replicas")
+  grow->add_option("WHICH", grown->choice, "all, or even: queues with an even replica count")
       ->required()
       ->check(CLI::IsMember({"all", "even"}))
       ->option_text(" ");
   const auto [shrink, shrunk] =
-      add_node_verb(app, context, "shrink", "Take the replicas from a node", take_replicas_from);
+      add_node_verb(app, context, "shrink", "Remove all replicas from a node", take_replicas_from);
   take_node(*shrink, *shrunk);
   for (const auto& [command, given] : {std::pair{grow, grown}, std::pair{shrink, shrunk}}) {
     take_patterns(*command, *given);
     command->add_flag("--errors-only")->group("");  // No queue is listed anyway.
   }
   const auto [add, added] =
-      add_node_verb(app, context, "add_member", "Give a node a replica of a queue", add_replicas_on);
+      add_node_verb(app, context, "add_member", "Add a replica of a queue to a node", add_replicas_on);
   take_queue_and_node(*add->alias("add_replica"), *added);
   for (auto* const command : {grow, add})
     command->add_option("--membership")->check(CLI::IsMember({"voter", "promotable"}))->group("");
-  const auto [remove, removed] =
-      add_node_verb(app, context, "delete_member", "Take a queue's replica from a node", take_replicas_from);
+  const auto [remove, removed] = add_node_verb(app, context, "delete_member",
+                                               "Remove a queue's replica from a node", take_replicas_from);
   take_queue_and_node(*remove->alias("delete_replica"), *removed);
 
   const auto [rebalance, spread] = add_node_verb(
-      app, context, "rebalance", "Spread leads and replicas over the nodes", rebalance_any_type);
-  rebalance->add_option("TYPE", spread->choice, "all, quorum, classic or stream: all are spread")
+      app, context, "rebalance", "Rebalance leaders and replicas across the nodes", rebalance_any_type);
+  rebalance->add_option("TYPE", spread->choice, "all, quorum, classic or stream; each rebalances all")
       ->check(CLI::IsMember({"all", "quorum", "classic", "stream", "queues"}))  // rabbitmqadmin says the last
       ->option_text(" ");
   take_patterns(*rebalance, *spread);
-  add_node_verb(app, context, "post_upgrade", "Spread leaders and replicas over the nodes",
+  add_node_verb(app, context, "post_upgrade", "Rebalance leaders and replicas across the nodes",
                 rebalance_any_type);
 }
 
 }  // namespace
 
 void add_familiar_cluster(CLI::App& app, command_context& context) {
-  const auto [forget, forgotten] = add_node_verb(
-      app, context, "forget_cluster_node", "Take out a node that is gone for good", forget_by_node_name);
+  const auto [forget, forgotten] =
+      add_node_verb(app, context, "forget_cluster_node", "Remove a permanently lost node from the cluster",
+                    forget_by_node_name);
   take_node(*forget, *forgotten);
-  forget->add_flag("--force", forgotten->is_forced, "Also if queues live on it: they are lost");
+  forget->add_flag("--force", forgotten->is_forced, "Even if it has queues, which are then lost");
   forget->add_flag("--offline", forgotten->is_offline)->group("");
 
   const auto [await, awaited] =
-      add_node_verb(app, context, "await_online_nodes", "Wait until so many members run", await_members);
-  await->add_option("COUNT", awaited->count, "At least")->required()->option_text(" ");
+      add_node_verb(app, context, "await_online_nodes", "Wait until COUNT nodes are running", await_members);
+  await->add_option("COUNT", awaited->count, "Minimum number of running nodes")->required()->option_text(" ");
   add_node_verb(app, context, "await_online_quorum_plus_one",
                 "Wait until the cluster and every group have a majority without this node",
                 await_spare_replica)
       .first->alias("await_online_synchronized_mirror");
 
-  const auto [transfer, lead] = add_node_verb(
-      app, context, "transfer_leadership", "Let another node lead a replicated queue", transfer_by_node_name);
+  const auto [transfer, lead] =
+      add_node_verb(app, context, "transfer_leadership", "Move a replicated queue's leader to another node",
+                    transfer_by_node_name);
   take_queue_and_node(*transfer, *lead);
 
   add_replica_verbs(app, context);
-  add_node_verb(app, context, "drain", "Close a node's clients, and take its leads from it",
+  add_node_verb(app, context, "drain", "Close a node's clients and move its leaders away",
                 [](const command_context& c, const node_words& g) { return change_service(c, g, true); });
   add_node_verb(app, context, "revive", "Put a drained node back into service",
                 [](const command_context& c, const node_words& g) { return change_service(c, g, false); });

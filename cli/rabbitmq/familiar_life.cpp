@@ -33,10 +33,10 @@ exit_code stop_the_app(const command_context& context, const node_words& given) 
   const auto stopped = wait_for_node(given.seconds, [&]() -> result<void> {
     const auto app = http_get_json(context.access, "/api/app");
     if (!app) return app.error();
-    return part(*app, "running") == false ? result<void>{} : overloaded("the node still runs");
+    return part(*app, "running") == false ? result<void>{} : overloaded("the node is still running");
   });
   if (!stopped) return context.fail(stopped.error());
-  return tell_outcome(context, *name + " is stopped: only its management port answers, until start_app");
+  return tell_outcome(context, *name + " is stopped: only its management port is open until start_app");
 }
 
 // The node is healthy, and was to join the cluster at this address.
@@ -44,13 +44,13 @@ exit_code tell_admission(const command_context& context, const std::string& name
   const auto now = http_get(context.access, "/api/cluster");
   if (!now) return context.fail(now.error());
   if (now->status == 401) {
-    return tell_outcome(context, name +
-                                     " runs, with other users than before: cluster_status shows to one of " +
-                                     "them whether it has joined " + joins);
+    return tell_outcome(context, name + " is running with different users: run cluster_status as one of " +
+                                     "them to see whether it has joined " + joins);
   }
   boost::system::error_code ignored;
   if (items_at(boost::json::parse(now->body, ignored), "nodes").size() < 2)
-    return context.fail(refused(name + " could not join " + joins + ", and runs alone: its log says why"));
+    return context.fail(
+        refused(name + " could not join " + joins + ", and runs standalone: see its log for the reason"));
   return tell_outcome(context, name + " runs, and has joined the cluster of " + joins);
 }
 
@@ -73,13 +73,13 @@ exit_code empty_the_node(const command_context& context, const node_words& given
   if (const auto lost = text_at(*done, "lost"); !lost.empty())
     context.err << "posthorn: warning: only the former store has " << printable(lost) << '\n';
   if (part(*done, "still_listed") == true) {
-    context.err << "posthorn: warning: its cluster was not told: give a member `forget_cluster_node "
+    context.err << "posthorn: warning: its cluster was not notified: on a member, run `forget_cluster_node "
                 << printable(*name) << "`, unless the node joins again\n";
   }
   if (context.is_json) return show_json(context, *done);
   const auto former = text_at(*done, "former_store");
   return tell_outcome(context,
-                      *name + " is empty" + (former.empty() ? "" : "; its former store lies in " + former));
+                      *name + " is empty" + (former.empty() ? "" : "; its former store is in " + former));
 }
 
 // Scripts that run at each start of a container join again and again.
@@ -94,30 +94,30 @@ exit_code join_by_node_name(const command_context& context, const node_words& gi
   const auto name = check_asked_node(context);
   if (!name) return context.fail(name.error());
   if (given.is_ram)
-    context.err << "posthorn: warning: --ram is ignored: every node keeps what it has on its disk\n";
+    context.err << "posthorn: warning: --ram is ignored: every node stores its data on disk\n";
   if (is_fellow_member(context, *name, given.node))
-    return tell_outcome(context, "the node is a member of that cluster already");
+    return tell_outcome(context, "the node is already a member of that cluster");
   return join_cluster_at(context, cluster_address_of(given.node), given.seconds);
 }
 
 }  // namespace
 
 void add_familiar_life(CLI::App& app, command_context& context) {
-  add_node_verb(app, context, "stop_app", "Stop the node; its program and management port stay",
+  add_node_verb(app, context, "stop_app", "Stop the node; keep its process and management port",
                 stop_the_app);
   add_node_verb(app, context, "start_app", "Start a node that stop_app has stopped", start_the_app);
-  add_node_verb(app, context, "reset", "Take a stopped node out of its cluster, and put its store aside",
+  add_node_verb(app, context, "reset", "Leave the cluster and set the stopped node's store aside",
                 [](const command_context& c, const node_words& g) { return empty_the_node(c, g, "reset"); });
   add_node_verb(
-      app, context, "force_reset", "Put the store of a stopped node aside, and tell no other node",
+      app, context, "force_reset", "Set a stopped node's store aside without notifying the cluster",
       [](const command_context& c, const node_words& g) { return empty_the_node(c, g, "reset?force=true"); });
-  const auto [join, joining] = add_node_verb(
-      app, context, "join_cluster", "Make a node without queues a member of a cluster", join_by_node_name);
+  const auto [join, joining] =
+      add_node_verb(app, context, "join_cluster", "Join an empty node to a cluster", join_by_node_name);
   join->add_option("NODE", joining->node, "rabbit@HOST for HOST:25672, or HOST:PORT")
       ->required()
       ->option_text(" ");
-  join->add_flag("--ram", joining->is_ram, "Is ignored, with a warning")
-      ->excludes(join->add_flag("--disc,--disk", "Every node is one of these"));
+  join->add_flag("--ram", joining->is_ram, "Ignored, with a warning")
+      ->excludes(join->add_flag("--disc,--disk", "The default: every node is a disk node"));
 }
 
 }  // namespace posthorn

@@ -183,7 +183,7 @@ exit_code print(const command_context& context, const familiar_list& what, wishe
   if (!found) return context.fail(found.error());
   for (const auto& column : wanted.words) {
     if (found->empty() || is_column(*found, column)) continue;
-    context.err << "posthorn: nothing in this list has a '" << printable(column) << "': columns are "
+    context.err << "posthorn: this list has no column '" << printable(column) << "': columns are "
                 << what.columns << " and other fields of the management API\n";
     return exit_code::wrong_usage;
   }
@@ -209,7 +209,7 @@ exit_code print(const command_context& context, const familiar_list& what, wishe
 void add_familiar_lists(CLI::App& app, command_context& context) {
   for (const auto& what : lists) {
     const auto wanted = std::make_shared<wishes>();
-    auto* const command = app.add_subcommand(what.name, "As rabbitmqctl does");
+    auto* const command = app.add_subcommand(what.name, "Compatible with rabbitmqctl");
     command->fallthrough();
     command->group("");
     command
@@ -217,12 +217,12 @@ void add_familiar_lists(CLI::App& app, command_context& context) {
                      std::string{"Fields of the management API ("} + what.columns + ")")
         ->option_text(" ");
     command->add_option("-p,--vhost", wanted->vhost, "The virtual host (/)")->option_text("NAME");
-    command->add_option("--formatter", wanted->formatter, "table, csv, json; or one of rabbitmqadmin's")
+    command->add_option("--formatter", wanted->formatter, "table, csv, json, or a rabbitmqadmin format")
         ->option_text("FORMAT")
         ->check(CLI::IsMember({"table", "pretty_table", "csv", "json", "tsv", "kvp", "long", "bash",
                                "raw_json", "pretty_json", "boxes"}));
-    command->add_flag("-q,--quiet", wanted->is_quiet, "Without the first line");
-    command->add_flag("-s,--silent,--no-table-headers", wanted->is_silent, "Nothing but the rows");
+    command->add_flag("-q,--quiet", wanted->is_quiet, "Omit the first line");
+    command->add_flag("-s,--silent,--no-table-headers", wanted->is_silent, "Print only the rows");
     command->add_flag("--all-vhosts", wanted->of_all_vhosts, "In all virtual hosts");
     if (std::string_view{what.name} == "list_queues") {
       command->add_flag("--online", wanted->are_online)->group("");
@@ -231,7 +231,7 @@ void add_familiar_lists(CLI::App& app, command_context& context) {
     }
     command->add_flag("--json-in-text", wanted->has_json_in_text)->group("");
     if (std::string_view{what.path}.ends_with("{used}"))
-      command->add_flag("--used", wanted->are_used, "Only those that somebody uses");
+      command->add_flag("--used", wanted->are_used, "Only features that are in use");
     command->callback([&context, what, wanted] {
       context.action = [&context, what, wanted] { return print(context, what, *wanted); };
     });

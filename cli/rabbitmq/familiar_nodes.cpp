@@ -72,8 +72,8 @@ result<void> check_name(const command_context& context, const std::string& name,
     return runs ? result<void>{} : error{errc::unreachable, "the node " + in_quotes(*found) + " is down"};
   }
   if (found && *found == name && has_usual_prefix(name)) return {};
-  return refused("the node at " + context.access.url + " is " + in_quotes(name) + ", and not " +
-                 in_quotes(given) + ": give that node's management port, as in --url http://HOST:15672");
+  return refused("the node at " + context.access.url + " is " + in_quotes(name) + ", not " +
+                 in_quotes(given) + ": use that node's management port, as in --url http://HOST:15672");
 }
 
 }  // namespace
@@ -106,21 +106,21 @@ result<std::string> member_called(const boost::json::array& nodes, std::string_v
     if (is_there || is_node_on_host(name, given)) found.push_back(std::move(name));
   }
   if (found.size() == 1) return found.front();
-  return refused((found.empty() ? "no member is called " : "several members could be ") + in_quotes(given) +
+  return refused((found.empty() ? "no member is named " : "several members match ") + in_quotes(given) +
                  ": name one of " + all);
 }
 
 std::pair<CLI::Option*, CLI::Option*> add_node_options(CLI::App& command, command_context& context) {
   constexpr unsigned week = 604800;
   auto* const node =
-      command.add_option("-n,--node", context.named_node, "Refuse if another node would answer")
+      command.add_option("-n,--node", context.named_node, "Fail unless the node has this name")
           ->option_text("NAME");
   auto* const timeout =
       command
           .add_option_function<unsigned>(
               "-t,--timeout",
               [&context](unsigned given) { context.access.timeout = std::chrono::seconds{given}; },
-              "How long to wait at most (60)")
+              "Maximum time to wait (60)")
           ->option_text("SECONDS")
           ->transform([](const std::string& given) {
             return given == "infinity" || given == "-1" ? std::to_string(week) : given;

@@ -63,7 +63,7 @@ result<given_values> values_in(const std::vector<std::string>& words) {
   given_values out;
   for (const auto& word : words) {
     const auto equals = word.find('=');
-    if (equals == std::string::npos) return refused("'" + word + "' is no NAME=VALUE, such as name=orders");
+    if (equals == std::string::npos) return refused("'" + word + "' is not NAME=VALUE, such as name=orders");
     out.insert_or_assign(word.substr(0, equals), word.substr(equals + 1));
   }
   return out;
@@ -80,7 +80,7 @@ result<std::string> path_for(std::string_view pattern, given_values& values) {
     const auto name = pattern.substr(open + 1, close - open - 1);
     const auto found = values.find(name);
     if (found == values.end() || found->second.empty())
-      return refused("say which with " + std::string{name} + "=…");
+      return refused("missing argument " + std::string{name} + "=…");
     out += percent_encoded(found->second);
     values.erase(found);
     pattern.remove_prefix(close + 1);
@@ -103,10 +103,10 @@ result<void> check_words(std::string_view what, std::string_view fields, const g
     const auto wrong = "a " + std::string{what} + " has no '" + name + "': ";
     if (name == "max_unacknowledged_deliveries") {
       return refused(wrong + "queue_type=quorum arguments='{\"x-delivery-limit\":" + value +
-                     "}' limits how often a message comes, and a consumer's prefetch how many it holds");
+                     "}' limits redeliveries, and a consumer's prefetch limits its unacked messages");
     }
     const auto near = closest_word(name, known);
-    return refused(wrong + (near.empty() ? "there are " + std::string{fields}
+    return refused(wrong + (near.empty() ? "the fields are " + std::string{fields}
                                          : "did you mean '" + std::string{near} + "'?"));
   }
   return {};
@@ -127,7 +127,7 @@ result<json::object> body_of(const familiar_object& what, const given_values& va
   if (const auto type = values.find("queue_type"); type != values.end()) {
     out.erase("queue_type");
     auto* const arguments = out.emplace("arguments", json::object{}).first->value().if_object();
-    if (arguments == nullptr) return refused("the value of arguments is no JSON object");
+    if (arguments == nullptr) return refused("the value of arguments is not a JSON object");
     (*arguments)["x-queue-type"] = type->second;
   }
   return out;
@@ -146,7 +146,7 @@ const familiar_object* object_named(const command_context& context, std::vector<
   const auto near = closest_word(named, known);
   context.err << "posthorn: "
               << (named.empty()
-                      ? std::string{"say what: queue, exchange, binding, vhost, user, permission or policy"}
+                      ? std::string{"specify queue, exchange, binding, vhost, user, permission or policy"}
                       : "unknown word '" + printable(named) + "'" +
                             (near.empty() ? std::string{} : ": did you mean '" + std::string{near} + "'?"))
               << '\n';
@@ -214,7 +214,7 @@ exit_code remove(const command_context& context, familiar_words given) {
   if (!path) return context.fail(path.error());
   // A condition that nobody reads must not pass for one that was met.
   if (!values->empty()) {
-    return context.fail(refused("delete takes no '" + values->begin()->first +
+    return context.fail(refused("delete does not accept '" + values->begin()->first +
                                 "': posthorn queues delete has --if-empty and --if-unused"));
   }
   if (what->name == "binding") *path += '/' + percent_encoded(key);
@@ -290,7 +290,7 @@ exit_code get(const command_context& context, const familiar_words& given) {
   }
   boost::system::error_code failed;
   const auto messages = json::parse(answer->body, failed);
-  if (!messages.is_array()) return context.fail(refused("the answer is no list"));
+  if (!messages.is_array()) return context.fail(refused("the response is not a list"));
   if (!given.formatter.empty()) {
     printed_list out{words_of("routing_key exchange message_count payload payload_bytes payload_encoding "
                               "properties redelivered"),
@@ -326,14 +326,14 @@ struct familiar_verb {
   exit_code (*run)(const command_context&, familiar_words);
 };
 constexpr std::array<familiar_verb, 7> verbs = {
-    {{"declare", "Make a queue, exchange, binding, user, …: name=VALUE", declare},
-     {"delete", "Delete one: name=VALUE", remove},
+    {{"declare", "Declare a queue, exchange, binding, user, …: name=VALUE", declare},
+     {"delete", "Delete an object: name=VALUE", remove},
      {"purge", "Delete the messages of a queue: name=QUEUE", purge},
      {"publish", "routing_key=KEY payload=TEXT exchange=NAME; without payload, standard input",
       [](const command_context& c, familiar_words given) { return publish(c, given); }},
-     {"get", "Look at messages: queue=NAME count=5 ackmode=ack_requeue_true",
+     {"get", "Fetch messages: queue=NAME count=5 ackmode=ack_requeue_true",
       [](const command_context& c, familiar_words given) { return get(c, given); }},
-     {"consume", "Take messages: queue=NAME count=5",
+     {"consume", "Consume messages: queue=NAME count=5",
       [](const command_context& c, familiar_words given) {
         given.all.insert(given.all.begin(), "ackmode=ack_requeue_false");
         return get(c, given);

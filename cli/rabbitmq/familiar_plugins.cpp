@@ -69,7 +69,7 @@ exit_code disable_plugins(const command_context& context, const plugin_words& gi
   for (const auto& name : given.names) {
     if (!is_built_in(name)) continue;
     context.err << "posthorn: warning: " << name << " is built in, and stays enabled; the settings "
-                << "http.listen and http.metrics_listen decide who reaches the API and the metrics\n";
+                << "http.listen and http.metrics_listen control access to the API and the metrics\n";
   }
   return exit_code::ok;
 }
@@ -77,24 +77,25 @@ exit_code disable_plugins(const command_context& context, const plugin_words& gi
 }  // namespace
 
 void add_familiar_plugins(CLI::App& app, command_context& context) {
-  auto* const plugins = app.add_subcommand("plugins", "Which of RabbitMQ's plugins are built in");
+  auto* const plugins = app.add_subcommand("plugins", "Show which RabbitMQ plugins are built in");
   plugins->group("");
   plugins->require_subcommand(1);
   plugins->fallthrough();
-  const auto [listing, listed] = add_verb(*plugins, context, "list", "Those that are built in", list_plugins);
-  listing->add_option("PATTERN", listed->pattern, "Only those whose name matches")->option_text(" ");
-  listing->add_flag("-E,--enabled", listed->is_explicit_only, "Only those that count as explicitly enabled");
-  listing->add_flag("-e,--implicitly-enabled", "All of them");
-  listing->add_flag("-m,--minimal", listed->is_minimal, "Only the names");
+  const auto [listing, listed] =
+      add_verb(*plugins, context, "list", "List the built-in plugins", list_plugins);
+  listing->add_option("PATTERN", listed->pattern, "Only plugins whose name matches")->option_text(" ");
+  listing->add_flag("-E,--enabled", listed->is_explicit_only, "Only explicitly enabled plugins");
+  listing->add_flag("-e,--implicitly-enabled", "Include implicitly enabled plugins");
+  listing->add_flag("-m,--minimal", listed->is_minimal, "Print only the names");
   const auto add = [&](const char* name, const char* help, decltype(&require_plugins) run) {
     const auto [command, given] = add_verb(*plugins, context, name, help, run);
-    command->add_option("PLUGIN", given->names, "Their names")->delimiter(',')->required()->option_text(" ");
-    command->add_flag("--online,--offline", "Both work, since nothing has to change");
+    command->add_option("PLUGIN", given->names, "Plugin names")->delimiter(',')->required()->option_text(" ");
+    command->add_flag("--online,--offline", "Accepted and ignored");
   };
-  add("enable", "Fails unless they are built in", require_plugins);
-  add("set", "The same; the others stay enabled", require_plugins);
-  add("is_enabled", "The same", require_plugins);
-  add("disable", "Warns if they are built in", disable_plugins);
+  add("enable", "Succeed only if the plugins are built in", require_plugins);
+  add("set", "Like enable; other plugins stay enabled", require_plugins);
+  add("is_enabled", "Succeed only if the plugins are built in", require_plugins);
+  add("disable", "Warn that built-in plugins stay enabled", disable_plugins);
 }
 
 }  // namespace posthorn

@@ -69,7 +69,7 @@ exit_code set_limits(const command_context& context, const std::string& path, co
   boost::system::error_code failed;
   const auto wanted = json::parse(text, failed);
   if (!failed && wanted.is_object()) return replace_limits(context, path, wanted.get_object(), others);
-  context.err << "posthorn: limits are a JSON object, as '{\"max-connections\": 100}'\n";
+  context.err << "posthorn: limits must be a JSON object, such as '{\"max-connections\": 100}'\n";
   return exit_code::wrong_usage;
 }
 
@@ -81,7 +81,7 @@ std::string of_user(const std::string& user) { return "/api/user-limits/" + perc
 exit_code clear_user_limits(const command_context& context, const setting_words& given) {
   if (given.second == "all") return replace_limits(context, of_user(given.first), {});
   return order(context, "DELETE", of_user(given.first) + '/' + percent_encoded(given.second), std::nullopt,
-               "there is no limit " + given.second);
+               "cleared the limit " + given.second);
 }
 
 std::string of_component(const setting_words& given) {
@@ -94,7 +94,7 @@ exit_code put_parameter(const command_context& context, const std::string& path,
   boost::system::error_code failed;
   const auto value = json::parse(text, failed);
   if (failed) {
-    context.err << "posthorn: the value is JSON, as '\"hello\"' or '{\"a\": 1}'\n";
+    context.err << "posthorn: the value must be JSON, such as '\"hello\"' or '{\"a\": 1}'\n";
     return exit_code::wrong_usage;
   }
   return order(context, "PUT", path, json::object{{"value", value}}, done);
@@ -107,13 +107,13 @@ exit_code set_parameter(const command_context& context, const setting_words& giv
 
 exit_code clear_parameter(const command_context& context, const setting_words& given) {
   return order(context, "DELETE", "/api/global-parameters/" + percent_encoded(given.first), std::nullopt,
-               "there is no global parameter " + given.first);
+               "cleared the global parameter " + given.first);
 }
 
 exit_code name_cluster(const command_context& context, const setting_words& given) {
   return order(context, "PUT", "/api/cluster-name",
                json::object{{"name", json::string(given.first.data(), given.first.size())}},
-               "the cluster is called " + given.first);
+               "the cluster is now named " + given.first);
 }
 
 struct familiar_setting {
@@ -146,7 +146,7 @@ constexpr std::array<familiar_setting, 12> setting_commands = {
       "JSON"},
      {"clear_parameter", "COMPONENT", "NAME",
       [](const command_context& c, const setting_words& g) {
-        return order_to_delete(c, of_component(g), "there is no parameter " + g.second, false);
+        return order_to_delete(c, of_component(g), "cleared the parameter " + g.second, false);
       }},
      {"close_connection", "NAME", "REASON",
       [](const command_context& c, const setting_words& g) {
@@ -160,7 +160,7 @@ constexpr std::array<familiar_setting, 12> setting_commands = {
 void add_familiar_settings(CLI::App& app, command_context& context) {
   for (const auto& each : setting_commands) {
     const auto given = std::make_shared<setting_words>();
-    auto* const command = app.add_subcommand(each.name, "As rabbitmqctl does");
+    auto* const command = app.add_subcommand(each.name, "Compatible with rabbitmqctl");
     command->fallthrough();
     command->group("");
     if (each.first != nullptr) command->add_option(each.first, given->first)->required()->option_text(" ");

@@ -50,7 +50,7 @@ exit_code wait_for_start(const command_context& context, const node_words& given
     return context.fail({errc::unreachable, "the process " + std::to_string(pid) + " is not running"});
   if (const auto meant = check_named_node(context, command_reach::node); !meant)
     return context.fail(meant.error());
-  return tell_outcome(context, "the node runs");
+  return tell_outcome(context, "the node is running");
 }
 
 exit_code clear_password_of(const command_context& context, const setup_words& given) {
@@ -97,13 +97,13 @@ exit_code enable_flag(const command_context& context, const setup_words& given) 
 }  // namespace
 
 void add_familiar_setup(CLI::App& app, command_context& context) {
-  const auto [wait, awaited] =
-      add_node_verb(app, context, "wait", "Wait until the node serves, or its process ends", wait_for_start);
-  wait->add_option("PIDFILE", awaited->choice, "Names the process, if it exists")->option_text(" ");
-  wait->add_option("-P,--pid", awaited->count, "The node's process")->option_text("PID");
+  const auto [wait, awaited] = add_node_verb(
+      app, context, "wait", "Wait until the node is ready or its process exits", wait_for_start);
+  wait->add_option("PIDFILE", awaited->choice, "File with the process id, if it exists")->option_text(" ");
+  wait->add_option("-P,--pid", awaited->count, "Process id of the node")->option_text("PID");
 
   const auto add = [&](const char* name, const char* what, decltype(&enable_flag) run) {
-    const auto made = add_verb(app, context, name, "As rabbitmqctl does", run);
+    const auto made = add_verb(app, context, name, "Compatible with rabbitmqctl", run);
     made.first->group("");
     made.first->add_option(what, made.second->name)->required()->option_text(" ");
     return made;

@@ -94,18 +94,20 @@ constexpr auto by_their_names =
 
 constexpr std::string_view no_stream_protocol =
     "streams are read and written over AMQP: list_connections, list_consumers";
-constexpr std::string_view no_plugins = "there are no plugins: a version has all that it can do";
+constexpr std::string_view no_plugins = "there are no plugins: all features are built in";
 constexpr std::string_view built_in = "there are no plugins: `posthorn plugins list` shows what is built in";
 constexpr auto advices = std::to_array<translation>(
-    {{"stop", "a node is stopped with its program: systemctl stop posthorn; stop_app leaves the program"},
-     {"shutdown", "a node is stopped with its program: systemctl stop posthorn; stop_app leaves the program"},
-     {"change_cluster_node_type", "every node keeps what it has on its disk"},
+    {{"stop", "stop the process with systemctl stop posthorn; stop_app stops the node but keeps the process"},
+     {"shutdown",
+      "stop the process with systemctl stop posthorn; stop_app stops the node but keeps the process"},
+     {"change_cluster_node_type", "every node stores its data on disk"},
      {"force_boot", "a member starts without the others, and joins them when they are back"},
-     {"rotate_logs", "the log goes to standard error: systemd's journal, or who else takes it, rotates it"},
-     {"set_log_level", "posthornd --log-level says it; SIGHUP makes a node read its settings file again"},
+     {"rotate_logs", "the log goes to standard error: journald or your log collector rotates it"},
+     {"set_log_level",
+      "use posthornd --log-level, or change log.level in the configuration file and send SIGHUP"},
      {"set_vm_memory_high_watermark",
-      "the setting memory.high_watermark says it: posthornd --memory-high-watermark"},
-     {"set_disk_free_limit", "the setting store.disk_free_min says it: posthornd --store-disk-free-min"},
+      "use the setting memory.high_watermark: posthornd --memory-high-watermark"},
+     {"set_disk_free_limit", "use the setting store.disk_free_min: posthornd --store-disk-free-min"},
      {"list_stream_connections", no_stream_protocol},
      {"list_stream_consumers", no_stream_protocol},
      {"list_stream_publishers", no_stream_protocol},
@@ -119,14 +121,14 @@ constexpr auto advices = std::to_array<translation>(
      {"log_tail_stream", "the log goes to standard error: journalctl -u posthorn -f"},
      {"consume_event_stream", "bind a queue to the exchange amq.rabbitmq.event, and consume from it"},
      {"message_size_stats", "/metrics has the histogram rabbitmq_message_size_bytes"},
-     {"maybe_stuck", "posthorn status names the actors that cannot get on"},
+     {"maybe_stuck", "posthorn status lists the actors that are stuck"},
      {"list_policies_that_match", "posthorn list queues --policies shows which apply"},
-     {"reclaim_quorum_memory", "a node gives memory back by itself"},
-     {"restart_stream", "posthorn actors restart /vhosts/VHOST/queues/NAME does it"},
+     {"reclaim_quorum_memory", "a node releases memory automatically"},
+     {"restart_stream", "use posthorn actors restart /vhosts/VHOST/queues/NAME"},
      {"stream_status", "posthorn list queues --streams shows offsets, segments and lag"},
-     {"peek", "posthorn messages list QUEUE shows messages, and takes none"},
+     {"peek", "posthorn messages list QUEUE shows messages without consuming them"},
      {"set_qos", "each consumer sets its own prefetch, with basic.qos"},
-     {"eval", "there is no Erlang here"}});
+     {"eval", "Posthorn does not run on Erlang"}});
 
 // These read themselves which node is meant, and how long they may wait: familiar_nodes.hpp.
 constexpr auto node_verbs = std::to_array<std::string_view>({"stop_app",

@@ -38,7 +38,7 @@ void tell_rest(const command_context& context, const import_options& options,
   if (count == 0) return;
   context.err << "posthorn: of " << with_thousands(imported.taken + count) << " settings in "
               << printable(options.from) << ", " << with_thousands(count)
-              << (count == 1 ? " was left out:\n" : " were left out:\n");
+              << (count == 1 ? " was skipped:\n" : " were skipped:\n");
   for (const auto& one : imported.rest) {
     context.err << "  line " << one.line << ": " << printable(one.key) << "\n    " << printable(one.why)
                 << '\n';
@@ -56,7 +56,7 @@ exit_code import_config(const command_context& context, const import_options& op
   }
   tell_rest(context, options, *imported);
   if (imported->taken == 0)
-    return context.fail(refused(options.from + " holds nothing that posthornd could take"));
+    return context.fail(refused(options.from + " contains no setting that posthornd supports"));
   if (options.to.empty()) {
     context.out << imported->toml;
     return exit_code::ok;
@@ -71,13 +71,13 @@ exit_code import_config(const command_context& context, const import_options& op
 }  // namespace
 
 void add_import_config(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("import-config", "Write a rabbitmq.conf as one of posthornd");
+  auto* command = app.add_subcommand("import-config", "Convert a rabbitmq.conf to a posthornd configuration");
   command->group("");  // posthornd names it to whoever gives it such a file
   const auto options = std::make_shared<import_options>();
   command->add_option("FILE", options->from, "The rabbitmq.conf; -: standard input")
       ->required()
       ->option_text(" ");
-  command->add_option("TARGET", options->to, "The new file (standard output)")->option_text(" ");
+  command->add_option("TARGET", options->to, "Output file (standard output)")->option_text(" ");
   command->callback([&context, options] {
     context.action = [&context, options] { return import_config(context, *options); };
   });

@@ -88,10 +88,10 @@ result<std::string> ask_for_password(const std::string& question) {
 
 result<std::string> new_password(const std::string& user) {
   if (!has_somebody_to_ask()) return password_in_line(std::cin);
-  auto first = ask_for_password("New password of " + user + ": ");
+  auto first = ask_for_password("New password for " + user + ": ");
   if (!first) return first;
-  const auto second = ask_for_password("The same again: ");
-  if (!second || *second != *first) return refused("the two passwords are not the same: nothing was changed");
+  const auto second = ask_for_password("Repeat the password: ");
+  if (!second || *second != *first) return refused("the passwords do not match: nothing was changed");
   return first;
 }
 

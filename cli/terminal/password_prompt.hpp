@@ -12,7 +12,7 @@ namespace posthorn {
 // Somebody can be asked.
 [[nodiscard]] bool has_somebody_to_ask();
 
-// "Password of carol: ". Only with `has_somebody_to_ask`.
+// "Password for carol: ". Only with `has_somebody_to_ask`.
 [[nodiscard]] result<std::string> ask_for_password(const std::string& question);
 
 // On a terminal it is asked for twice, because nobody sees what is typed.

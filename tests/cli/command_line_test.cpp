@@ -293,8 +293,8 @@ TEST_CASE("an actor is shown with its failure, its work and its rules", "[comman
   const auto shown = node.ask({"actors", "show", "/vhosts/mail%1B[2J"});
   CHECK(shown.code == 0);
   for (const auto* part : {"/vhosts/mail%1B[2J\n", "failed since 2023-11-1", "exception: a ?[31m reason\n",
-                           "1,234\n", "1 message waits\n", "10 µs in all, 2.5 µs each on average\n",
-                           "temporary\n", "asked to end, killed after 5 s\n"}) {
+                           "1,234\n", "1 message waiting\n", "10 µs in total, 2.5 µs each on average\n",
+                           "temporary\n", "asked to stop, killed after 5 s\n"}) {
     CAPTURE(part, shown.out);
     CHECK(shown.out.find(part) != std::string::npos);
   }
@@ -308,13 +308,13 @@ TEST_CASE("kill and restart say what was done and what follows", "[command_line]
   const fake_node node;
   const auto killed = node.ask({"actors", "kill", "/vhosts"});
   CHECK(killed.code == 0);
-  CHECK(killed.out == "killed /vhosts; its supervisor / starts it again, and its children go on\n");
+  CHECK(killed.out == "killed /vhosts; its supervisor / restarts it, and its children keep running\n");
   CHECK(node.tree.asked.back() == "kill /vhosts");
   CHECK(node.ask({"actors", "kill", "/vhosts/mail%1B[2J"}).out ==
-        "killed /vhosts/mail%1B[2J; it is not started again\n");
+        "killed /vhosts/mail%1B[2J; it will not be restarted\n");
   CHECK(node.tree.asked.back() == "kill /vhosts/mail%1B[2J");
   CHECK(node.ask({"actors", "restart", "/"}).out ==
-        "asked to end: /; the node starts it again, and its children go on\n");
+        "asked to stop: /; the node restarts it, and its children keep running\n");
   CHECK(node.tree.asked.back() == "restart /");
   CHECK(boost::json::parse(node.ask({"actors", "kill", "/", "--json"}).out).at("done") == "killed");
 }
@@ -376,7 +376,7 @@ TEST_CASE("actors events tells what befell whom, and why", "[command_line]") {
   CHECK(shown.code == 0);
   CHECK(shown.out.find("/vhosts/%2F/queues/orders") != std::string::npos);
   CHECK(shown.out.find("it was killed") != std::string::npos);
-  CHECK(node.ask({"actors", "events", "--count", "1"}).out == "nothing has befallen any actor yet\n");
+  CHECK(node.ask({"actors", "events", "--count", "1"}).out == "no actor events yet\n");
   CHECK(node.ask({"actors", "events", "--json"}).out.find("\"number\":7") != std::string::npos);
 }
 

@@ -106,7 +106,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
       /do not fit 'Charge': .*amuont/,
     );
     await assert.rejects(posthorn('actors', 'send', 'nothing/1', 'Charge'), /lists the kinds/);
-    await assert.rejects(posthorn('actors', 'ask', 'order/1', 'Charge', '--within', '20ms'), /has not answered/);
+    await assert.rejects(posthorn('actors', 'ask', 'order/1', 'Charge', '--within', '20ms'), /did not reply/);
     for (const words of ['inside order/1', 'send order/1 Charge', 'ask order/1 Charge'])
       await assert.rejects(
         posthorn('--user', 'watcher', '--password', 'watch', 'actors', ...words.split(' ')),

@@ -167,11 +167,11 @@ TEST_CASE("what the broker does wrong is told, and the exit code says it", "[ben
     CHECK(shown.err.empty());
     return shown.out;
   };
-  CHECK(has(with({.refuses_each = 10}), "10 messages were refused"));
+  CHECK(has(with({.refuses_each = 10}), "10 messages were rejected"));
   CHECK(has(with({.loses_each = 20}), "5 messages were published and never consumed"));
   CHECK(has(with({.confirms = false}), "100 messages were never confirmed"));
-  CHECK(has(with({.confirms_twice_each = 50}), "2 confirms came for messages that did not wait for one"));
-  CHECK(has(with({.finds_no_queue_each = 10}, {"--mandatory"}), "10 messages came back"));
+  CHECK(has(with({.confirms_twice_each = 50}), "2 confirms arrived for messages that were not awaiting one"));
+  CHECK(has(with({.finds_no_queue_each = 10}, {"--mandatory"}), "10 messages were returned"));
 }
 
 TEST_CASE("a broker that goes away in the midst of a load ends it, with a reason", "[bench]") {

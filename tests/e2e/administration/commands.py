@@ -117,14 +117,14 @@ def test_a_password_is_asked_for_and_not_shown(t):
     node = t.node()
     command = [t.suite.posthorn, "--url", url_of(node)]
     asked = screen([*command, "users", "add", "carol", "--tags", "administrator"])
-    for question in ("New password of carol: ", "The same again: "):
+    for question in ("New password for carol: ", "Repeat the password: "):
         asked.wait_for(question)
         poll("the terminal shows nothing", asked.is_silent)
         asked.type("s3cret\n")
     equal(asked.end(), 0, asked.seen)
     require("s3cret" not in asked.seen, f"it was shown: {asked.seen!r}")
     asked = screen([*command, "--user", "carol", "users", "list"])
-    asked.wait_for("Password of carol: ")
+    asked.wait_for("Password for carol: ")
     asked.type("s3cret\n")
     equal(asked.end(), 0, asked.seen)
     require("administrator" in asked.seen, asked.seen)
@@ -133,7 +133,7 @@ def test_a_password_is_asked_for_and_not_shown(t):
 def test_an_interrupted_question_gives_the_terminal_back(t):
     node = t.node()
     shell = screen(["/bin/sh", "-c", f"{t.suite.posthorn} --url {url_of(node)} users add carol; echo ended $?; read x"])
-    shell.wait_for("New password of carol: ")
+    shell.wait_for("New password for carol: ")
     poll("the terminal shows nothing", shell.is_silent)
     children = subprocess.run(["ps", "-o", "pid=", "--ppid", str(shell.process)], capture_output=True, text=True, check=True)
     os.kill(int(children.stdout.split()[0]), signal.SIGTERM)
@@ -331,7 +331,7 @@ def test_a_settings_file_with_every_setting(t):
 
     equal(settings("--config", path), settings(), "defaults")
     refused = t.posthorn("init", path)
-    equal((refused.returncode, refused.stderr), (1, f"posthorn: {path} is there already: name another file\n"))
+    equal((refused.returncode, refused.stderr), (1, f"posthorn: {path} already exists: choose another file name\n"))
 
 
 def test_health_needs_no_user(t):
@@ -422,9 +422,9 @@ def test_dead_letters_are_looked_at_and_sent_back(t):
         listed = run(t, node, "messages", "list", "dead", "--count", "1").splitlines()
         require("type job" in listed[0], listed[0])
         require("\x1b" not in "".join(listed) and listed[2].endswith("[31m0"), listed[2])
-        equal(run(t, node, "messages", "send-back", "dead", "--count", "2").splitlines()[0], "2 messages went back to where they died")
-        equal(run(t, node, "messages", "send-back", "dead").splitlines()[0], "1 message went back to where they died")
-        equal(run(t, node, "messages", "list", "dead"), "no message is there from this place on\n")
-        equal(run(t, node, "messages", "send-back", "dead"), "0 messages went back to where they died\n")
+        equal(run(t, node, "messages", "send-back", "dead", "--count", "2").splitlines()[0], "2 messages sent back to the original queue")
+        equal(run(t, node, "messages", "send-back", "dead").splitlines()[0], "1 message sent back to the original queue")
+        equal(run(t, node, "messages", "list", "dead"), "no messages at or after this position\n")
+        equal(run(t, node, "messages", "send-back", "dead"), "0 messages sent back to the original queue\n")
         equal([channel.get("work").body for _ in range(3)], [b"\x1b[31m%d" % number for number in range(3)])
     require("there is no queue 'nowhere'" in run(t, node, "messages", "list", "nowhere", code=1), "it says what is missing")

@@ -253,7 +253,7 @@ def test_an_import_locks_nobody_out_and_lists_what_it_left_out(t):
                    "queues": [{"name": "good", "vhost": "/"}, {"name": "bad", "vhost": "/", "arguments": {"x-max-length": -1}},
                               {"vhost": "/"}]}, out)
     said = order(t, node, "definitions", "import", path).splitlines()
-    equal(len([line for line in said if line.startswith("posthorn: left out: ")]), 2, said)
+    equal(len([line for line in said if line.startswith("posthorn: skipped: ")]), 2, said)
     require(any("queue 'bad' in virtual host '/': invalid arg 'x-max-length'" in line for line in said), said)
-    require(any("but for 2 entries" in line for line in said), said)
+    require(any("except for 2 entries" in line for line in said), said)
     equal(api(node).queue("good")["name"], "good")

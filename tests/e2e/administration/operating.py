@@ -54,7 +54,7 @@ def test_an_import_says_what_became_of_each_object(t):
     done = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "definitions", "import", "--each", file)
     equal([" ".join(line.split()) for line in done.stdout.splitlines()[1:-1]],
           ["changed policy / cap", "unchanged queue / old", "created queue / new", "left_out queue / odd", "created binding / amq.match new"])
-    require("left out: queue 'odd'" in done.stderr, done.stderr)
+    require("skipped: queue 'odd'" in done.stderr, done.stderr)
 
 
 def on_terminal(node, *words):

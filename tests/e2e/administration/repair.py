@@ -272,7 +272,7 @@ def test_the_command_line_does_all_of_it(t):
     require("reason:rejected from:work" in posthorn("messages reasons dead"), "the reason has its filter")
     equal(posthorn("messages list dead --filter /odd=1").count("died in work"), 2)
     require("2 to work" in posthorn("messages send-back dead --filter /odd=1 --plan"), "the plan names the queue")
-    require("it waits in work" in posthorn("messages send-back --set /n=1.50 --set /city=Bonn dead --try"), "the fate is told")
+    require("it is waiting in work" in posthorn("messages send-back --set /n=1.50 --set /city=Bonn dead --try"), "the fate is told")
     posthorn("messages park work")
     posthorn("messages send-back parked")
     equal(b.drain("work"), ['{"n": 1.50, "odd": 0,"city":"Bonn"}'])
@@ -280,5 +280,5 @@ def test_the_command_line_does_all_of_it(t):
     for words in ("messages empty dead", "messages move dead --to work", "bin put dead"):
         undo, entry = re.search(r"posthorn (bin undo (\d+))", posthorn(words)).groups()
         require(entry in posthorn("bin list") and entry in posthorn("moves list"), "both lists have it")
-        require("3 messages came back to 'dead'" in posthorn(undo), words)
+        require("3 messages restored to 'dead'" in posthorn(undo), words)
     equal(b.drain("dead"), numbered(3, 1))

@@ -53,14 +53,14 @@ def test_a_command_for_another_node_is_refused(t):
                  "rabbitmqctl -n rabbit@staging await_online_nodes 1", "rabbitmqctl list_queues -n hare",
                  "rabbitmqctl -n rabbit@staging wait --timeout 5"):
         require(shell(t, line, POSTHORN_URL=f"http://127.0.0.1:{node.http_port}").returncode != 0, line)
-    typed(t, node, "rabbitmq-diagnostics -n rabbit@staging ping", 69, "is 'rabbit@mq1', and not 'rabbit@staging'")
+    typed(t, node, "rabbitmq-diagnostics -n rabbit@staging ping", 69, "is 'rabbit@mq1', not 'rabbit@staging'")
     api.ask("GET", "queues/%2F/orders")
     for name in ("rabbit", "rabbit@localhost", "rabbit@mq1", "rabbit@mq1.example.org", "rabbit@" + socket.gethostname()):
         typed(t, node, f"rabbitmqctl -n {name} list_queues", 0, "orders")
     says(t.posthorn("-n", "rabbit@mq1", "verify", node.data_dir), 2, "does not accept --node")
     api.ask("DELETE", "users/guest", status=204)
     typed(t, node, "rabbitmq-diagnostics -n rabbit@mq1 ping", 0, "ok")
-    typed(t, node, "rabbitmq-diagnostics -n rabbit@staging ping", 69, "and not")
+    typed(t, node, "rabbitmq-diagnostics -n rabbit@staging ping", 69, ", not 'rabbit@staging'")
 
 
 def test_options_stand_anywhere_but_not_after_two_dashes(t):
@@ -150,7 +150,7 @@ def test_the_data_directory_and_node_names_in_a_cluster(t):
     equal(json.loads(on_its_machine(t, mq1, "rabbitmqctl cluster_status --formatter json"))["running_nodes"], ["mq1", "mq2", "mq3"])
     says(t.posthorn("--data-dir", mq1.data_dir, "messages", "list", "far"), 0)
     equal(on_its_machine(t, mq1, "rabbitmqctl -s list_queues name; rabbitmqctl -s list_queues --local name"), "far\n")
-    on_its_machine(t, mq1, "rabbitmq-diagnostics -n rabbit@mq2 check_local_alarms", 69, "is 'mq1', and not 'rabbit@mq2'")
+    on_its_machine(t, mq1, "rabbitmq-diagnostics -n rabbit@mq2 check_local_alarms", 69, "is 'mq1', not 'rabbit@mq2'")
     mq3.kill()
     poll("mq3 counts as down", lambda: shell(t, "rabbitmqctl -n mq3 list_users", POSTHORN_NODE_DATA_DIR=mq1.data_dir).returncode == 69, 30)
     on_its_machine(t, mq1, "rabbitmqctl cluster_status", 0, "Running Nodes\n\nmq1\nmq2\n\nVersions")

@@ -157,7 +157,7 @@ def test_list_and_cancel(t):
         equal((done.returncode, done.stdout), (0, "2 messages were cancelled\n"), done.stderr)
         for arguments, text in (((exchange, found[0]["id"]), "waits there"), ((exchange, "soon"), "is no id of a delayed message"),
                                 (("nothing", found[1]["id"]), "there is no exchange 'nothing'"),
-                                (("amq.direct", found[1]["id"]), "delays no messages"), ((exchange,), "or say --all"),
+                                (("amq.direct", found[1]["id"]), "delays no messages"), ((exchange,), "or --all"),
                                 ((exchange, "--all", found[1]["id"]), "leave out"),
                                 ((exchange, "--all", "--vhost", "none"), "there is no virtual host 'none'")):
             wrong = admin(t, node, "delayed", "cancel", *arguments)

@@ -113,7 +113,7 @@ def test_a_copy_goes_through_a_pipe_and_comes_back(t):
                            capture_output=True, text=True, timeout=60, check=False)
     require(piped.returncode == 0 and "start a node on it" in piped.stdout, f"{piped.stdout}{piped.stderr}")
     stays = t.posthorn("restore", file, target)
-    require(stays.returncode == 1 and "it stays" in stays.stderr, stays.stderr)
+    require(stays.returncode == 1 and "there is already a store" in stays.stderr, stays.stderr)
     equal(t.posthorn("backup", node.data_dir, file).returncode, 1, "a copy onto a file that is there")
     with open(file, "r+b") as damaged:
         damaged.seek(1000)

@@ -336,7 +336,7 @@ def test_start_local_runs_a_cluster_until_ctrl_c_and_again_on_its_data(t):
         channel.confirm()
     says(first.once_more(3), 1, "in use")
     os.kill(first.processes[2], signal.SIGKILL)
-    first.shows("mq3 | has ended")
+    first.shows("mq3 | has exited")
     os.killpg(first.process.pid, signal.SIGINT)
     equal(first.process.wait(30), 0)
     equal(len(re.findall(r"^mq[12] \| .* the node has stopped", first.shows("Its data stays"), re.M)), 2)

@@ -137,7 +137,7 @@ def test_a_node_alone_is_drained(t):
     equal((node.http_get(READY)[0], member.api(node, "GET", "nodes")[0]["being_drained"]), (503, True))
     channel.queue("tasks", durable=True)
     fill(channel, "tasks", 1)
-    require("nothing to spread" in command(node, "rebalance"), "a node alone has no groups")
+    require("nothing to rebalance" in command(node, "rebalance"), "a node alone has no groups")
     command(node, "resume")
     equal(node.http_get(READY)[0], 200)
 

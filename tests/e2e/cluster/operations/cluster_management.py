@@ -48,7 +48,7 @@ def test_a_node_alone_says_so(t):
     node = t.node()
     view = member.api(node, "GET", "cluster")
     equal((view["clustered"], view["leader"], [each["running"] for each in view["nodes"]]), (False, None, [True]))
-    require("alone" in member.posthorn(node, "cluster", "status").stdout, "the command says it")
+    require("standalone" in member.posthorn(node, "cluster", "status").stdout, "the command says it")
     require("alone" in member.api(node, "DELETE", "cluster/nodes/other", status=409)["reason"], "there is nobody to forget")
     require("posthorn_cluster" not in fetched(node, "/metrics")[0], "no metric speaks of a cluster")
 

@@ -100,13 +100,13 @@ def test_a_stopped_node_serves_nobody_and_starts_with_all_that_it_had(t):
     typed(t, node, "rabbitmqctl start_app", 0, "mq1 runs")
     typed(t, node, "rabbitmqctl reset", 64, "stop_app first")
     typed(t, node, "rabbitmqctl force_reset", 64, "stop_app first")
-    typed(t, node, "rabbitmqctl -n rabbit@mq2 stop_app", 70, "is 'mq1', and not 'rabbit@mq2'", "--url")
+    typed(t, node, "rabbitmqctl -n rabbit@mq2 stop_app", 70, "is 'mq1', not 'rabbit@mq2'", "--url")
     client = node.connect()
     typed(t, node, "rabbitmqctl -n mq1 stop_app; rabbitmqctl stop_app", 0, "mq1 is stopped")
     equal((close_of(client).code, takes_clients(node), node.http_get("/healthz")[0]), (320, False, 503))
     typed(t, node, "rabbitmqctl list_queues", 64, "start_app starts it")
     typed(t, node, "rabbitmq-diagnostics check_running", 69, "is stopped")
-    typed(t, node, "rabbitmqctl --node=hare@mq1 reset", 70, "and not 'hare@mq1'")
+    typed(t, node, "rabbitmqctl --node=hare@mq1 reset", 70, ", not 'hare@mq1'")
     for path in ("app/start", "app/reset", "app/reset?force=true", "cluster/join"):
         for user in ("guest:wrong", "nobody:word", "watcher:word"):
             node.api("POST", path, status=401, user=user)
@@ -146,7 +146,7 @@ def test_reset_takes_a_member_out_and_its_replicated_queues_go_on(t):
     typed(t, mq3, "rabbitmqctl stop_app")
     mq1.wait_down(mq3)
     equal(mq1.connect().channel().count("tasks")[0], 20)
-    typed(t, mq3, f"rabbitmqctl join_cluster {mq1.address}; rabbitmqctl start_app", 0, "a member of that cluster already")
+    typed(t, mq3, f"rabbitmqctl join_cluster {mq1.address}; rabbitmqctl start_app", 0, "already a member of that cluster")
     mq1.wait_up(mq3)
     typed(t, mq3, "rabbitmqctl stop_app; rabbitmqctl reset; rabbitmqctl reset", 0, "the queue 'single'", "former-store-1", **boss)
     equal((names(mq1, "cluster"), takes_clients(mq3), former_stores(mq3)), (["mq1", "mq2"], False, ["former-store-1"]))
@@ -211,14 +211,14 @@ def test_a_lead_is_transferred_and_nodes_are_awaited(t):
     typed(t, mq1, "rabbitmq-queues transfer_leadership tasks rabbit@mq4", 70, "name one of 'mq1', 'mq2', 'mq3'")
     typed(t, mq1, "rabbitmq-queues transfer_leadership none mq2", 65, "no queue 'none'")
     typed(t, mq1, "rabbitmqctl forget_cluster_node rabbit@mq3", 70, "runs: stop it first")
-    typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one; rabbitmq-queues check_if_node_is_quorum_critical", 0, "mq1 may stop")
+    typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one; rabbitmq-queues check_if_node_is_quorum_critical", 0, "mq1 can be stopped safely")
     typed(t, mq3, "rabbitmqctl stop_app")
     mq1.wait_down(mq3)
     typed(t, mq1, "rabbitmq-queues check_if_node_is_quorum_critical", 69, "no majority without this node")
     typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one -t 1", 69, "after 1 s", "no majority without this node")
-    typed(t, mq1, "rabbitmqctl --timeout 1 await_online_nodes 3", 69, "2 nodes run, and not 3")
+    typed(t, mq1, "rabbitmqctl --timeout 1 await_online_nodes 3", 69, "2 nodes are running, expected 3")
     mq3.api("POST", "app/start", status=202)
-    typed(t, mq1, "rabbitmqctl await_online_nodes 3", 0, "3 nodes run")
+    typed(t, mq1, "rabbitmqctl await_online_nodes 3", 0, "3 nodes are running")
 
 
 def test_replicas_grow_shrink_and_are_spread(t):
@@ -259,7 +259,7 @@ def test_drain_closes_the_clients_and_moves_the_leads_until_revive(t):
     equal((close_of(client).code, mq1.http_get("/api/health/checks/is-in-service")[0]), (320, 503))
     poll("another node leads", lambda: shown(mq2, "tasks")["leader"] in ("mq2", "mq3"))
     equal(maintenance(), {"mq1": "under maintenance", "mq2": "not under maintenance", "mq3": "not under maintenance"})
-    typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq9 revive", 70, "no member is called")
+    typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq9 revive", 70, "no member is named")
     typed(t, mq2, "rabbitmq-upgrade -n rabbit@mq1 revive", 0, "mq1 is in service")
     equal((maintenance()["mq1"], mq1.connect().channel().count("tasks")[0]), ("not under maintenance", 0))
 

@@ -306,7 +306,7 @@ def test_nodes_are_down(t):
     three.kill()
     poll("the group has no leader", lambda: not one.api("GET", "queues/%2F/replicated")["leader"], WITHIN)
     last = back_up(t, one, "last", "--partial")
-    require(any("may lack the newest content of queue 'replicated'" in each for each in last["missing"]), last["missing"])
+    require(any("may lack the latest data of queue 'replicated'" in each for each in last["missing"]), last["missing"])
     for made in (whole, partial, last):
         node = alone_with(t, made["path"], "of-" + os.path.basename(made["path"]))
         equal(bodies(got(open_channel(t, node), "replicated")), [b"kept"])
@@ -371,7 +371,7 @@ def test_an_interrupted_backup_is_none_and_an_interrupted_restore_goes_on(t):
             refused(t, ["another backup"], *backup_command(one, target))
             (two if victim == "the node" else slow).kill()
             said = slow.communicate(timeout=WITHIN)[1]
-        require(slow.returncode != 0 and (victim == "the command" or "was cut off" in said), f"{victim}: {slow.returncode} {said}")
+        require(slow.returncode != 0 and (victim == "the command" or "was interrupted" in said), f"{victim}: {slow.returncode} {said}")
         equal([folder for folder, _, names in os.walk(target) if "data.mdb" in names], [], "stores that are left")
         refused(t, ["there is no store"], "restore", target, os.path.join(t.directory, "nothing"))
         group.start()
@@ -414,9 +414,9 @@ def test_bad_input_is_refused(t):
     one.api("PUT", "users/anna", {"password": "secret", "tags": "monitoring"}, 201)
     refused(t, ["administrator"], "--user", "anna", "--password", "secret", *backup_command(one, target))
     refused(t, ["does not let the user"], "--password", "wrong", *backup_command(one, target))
-    refused(t, ["is alone"], *backup_command(t.node(), target))
+    refused(t, ["is standalone"], *backup_command(t.node(), target))
     refused(t, ["name a directory"], *backup_command(one, "-"))
-    refused(t, ["it stays"], *backup_command(one, two.data_dir))
+    refused(t, ["there is already a"], *backup_command(one, two.data_dir))
     refused(t, ["cannot make"], *backup_command(one, os.path.join(one.log_path, "below")))
     for words in (["--cluster"], ["a", "--cluster", "b"], ["a", "b", "--partial"]):
         refused(t, ["--help"], "backup", *words, code=2)
@@ -431,8 +431,8 @@ def test_bad_input_is_refused(t):
         one.api("GET", f"{path}/piece?{query}", status=503)
 
     back_up(t, one)
-    refused(t, ["it stays"], *backup_command(one, target))
-    refused(t, ["it stays"], "restore", target, two.data_dir)
+    refused(t, ["there is already a"], *backup_command(one, target))
+    refused(t, ["there is already a"], "restore", target, two.data_dir)
     refused(t, ["is not empty"], "restore", target, group.directory)
     two.stop()
     os.remove(os.path.join(two.data_dir, "data.mdb"))

@@ -122,7 +122,7 @@ def test_a_queue_goes_on_from_one_replica_and_the_lost_nodes_are_forgotten(t):
     other.api("PUT", "users/watcher", {"password": "watcher", "tags": "monitoring"}, 201)
     other.api("POST", "cluster/recover", {"queue": "orders", "node": survivor.name}, 401, user="watcher:watcher")
     listed = other.posthorn("cluster", "recover").stdout
-    require("stand still" in listed and "orders" in listed and survivor.name in listed, listed)
+    require("are unavailable" in listed and "orders" in listed and survivor.name in listed, listed)
 
     began = time.monotonic()
     equal(recover(other, "orders", survivor)["messages"], 16)
@@ -301,7 +301,7 @@ def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
     poll("the policy does not act, and says why", lambda: "ha-promote-on does not recover" in mq1.log(), WITHIN)
     said = mq1.posthorn("cluster", "recover", "orders", "--from", "mq1")
     require(said.returncode != 0 and "--force" in said.stderr and "--from-dir" in said.stderr, said.stderr)
-    require("this very cluster" in mq1.posthorn("cluster", "recover", "--from-dir", mq2.data_dir).stderr, "a member's directory")
+    require("belongs to this cluster" in mq1.posthorn("cluster", "recover", "--from-dir", mq2.data_dir).stderr, "a member's directory")
     said = mq1.posthorn("cluster", "recover", "orders", "--from", "mq1", "--force")
     require(said.returncode == 0 and "--from-dir" in said.stdout, said.stdout + said.stderr)
     publish(mq1, "orders", ["new"])
@@ -331,5 +331,5 @@ def test_one_node_of_three_founds_a_cluster_and_the_others_are_brought_in(t):
 def test_a_node_alone_has_nothing_to_recover(t):
     node = t.node()
     require("alone" in member.api(node, "POST", "cluster/recover", {"queue": "q", "node": "n"}, 409)["reason"], "the order")
-    require("no queue stands still" in member.posthorn(node, "cluster", "recover").stdout, "the list")
+    require("no queue is unavailable" in member.posthorn(node, "cluster", "recover").stdout, "the list")
     equal(member.posthorn(node, "cluster", "recover", "--from", "mq1").returncode, 2)

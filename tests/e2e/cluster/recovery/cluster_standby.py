@@ -203,7 +203,7 @@ def test_a_planned_switch_and_the_way_back_lose_nothing(t):
         channel.send("basic.ack", delivery_tag=[channel.get("orders") for _ in range(20)][-1].delivery_tag, multiple=True)
         channel.call("tx.commit")
     done = far.posthorn("cluster", "promote", "--force")
-    require("none: it has all" in done.stdout and "1 queue with one replica" in done.stdout, done.stdout + done.stderr)
+    require("none: it has everything" in done.stdout and "1 queue with one replica" in done.stdout, done.stdout + done.stderr)
     equal(content(far, "orders"), numbers(280, 20))
     t.note("; ".join(" ".join(line.split()) for line in done.stdout.splitlines()[1:3]))
 
@@ -340,7 +340,7 @@ def test_a_standby_without_a_whole_copy_is_promoted_only_by_force(t):
     far, = add_standbys(group, 1, ONE_WAY)
     far.start(WITHIN)
     poll("a part of the copy has come", lambda: group.relays.passed > 4 * 2**20, WITHIN)
-    require("no whole copy" in home.posthorn("cluster", "status").stdout, "the main site does not say what the standby lacks")
+    require("no complete copy" in home.posthorn("cluster", "status").stdout, "the main site does not say what the standby lacks")
     home.kill()
     equal(metric(far, 'posthorn_cluster_standby_complete{standby="far1"}'), 0)
     require("no whole copy" in refusal(far), "a standby in the middle of its copy")
