@@ -198,7 +198,7 @@ class context:
         self.random = random.Random(f"{suite.seed}/{name}")
         self.nodes, self.cleanups, self.notes = [], [], []
         self.directory = tempfile.mkdtemp(prefix="posthorn-e2e-")
-        self.names = 0
+        self.names, self.unreaped_cpu = 0, 0.0
 
     def note(self, text):
         self.notes.append(text)
@@ -221,8 +221,8 @@ class context:
         return made
 
     def shared_node(self):
-        """One node for all the tests that only talk to it."""
-        return self.suite.shared_node()
+        """The node of a test that only talks to it: the same at each call, and with --peer the other broker."""
+        return self.suite.shared_node(self.directory)
 
     def rounds(self, default):
         return self.suite.options.rounds or default

@@ -73,19 +73,29 @@ def _outcome(t, work):
         return AssertionError(traceback.format_exc() + "".join(f"--- last lines of {each}\n{each.log_tail()}" for each in t.nodes))
 
 
+def _unreaped_cpu():
+    """The CPU seconds of the other processes of the namespace. They end with it, so no parent learns their times."""
+    ticks = 0
+    for pid in filter(str.isdigit, os.listdir("/proc")) if os.getpid() == 1 else ():
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as file:
+            ticks += sum(map(int, file.read().rpartition(b")")[2].split()[11:15])) if pid != "1" else 0
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 def apart(t, work):
     """Runs `work` in namespaces of its own, and returns what it returns. Its notes and its failure become the caller's."""
     reading, writing = os.pipe()
     if not (child := os.fork()):
         try:
             with open(writing, "wb") as out:
-                pickle.dump((_outcome(t, work), t.notes), out)
+                pickle.dump((_outcome(t, work), t.notes, _unreaped_cpu()), out)
         finally:
             os._exit(0)
     os.close(writing)
     try:
         with open(reading, "rb") as answer:
-            outcome, t.notes[:] = pickle.loads(answer.read())
+            outcome, t.notes[:], cpu = pickle.loads(answer.read())
+        t.unreaped_cpu += cpu
     finally:
         os.kill(child, signal.SIGKILL)
         os.waitpid(child, 0)

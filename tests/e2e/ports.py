@@ -16,19 +16,29 @@ _guard, _locks, _unused = threading.Lock(), [], []
 os.register_at_fork(after_in_child=_unused.clear)
 
 
-def _take_block():
+def _lock(first):
+    lock = socket.socket(socket.AF_UNIX)
+    try:
+        lock.bind(f"\0posthorn-test-ports-{first}")
+    except OSError:
+        lock.close()
+        return None
+    return lock
+
+
+def port_range(count):
+    """At least so many consecutive ports that no other test takes while this process lives."""
     with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as setting:
         low, high = map(int, setting.read().split())
     outside = [first for first in CANDIDATES if first + BLOCK <= low or first > high] or CANDIDATES
     for first in random.SystemRandom().sample(outside, len(outside)):
-        lock = socket.socket(socket.AF_UNIX)
-        try:
-            lock.bind(f"\0posthorn-test-ports-{first}")
-        except OSError:
-            lock.close()
-            continue
-        _locks.append(lock)
-        return range(first, first + BLOCK)
+        blocks = range(first, first + count, BLOCK)
+        locks = [_lock(each) if each in outside else None for each in blocks]
+        if all(locks):
+            _locks.extend(locks)
+            return range(first, blocks[-1] + BLOCK)
+        for each in filter(None, locks):
+            each.close()
     raise AssertionError("other test runs have taken all ports")
 
 
@@ -37,7 +47,7 @@ def free_port(host="127.0.0.1"):
     with _guard, socket.socket(family) as probe:
         while True:
             if not _unused:
-                _unused.extend(_take_block())
+                _unused.extend(port_range(BLOCK))
             port = _unused.pop()
             try:
                 probe.bind((host, port))

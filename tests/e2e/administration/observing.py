@@ -2,7 +2,6 @@
 import contextlib
 import gzip
 import json
-import socket
 import time
 import urllib.error
 import urllib.request
@@ -11,7 +10,7 @@ import pika
 import pika.exceptions
 
 from faults import refused_start
-from harness import equal, poll, require
+from harness import equal, free_port, poll, require
 from management import door
 
 
@@ -105,8 +104,7 @@ def ask(url, **headers):
 
 
 def test_metrics_have_a_port_of_their_own(t):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     node = t.node(options=["--metrics", f"127.0.0.1:{port}"])
     text = ask(f"http://127.0.0.1:{port}/metrics")[1].decode()
     for name in ("posthorn_publish_confirm_seconds_bucket", "posthorn_store_sync_seconds_count", "posthorn_oldest_message_seconds",

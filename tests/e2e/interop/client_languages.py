@@ -33,13 +33,11 @@ def needed(*names):
 
 def built(t, name, command, **environment):
     """Where a compiler has put its result, once for all tests; `command` ends with the option for that."""
-    if name not in t.suite.built:
-        target = os.path.join(t.suite.directory, name)
+    def build(target):
         done = subprocess.run([*command, target, os.path.join(HERE, name)], capture_output=True, text=True,
                               env={"HOME": t.suite.directory, **os.environ, **environment}, timeout=300, check=False)
         require(done.returncode == 0, f"{name} does not compile:\n{done.stderr}")
-        t.suite.built[name] = target
-    return t.suite.built[name]
+    return t.suite.build_once(name, build)
 
 
 def java(t, source="Client.java"):

@@ -1,0 +1,104 @@
+"""Runs one end-to-end test in the process that tests/run.py has forked for it, and prints its result."""
+import fcntl
+import os
+import subprocess
+import tempfile
+import time
+import traceback
+
+import harness
+import pairs
+import trios
+from subjects import HERE
+
+
+class suite:
+    """What a test finds in `t.suite`: the options, the programs, and a directory that all tests of the run share."""
+
+    def __init__(self, options):
+        self.options, self.seed, self.directory = options, options.seed, options.directory
+        self.node_type = pairs.pair if options.across else trios.trio if options.replicated else harness.node
+        self.prefix = os.path.abspath(options.prefix) if options.prefix else ""
+        self.posthornd = os.path.join(self.prefix, "bin", "posthornd")
+        self.posthorn = os.path.join(self.prefix, "bin", "posthorn")
+        self.peer = harness.peer(options.peer) if options.peer else None
+        self.shared = None
+        harness.node.layers = {"LD_PRELOAD": self.jitter()} if options.jitter else {}
+
+    def shared_node(self, directory):
+        if self.peer:
+            return self.peer
+        if self.shared is None:
+            self.shared = self.node_type(self.posthornd, tempfile.mkdtemp(prefix="shared-", dir=directory))
+            self.shared.start()
+        return self.shared
+
+    def build_once(self, name, build):
+        """Calls build(path) unless a test of this run has done so, and returns the path."""
+        target = os.path.join(self.directory, name)
+        with open(target + ".lock", "a", encoding="ascii") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not os.fstat(lock.fileno()).st_size:
+                build(target)
+                lock.write("built")
+        return target
+
+    def native(self, name, given, source, *flags):
+        """A native helper: the one that the build made, or else compiled here and now."""
+        if given:
+            return os.path.abspath(given)
+        return self.build_once(name, lambda target: subprocess.run(
+            ["c++", "-std=c++20", "-O2", "-pthread", *flags, "-o", target, HERE / source], check=True))
+
+    def loader(self):
+        return self.native("loader", self.options.loader, "loader.cpp")
+
+    def powercut(self):
+        return self.native("powercut.so", self.options.powercut, "../powercut/powercut.cpp", "-shared", "-fPIC", "-ldl")
+
+    def powercut_selftest(self):
+        return self.native("powercut_selftest", self.options.powercut_selftest, "../powercut/selftest.cpp")
+
+    def clockshift(self):
+        return self.native("clockshift.so", self.options.clockshift, "../clockshift/clockshift.cpp", "-shared", "-fPIC", "-ldl")
+
+    def jitter(self):
+        return self.native("jitter.so", None, "../jitter/jitter.cpp", "-shared", "-fPIC", "-ldl")
+
+
+def _outcome(t, function):
+    try:
+        function(t)
+        shared = t.suite.shared
+        if shared and shared.exited():
+            raise AssertionError(f"the test has left its node dead ({shared.process.returncode})")
+        for each in t.nodes or [shared]:
+            if isinstance(each, harness.node):
+                each.check()
+    except harness.skip as reason:
+        return "skip", str(reason)
+    except BaseException:  # Also the runner's time limit, which shows where the test hangs.
+        return "FAIL", traceback.format_exc()
+    return "pass", ""
+
+
+def run(options, name, function):
+    """Returns 'pass', 'FAIL' or 'skip', and the CPU seconds that were used in namespaces."""
+    t = harness.context(suite(options), name.rpartition(":")[2])
+    try:
+        since = time.monotonic()
+        outcome, problem = _outcome(t, function)
+        print(f"{outcome}  {name}  {time.monotonic() - since:.2f} s" + f"  ({problem})" * (outcome == "skip"))
+        for note in t.notes:
+            print(f"      {note}")
+        if outcome == "FAIL":
+            print(problem.rstrip())
+            for each in filter(None, [*t.nodes, t.suite.shared]):
+                if tail := each.log_tail():
+                    print(f"--- last lines of {each.log_path}\n{tail.rstrip()}\n---")
+            print(f"      replay: tests/run.py {name} --seed {options.seed}, with the other options of this run")
+        return outcome, t.unreaped_cpu
+    finally:
+        if t.suite.shared:
+            t.suite.shared.stop()
+        t.close()

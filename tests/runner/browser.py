@@ -1,0 +1,66 @@
+"""Runs one file of dashboard/tests/browser in Chromium."""
+import argparse
+import contextlib
+import ctypes
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+
+import ports
+from one_test import suite
+from runner import TESTS
+from runner.job import report
+
+DASHBOARD = TESTS.parent / "dashboard"
+PR_SET_CHILD_SUBREAPER = 36
+
+
+def files() -> list[str]:
+    return sorted(each.name.removesuffix(".test.ts") for each in (DASHBOARD / "tests" / "browser").glob("*.test.ts"))
+
+
+def _environment(options: argparse.Namespace) -> dict[str, str]:
+    shop = {"POSTHORN_SHOP": os.path.abspath(options.shop)} if options.shop else {}
+    return {**os.environ, **shop, "POSTHORN_PREFIX": os.path.abspath(options.prefix), "POSTHORN_LOADER": suite(options).loader(),
+            "POSTHORN_TEST_PORT": str(ports.port_range(128).start)}
+
+
+def _run_node(options: argparse.Namespace, file: str, results: pathlib.Path) -> subprocess.CompletedProcess[str]:
+    bundle = f"node_modules/.browser/{file}.test.mjs"
+    subprocess.run(["esbuild", f"tests/browser/{file}.test.ts", "--bundle", "--platform=node", "--format=esm",
+                    "--external:playwright-core", "--log-level=warning", f"--outfile={bundle}"], cwd=DASHBOARD, check=True)
+    # Chromium's processes outlive their parents. Adopting them adds their CPU time to the job's.
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    done = subprocess.run(["node", "--test", "--test-reporter=spec", "--test-reporter-destination=stdout",
+                           f"--test-reporter={TESTS / 'suites/node/reporter.mjs'}", f"--test-reporter-destination={results}", bundle],
+                          cwd=DASHBOARD, env=_environment(options), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          errors="replace", check=False)
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+    return done
+
+
+def run_file(options: argparse.Namespace, file: str) -> report:
+    name = f"browser.{file}"
+    if int(subprocess.check_output(["node", "--version"], text=True)[1:].split(".")[0]) < 20:
+        print(f"skip  {name}  (needs Node.js 20 or newer)")
+        return report({name: "skip"})
+    if not (DASHBOARD / "node_modules" / "playwright-core").exists():
+        print(f"FAIL  {name}  playwright-core is missing: run `npm ci` in {DASHBOARD}")
+        return report({name: "FAIL"})
+    with tempfile.NamedTemporaryFile("r", encoding="utf-8", prefix="posthorn-browser-") as results:
+        done = _run_node(options, file, pathlib.Path(results.name))
+        tests = [json.loads(line) for line in results]
+    outcomes = {}
+    for each in tests:
+        outcomes[f"{name} > {each['id']}"] = each["outcome"]
+        print(f"{each['outcome']}  {name} > {each['id']}  {each['seconds']:.2f} s")
+    if done.returncode or not tests:
+        if "FAIL" not in outcomes.values():
+            outcomes[name] = "FAIL"
+            print(f"FAIL  {name}  node ended with {done.returncode} after {len(tests)} tests")
+        print(done.stdout)
+    return report(outcomes)

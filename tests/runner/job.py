@@ -1,0 +1,24 @@
+"""A job is what the scheduler runs in one process: a test, a client's suite, or a file of browser tests."""
+import dataclasses
+from collections.abc import Callable
+
+
+@dataclasses.dataclass
+class report:
+    """What a job returns. An outcome is `pass`, `FAIL`, `skip` or `known` (a listed failure of a suite)."""
+
+    outcomes: dict[str, str]
+    unreaped_cpu: float = 0.0  # CPU seconds of processes that the job cannot wait for.
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class job:
+    name: str
+    run: Callable[[], report]
+    seconds: float  # The expected wall time.
+    share: float  # The expected number of busy CPUs.
+    exclusive: frozenset[str] = frozenset()  # Locks that no other running job may hold.
+    shared: frozenset[str] = frozenset()  # Locks that no other running job may hold exclusively.
+
+    def conflicts_with(self, other: "job") -> bool:
+        return bool(self.exclusive & (other.exclusive | other.shared) or self.shared & other.exclusive)
