@@ -211,7 +211,8 @@ def test_a_lead_is_transferred_and_nodes_are_awaited(t):
     typed(t, mq1, "rabbitmq-queues transfer_leadership tasks rabbit@mq4", 70, "name one of 'mq1', 'mq2', 'mq3'")
     typed(t, mq1, "rabbitmq-queues transfer_leadership none mq2", 65, "no queue 'none'")
     typed(t, mq1, "rabbitmqctl forget_cluster_node rabbit@mq3", 70, "runs: stop it first")
-    typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one; rabbitmq-queues check_if_node_is_quorum_critical", 0, "mq1 can be stopped safely")
+    typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one; rabbitmq-queues check_if_node_is_quorum_critical", 0,
+          "mq1 can be stopped safely")
     typed(t, mq3, "rabbitmqctl stop_app")
     mq1.wait_down(mq3)
     typed(t, mq1, "rabbitmq-queues check_if_node_is_quorum_critical", 69, "no majority without this node")
