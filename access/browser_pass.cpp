@@ -1,5 +1,6 @@
 #include "access/browser_pass.hpp"
 
+#include "base/base64.hpp"
 #include "base/json_text.hpp"
 
 #include <sodium.h>
@@ -17,7 +18,6 @@ namespace {
 using pass_key = std::array<unsigned char, crypto_secretbox_KEYBYTES>;
 
 constexpr std::size_t pass_text_max = 4096;  // a browser keeps no longer cookie
-constexpr int pass_base64 = sodium_base64_VARIANT_URLSAFE_NO_PADDING;
 
 std::optional<pass_key> key_of(std::string_view hex) {
   pass_key out{};
@@ -135,28 +135,22 @@ std::string sealed(const browser_pass& pass, const std::string& key) {
   crypto_secretbox_easy(box.data() + crypto_secretbox_NONCEBYTES,
                         reinterpret_cast<const unsigned char*>(text.data()), text.size(), box.data(),
                         with->data());
-  std::string out(sodium_base64_encoded_len(box.size(), pass_base64), '\0');
-  sodium_bin2base64(out.data(), out.size(), box.data(), box.size(), pass_base64);
-  out.pop_back();  // its zero
-  return out;
+  return base64_of({reinterpret_cast<const char*>(box.data()), box.size()}, base64_form::url_safe);
 }
 
 std::optional<browser_pass> unsealed(std::string_view text, const std::string& key) {
   expects(sodium_init() >= 0, "libsodium can be started");
   const auto with = key_of(key);
   if (!with || text.empty() || text.size() > pass_text_max) return std::nullopt;
-  std::vector<unsigned char> box(text.size());
-  std::size_t size = 0;
+  const auto decoded = octets_of_base64(text, base64_form::url_safe);
   constexpr std::size_t around = crypto_secretbox_NONCEBYTES + crypto_secretbox_MACBYTES;
-  if (sodium_base642bin(box.data(), box.size(), text.data(), text.size(), nullptr, &size, nullptr,
-                        pass_base64) != 0 ||
-      size < around) {
-    return std::nullopt;
-  }
+  if (!decoded || decoded->size() < around) return std::nullopt;
+  const auto* const box = reinterpret_cast<const unsigned char*>(decoded->data());
+  const auto size = decoded->size();
   std::string opened(size - around, '\0');
   if (crypto_secretbox_open_easy(reinterpret_cast<unsigned char*>(opened.data()),
-                                 box.data() + crypto_secretbox_NONCEBYTES, size - crypto_secretbox_NONCEBYTES,
-                                 box.data(), with->data()) != 0) {
+                                 box + crypto_secretbox_NONCEBYTES, size - crypto_secretbox_NONCEBYTES, box,
+                                 with->data()) != 0) {
     return std::nullopt;
   }
   const auto parsed = json_value(opened);

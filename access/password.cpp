@@ -1,5 +1,7 @@
 #include "access/password.hpp"
 
+#include "base/base64.hpp"
+
 #include <sodium.h>
 
 #include <algorithm>
@@ -164,20 +166,15 @@ result<password_hash> password_hash::imported(std::string_view algorithm, std::s
   }
   const bool long_one = algorithm == sha512_name;
   const auto size = salt_size + (long_one ? crypto_hash_sha512_BYTES : crypto_hash_sha256_BYTES);
-  std::string bytes(size + 4, '\0');
-  std::size_t decoded = 0;
-  const char* end = nullptr;
-  if (sodium_base642bin(reinterpret_cast<unsigned char*>(bytes.data()), bytes.size(), text.data(),
-                        text.size(), "\r\n", &decoded, &end, sodium_base64_VARIANT_ORIGINAL) != 0 ||
-      end != text.data() + text.size()) {
+  auto bytes = octets_of_base64(text);
+  if (!bytes || bytes->size() > size + 4)
     return refused("the password hash is not valid base64, or too long");
+  if (bytes->size() != size) {
+    return refused("the password hash has " + std::to_string(bytes->size()) +
+                   " bytes, but salt and digest of " + std::string{long_one ? sha512_name : sha256_name} +
+                   " have " + std::to_string(size));
   }
-  if (decoded != size) {
-    return refused("the password hash has " + std::to_string(decoded) + " bytes, but salt and digest of " +
-                   std::string{long_one ? sha512_name : sha256_name} + " have " + std::to_string(size));
-  }
-  bytes.resize(size);
-  return password_hash{long_one ? scheme::sha512 : scheme::sha256, std::move(bytes)};
+  return password_hash{long_one ? scheme::sha512 : scheme::sha256, std::move(*bytes)};
 }
 
 std::optional<password_hash::scheme> password_hash::scheme_of(std::string_view algorithm) {
@@ -210,10 +207,7 @@ std::string_view password_hash::algorithm() const noexcept {
 std::string password_hash::text() const {
   if (scheme_ == scheme::none || scheme_ == scheme::argon2id) return bytes_;
   if (scheme_ == scheme::unread) return bytes_.substr(bytes_.find('\0') + 1);
-  std::string out(sodium_base64_encoded_len(bytes_.size(), sodium_base64_VARIANT_ORIGINAL), '\0');
-  sodium_bin2base64(out.data(), out.size(), octets(bytes_), bytes_.size(), sodium_base64_VARIANT_ORIGINAL);
-  out.resize(std::strlen(out.c_str()));
-  return out;
+  return base64_of(bytes_);
 }
 
 bool password_hash::outdated(password_cost cost) const {

@@ -2,11 +2,10 @@
 
 #include "access/definitions/definitions_entry.hpp"
 #include "access/definitions/unread_definitions.hpp"
+#include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
-
-#include <sodium.h>
 
 #include <algorithm>
 #include <array>
@@ -72,27 +71,6 @@ json::value json_of(const field_value& value) {
 // --- what JSON cannot say -----------------------------------------------------------------------------------
 
 constexpr std::string_view octets_key = "posthorn_octets";
-
-std::string base64_of(std::string_view octets) {
-  std::string out(sodium_base64_encoded_len(octets.size(), sodium_base64_VARIANT_ORIGINAL), '\0');
-  sodium_bin2base64(out.data(), out.size(), reinterpret_cast<const unsigned char*>(octets.data()),
-                    octets.size(), sodium_base64_VARIANT_ORIGINAL);
-  out.pop_back();  // the zero at its end
-  return out;
-}
-
-std::optional<std::string> octets_of(std::string_view base64) {
-  std::string out(base64.size() / 4 * 3 + 3, '\0');
-  std::size_t size = 0;
-  const char* end = nullptr;
-  if (sodium_base642bin(reinterpret_cast<unsigned char*>(out.data()), out.size(), base64.data(),
-                        base64.size(), nullptr, &size, &end, sodium_base64_VARIANT_ORIGINAL) != 0 ||
-      end != base64.data() + base64.size()) {
-    return std::nullopt;
-  }
-  out.resize(size);
-  return out;
-}
 
 bool is_said_by_json(const field_table& table);
 bool is_said_by_json(const field_value& value) {
@@ -222,7 +200,7 @@ private:
     const auto* value =
         fields == nullptr ? nullptr : fields->if_contains(json::string_view{name.data(), name.size()});
     if (value == nullptr || !value->is_string()) return std::nullopt;
-    return octets_of(std::string_view{value->get_string()});
+    return octets_of_base64(std::string_view{value->get_string()}, base64_form::strict);
   }
 
   // Empty when it is missing, unless it is `needed`.

@@ -244,7 +244,7 @@ exit_code publish(const command_context& context, const familiar_words& given) {
     // JSON holds only text, and standard input may hold any octets.
     const std::string octets{std::istreambuf_iterator<char>{std::cin}, {}};
     const bool is_raw = values->emplace("payload_encoding", "base64").second;
-    values->emplace("payload", is_raw ? http::base64_of(octets) : octets);
+    values->emplace("payload", is_raw ? base64_of(octets) : octets);
   }
   const auto text = [&](const char* name, const char* otherwise) {
     const auto found = values->find(name);

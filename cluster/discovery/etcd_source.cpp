@@ -1,5 +1,6 @@
 // The nodes are the keys under a prefix in etcd, which is asked through its gateway for JSON. The node keeps a key of its own
 // there, under a lease that each look renews.
+#include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/saved_text.hpp"
 #include "cluster/discovery/json_field.hpp"
@@ -84,7 +85,7 @@ private:
   [[nodiscard]] boost::json::object whole_prefix() const {
     auto end = where_.prefix;
     ++end.back();
-    return {{"key", in_base64(where_.prefix)}, {"range_end", in_base64(end)}};
+    return {{"key", base64_of(where_.prefix)}, {"range_end", base64_of(end)}};
   }
 
   result<std::string> call(const char* path, const boost::json::object& with, const stop_signal& stop) {
@@ -151,8 +152,8 @@ private:
       if (lease_ == 0) return corrupted("it has granted no lease");
     }
     const auto put = call("/v3/kv/put",
-                          {{"key", in_base64(where_.prefix + std::string{short_name(self_.name)})},
-                           {"value", in_base64(etcd_value_of(self_))},
+                          {{"key", base64_of(where_.prefix + std::string{short_name(self_.name)})},
+                           {"value", base64_of(etcd_value_of(self_))},
                            {"lease", std::to_string(lease_)}},
                           stop);
     if (!put) return put.error();

@@ -1,10 +1,10 @@
 #include "cluster/discovery/listing.hpp"
 
+#include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "cluster/discovery/json_field.hpp"
 #include "cluster/discovery/source_name.hpp"
 
-#include <openssl/evp.h>
 #include <resolv.h>
 
 #include <algorithm>
@@ -17,16 +17,11 @@ const unsigned char* octets_of(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-// Empty: it is none.
-std::string from_base64(std::string_view text) {
+// Returns an empty string if the field is not Base64, or too long.
+std::string etcd_bytes(std::string_view text) {
   constexpr std::size_t size_max = 4096;
-  if (text.empty() || text.size() % 4 != 0 || text.size() > size_max) return {};
-  std::string out(text.size() / 4 * 3, '\0');
-  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()), octets_of(text),
-                                   static_cast<int>(text.size()));
-  const int padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  out.resize(static_cast<std::size_t>(std::max(size - padding, 0)));
-  return out;
+  if (text.size() > size_max) return {};
+  return octets_of_base64(text, base64_form::noncanonical).value_or("");
 }
 
 void add_node(listing& to, std::string address, std::string_view name, std::string_view entry) {
@@ -146,7 +141,7 @@ result<etcd_range> read_etcd_range(std::string_view json, std::string_view prefi
   if (out.revision <= 0 || out.revision == INT64_MAX) return corrupted("its answer is none of etcd's");
   for (const auto& item : json_field{*whole}["kvs"].items()) {
     const json_field one{item};
-    const auto key = from_base64(one["key"].text());
+    const auto key = etcd_bytes(one["key"].text());
     const auto name = std::string_view{key}.substr(key.starts_with(prefix) ? prefix.size() : 0);
     const auto lease = one["lease"].number();
     if (name == short_name(self.name)) {
@@ -155,7 +150,7 @@ result<etcd_range> read_etcd_range(std::string_view json, std::string_view prefi
     }
     // A node that has put its own key would have named any other port than the usual one.
     const auto port = lease != 0 ? usual_cluster_port : self.cluster_port;
-    add_node(out.found, address_in_etcd_value(from_base64(one["value"].text()), port), name, key);
+    add_node(out.found, address_in_etcd_value(etcd_bytes(one["value"].text()), port), name, key);
   }
   return out;
 }
@@ -164,14 +159,6 @@ std::string etcd_value_of(const own_entry& self) {
   const auto url = web_address{false, self.host, self.amqp_port}.text();
   return self.cluster_port == usual_cluster_port ? url
                                                  : url + "?cluster=" + std::to_string(self.cluster_port);
-}
-
-std::string in_base64(std::string_view octets) {
-  std::string out((octets.size() + 2) / 3 * 4 + 1, '\0');
-  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()), octets_of(octets),
-                  static_cast<int>(octets.size()));
-  out.pop_back();  // its zero
-  return out;
 }
 
 }  // namespace posthorn::cluster::discovering

@@ -59,7 +59,5 @@ struct etcd_range {
                                                  const own_entry& self);
 // "http://mq1:5672", with "?cluster=PORT" behind it unless that port is the usual one.
 [[nodiscard]] std::string etcd_value_of(const own_entry& self);
-// etcd's gateway writes octets so.
-[[nodiscard]] std::string in_base64(std::string_view octets);
 
 }  // namespace posthorn::cluster::discovering

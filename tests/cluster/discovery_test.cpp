@@ -1,3 +1,4 @@
+#include "base/base64.hpp"
 #include "cluster/consensus/formation.hpp"
 #include "cluster/discovery/absences.hpp"
 #include "cluster/discovery/source_name.hpp"
@@ -91,8 +92,8 @@ TEST_CASE("the servers and the prefix of etcd are told apart", "[discovery]") {
 TEST_CASE("a value in etcd names the port of AMQP, and leads to that of the cluster", "[discovery]") {
   const auto address_of = [](const std::string& value, const char* lease = "0") {
     const auto range =
-        read_etcd_range(R"({"header": {"revision": "2"}, "kvs": [{"key": ")" + in_base64("/mq/mq2") +
-                            R"(", "value": ")" + in_base64(value) + R"(", "lease": ")" + lease + "\"}]}",
+        read_etcd_range(R"({"header": {"revision": "2"}, "kvs": [{"key": ")" + base64_of("/mq/mq2") +
+                            R"(", "value": ")" + base64_of(value) + R"(", "lease": ")" + lease + "\"}]}",
                         "/mq/", reader_of_lists);
     return range.value().found.nodes.empty() ? "" : range->found.nodes[0].address;
   };
