@@ -64,10 +64,15 @@ std::size_t character_size(std::string_view text) noexcept {
 }
 
 bool is_utf8(std::string_view text) noexcept {
-  while (!text.empty()) {
-    const auto size = character_size(text);
+  for (std::size_t at = 0; at < text.size();) {
+    // The routing key of every message comes through here, and is nearly always ASCII.
+    if (octet(text[at]) < 0x80) {
+      ++at;
+      continue;
+    }
+    const auto size = character_size(text.substr(at));
     if (size == 0) return false;
-    text.remove_prefix(size);
+    at += size;
   }
   return true;
 }

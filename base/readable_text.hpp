@@ -20,6 +20,7 @@ namespace posthorn {
 
 // How many octets the character at the beginning takes, from 1 to 4. 0: it is none, or is cut off, or `text` is empty.
 [[nodiscard]] std::size_t character_size(std::string_view text) noexcept;
+// Well-formed by Unicode's table 3-7: no overlong forms, no surrogates, nothing beyond U+10FFFF.
 [[nodiscard]] bool is_utf8(std::string_view text) noexcept;
 // At most so many octets, and no part of a character. Octets that are no UTF-8 are cut anywhere.
 [[nodiscard]] std::string_view cut_between_characters(std::string_view text, std::size_t size_max) noexcept;

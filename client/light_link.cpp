@@ -1,5 +1,6 @@
 #include "client/light_link.hpp"
 
+#include "base/readable_text.hpp"
 #include "client/node_rotation.hpp"
 #include "mailbox/message/properties.hpp"
 
@@ -37,7 +38,7 @@ constexpr std::size_t arguments_size_max = 3800;
 
 result<void> check_names(std::initializer_list<std::string_view> names) {
   for (const auto name : names) {
-    if (name.size() > envelope::name_size_max || !amqp091::is_utf8(name))
+    if (name.size() > envelope::name_size_max || !is_utf8(name))
       return refused("a name is UTF-8 of at most 255 octets");
   }
   return {};

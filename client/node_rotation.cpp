@@ -1,7 +1,7 @@
 #include "client/node_rotation.hpp"
 
+#include "base/readable_text.hpp"
 #include "client/client_tls.hpp"
-#include "gateway/amqp091/wire.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -32,7 +32,7 @@ result<amqp_address> host_and_port_in(const std::string& text) {
 
 result<std::vector<amqp_address>> addresses_in(const light_settings& settings) {
   if (settings.addresses.empty()) return refused("there is no address: give HOST:PORT of each node");
-  if (settings.vhost.size() > 255 || !amqp091::is_utf8(settings.vhost))
+  if (settings.vhost.size() > 255 || !is_utf8(settings.vhost))
     return refused("the name of a virtual host is UTF-8 of at most 255 octets");
   const auto cover = settings.tls ? load_client_tls(*settings.tls) : socket_cover::maker{};
   if (!cover) return cover.error();

@@ -3,6 +3,7 @@
 // Threads   a reader or writer belongs to whoever made it.
 #pragma once
 
+#include "base/readable_text.hpp"
 #include "base/result.hpp"
 #include "mailbox/message/field_table.hpp"
 
@@ -152,7 +153,6 @@ private:
   std::size_t frame_begin_ = 0;
 };
 
-// Well-formed by Unicode's table 3-7: no overlong forms, no surrogates, nothing beyond U+10FFFF.
-[[nodiscard]] bool is_utf8(std::string_view text) noexcept;
+using posthorn::is_utf8;
 
 }  // namespace posthorn::amqp091

@@ -1,5 +1,8 @@
 #include "mailbox/message/erlang_term.hpp"
 
+#include "base/readable_text.hpp"
+#include "base/utf8.hpp"
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -32,17 +35,10 @@ unsigned octet(char c) noexcept { return static_cast<unsigned char>(c); }
 std::size_t character_at(std::string_view text, std::size_t at) noexcept {
   const auto first = octet(text[at]);
   if (first < 0x80) return (first >= 0x20 && first < 0x7f) || escape_of(text[at]) != 0 ? 1 : 0;
-  const std::size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (first < 0xc2 || first > 0xf4 || text.size() - at < size) return 0;
-  auto code = first & (0xffU >> (size + 1));
-  for (std::size_t n = 1; n < size; ++n) {
-    if ((octet(text[at + n]) & 0xc0U) != 0x80U) return 0;
-    code = (code << 6U) | (octet(text[at + n]) & 0x3fU);
-  }
-  const bool overlong = (size == 3 && code < 0x800) || (size == 4 && code < 0x10000);
-  const bool printable = code >= 0xa0 && (code < 0xd800 || code > 0xdfff) && code <= 0x10ffff &&
-                         code != 0xfffe && code != 0xffff;
-  return printable && !overlong ? size : 0;
+  auto rest = text.substr(at);
+  const auto size = character_size(rest);
+  const auto code = take_character(rest);
+  return code >= 0xa0 && code != 0xfffe && code != 0xffff ? size : 0;
 }
 
 bool is_latin1(char c) noexcept {

@@ -129,22 +129,4 @@ TEST_CASE("a string too long for its length is a bug of whoever writes it", "[wi
   CHECK_NOTHROW(to.shortstr(std::string(255, 'x')));
 }
 
-TEST_CASE("well-formed UTF-8 is told from everything else", "[wire]") {
-  CHECK(is_utf8(""));
-  CHECK(is_utf8("plain"));
-  CHECK(is_utf8("caf\xC3\xA9 \xE2\x82\xAC \xF0\x9F\x90\xB0"));
-  CHECK(is_utf8("\xED\x9F\xBF\xEE\x80\x80\xF4\x8F\xBF\xBF"));
-  CHECK(is_utf8("\0"sv));
-  CHECK_FALSE(is_utf8("\x80"));              // continues nothing
-  CHECK_FALSE(is_utf8("\xC3"));              // cut short
-  CHECK_FALSE(is_utf8("\xE2\x82"));          // cut short
-  CHECK_FALSE(is_utf8("\xC3("));             // not continued
-  CHECK_FALSE(is_utf8("\xC0\xAF"));          // overlong
-  CHECK_FALSE(is_utf8("\xE0\x80\xAF"));      // overlong
-  CHECK_FALSE(is_utf8("\xF0\x80\x80\xAF"));  // overlong
-  CHECK_FALSE(is_utf8("\xED\xA0\x80"));      // a surrogate
-  CHECK_FALSE(is_utf8("\xF4\x90\x80\x80"));  // beyond Unicode
-  CHECK_FALSE(is_utf8("\xFF"));
-}
-
 }  // namespace wire_test
