@@ -1,6 +1,8 @@
 #include "net/network.hpp"
 
 #include <arpa/inet.h>
+#include <boost/asio/ip/network_v4.hpp>
+#include <boost/asio/ip/network_v6.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -11,12 +13,17 @@ namespace {
 
 constexpr unsigned bits_max = 128, bits_before_v4 = 96;
 
-ip_address cut_to(ip_address address, unsigned prefix) noexcept {
-  for (unsigned i = 0; i < address.octets.size(); ++i) {
-    const unsigned kept = std::min(8U, prefix > i * 8 ? prefix - i * 8 : 0U);
-    address.octets[i] = static_cast<std::uint8_t>(address.octets[i] & (0xFF00U >> kept));
-  }
-  return address;
+ip_address first_address_v6(const ip_address& address, unsigned prefix) {
+  namespace ip = boost::asio::ip;
+  return {ip::network_v6{ip::address_v6{address.octets}, static_cast<unsigned short>(prefix)}
+              .network()
+              .to_bytes()};
+}
+
+ip_address first_address_v4(const ip_address& address, unsigned prefix) {
+  namespace ip = boost::asio::ip;
+  const auto v4 = ip::make_address_v4(ip::v4_mapped, ip::address_v6{address.octets});
+  return ip_address_of_v4(ip::network_v4{v4, static_cast<unsigned short>(prefix)}.network().to_bytes());
 }
 
 std::string_view trimmed(std::string_view text) {
@@ -68,8 +75,11 @@ std::string to_string(const ip_address& address, std::uint16_t port) {
   return (address.is_v4() ? host : '[' + host + ']') + ':' + std::to_string(port);
 }
 
-bool network::contains(const ip_address& address) const noexcept { return cut_to(address, prefix) == first; }
+bool network::contains(const ip_address& address) const noexcept {
+  return first_address_v6(address, std::min(prefix, bits_max)) == first;
+}
 
+// Asio's make_network_v4 and make_network_v6 are not used: they accept a zone, and a prefix that overflows.
 std::optional<network> parse_network(std::string_view text) {
   const auto slash = text.find('/');
   const auto address = parse_ip_address(text.substr(0, slash));
@@ -82,9 +92,8 @@ std::optional<network> parse_network(std::string_view text) {
   if (digits.empty() || read.ec != std::errc{} || read.ptr != end) return std::nullopt;
   const bool v4 = text.substr(0, slash).find(':') == std::string_view::npos;
   if (out.prefix > (v4 ? bits_max - bits_before_v4 : bits_max)) return std::nullopt;
-  if (v4) out.prefix += bits_before_v4;
-  out.first = cut_to(out.first, out.prefix);
-  return out;
+  if (v4) return network{first_address_v4(*address, out.prefix), bits_before_v4 + out.prefix};
+  return network{first_address_v6(*address, out.prefix), out.prefix};
 }
 
 std::string to_string(const network& one) {
