@@ -39,8 +39,8 @@ list_packages() {
     libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild)
   backports=()
   case $codename in
-    bookworm) packages+=(libboost1.81-dev) ;;
-    *) packages+=(libboost-dev) ;;
+    bookworm) packages+=(libboost1.81-dev libboost-url1.81-dev) ;;
+    *) packages+=(libboost-dev libboost-url-dev) ;;
   esac
   [[ $purpose != roots ]] || packages=(debootstrap)
   [[ $purpose != package ]] || packages+=(debhelper lowdown rpm)

@@ -1,9 +1,12 @@
 # What every layer uses: results, containers, text, JSON, and the limits of the process.
 sodium_dep = dependency('libsodium', include_type: 'system')
+# A library, because Boost.URL has no header-only form after 1.81.
+boost_url_dep = dependency('boost', modules: ['url'], version: '>= ' + boost_version_min, include_type: 'system')
 
 base = static_library('base',
   'answer_field.cpp', 'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'json.cpp', 'json_text.cpp',
   'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
-  'typed_text.cpp', 'utf8.cpp',
-  include_directories: root_inc, dependencies: [boost_dep, sodium_dep])
-base_dep = declare_dependency(link_with: base, include_directories: root_inc, dependencies: [boost_dep, sodium_dep])
+  'typed_text.cpp', 'url.cpp', 'utf8.cpp',
+  include_directories: root_inc, dependencies: [boost_dep, boost_url_dep, sodium_dep])
+base_dep = declare_dependency(link_with: base, include_directories: root_inc,
+  dependencies: [boost_dep, boost_url_dep.partial_dependency(link_args: true, links: true), sodium_dep])

@@ -1,6 +1,7 @@
 #include "cli/http_client.hpp"
 
 #include "base/answer_field.hpp"
+#include "base/url.hpp"
 #include "cli/own_node.hpp"
 #include "net/http/authorization.hpp"
 #include "node/admin_token.hpp"
@@ -42,41 +43,24 @@ using asio::ip::tcp;
 struct target_url {
   bool is_tls = false;
   std::string host;
-  std::string port = "15672";
+  std::string port;
   std::string prefix;
 };
 
-result<target_url> parse_url(std::string_view url) {
+result<target_url> parse_node_url(std::string_view url) {
   const auto wrong = [&](std::string_view why) {
     return refused("the URL " + std::string{url} + ' ' + std::string{why} +
                    ": expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:15672");
   };
-  std::string_view rest = url;
-  target_url out;
-  if (rest.starts_with("https://")) {
-    out.is_tls = true;
-    out.port = "15671";
-    rest.remove_prefix(8);
-  } else if (rest.starts_with("http://")) {
-    rest.remove_prefix(7);
-  } else if (rest.find("://") != std::string_view::npos) {
-    return wrong("is not for HTTP");
-  }
-  const auto slash = std::min(rest.find('/'), rest.size());
-  out.prefix = rest.substr(slash);
+  const auto scheme = url_scheme(url).value_or("http");
+  if (scheme != "http" && scheme != "https") return wrong("is not for HTTP");
+  const auto parts = parse_url(url);
+  if (parts ? parts->user.has_value() : parts.error() == url_fault::userinfo)
+    return wrong("holds a user: give --user and --password");
+  if (!parts || parts->host.empty()) return wrong("names no host and port");
+  const bool is_tls = scheme == "https";
+  target_url out{is_tls, parts->host, parts->port.value_or(is_tls ? "15671" : "15672"), parts->path};
   while (out.prefix.ends_with('/')) out.prefix.pop_back();
-  rest = rest.substr(0, slash);
-  if (rest.find('@') != std::string_view::npos) return wrong("holds a user: give --user and --password");
-  const auto colon = rest.rfind(':');
-  if (colon != std::string_view::npos && rest.find(']', colon) == std::string_view::npos) {
-    out.port = rest.substr(colon + 1);
-    rest = rest.substr(0, colon);
-  }
-  if (rest.starts_with('[') && rest.ends_with(']')) rest = rest.substr(1, rest.size() - 2);
-  out.host = rest;
-  if (out.host.empty() || out.port.empty() || out.port.find_first_not_of("0123456789") != std::string::npos) {
-    return wrong("names no host and port");
-  }
   return out;
 }
 
@@ -246,7 +230,7 @@ bool connect_as_directory_admin(exchange& talk, const node_access& access) {
 
 result<http_answer> talk_to(const node_access& access, beast::http::verb method, std::string_view path,
                             std::chrono::milliseconds timeout, const http_order* order = nullptr) {
-  auto url = parse_url(access.url);
+  auto url = parse_node_url(access.url);
   if (!url) return url.error();
   if (access.timeout) timeout = *access.timeout;
   exchange talk;
@@ -335,7 +319,7 @@ error no_posthorn(const node_access& access) {
 }  // namespace
 
 bool is_url_of(const admin_token& token, std::string_view url) {
-  const auto target = parse_url(url);
+  const auto target = parse_node_url(url);
   if (!target) return false;
   std::uint16_t port = 0;
   std::from_chars(target->port.data(), target->port.data() + target->port.size(), port);
@@ -343,7 +327,7 @@ bool is_url_of(const admin_token& token, std::string_view url) {
 }
 
 bool is_url_of_this_machine(std::string_view url) {
-  const auto target = parse_url(url);
+  const auto target = parse_node_url(url);
   return target && is_this_machine(target->host);
 }
 

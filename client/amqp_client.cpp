@@ -1,5 +1,6 @@
 #include "client/amqp_client.hpp"
 
+#include "base/url.hpp"
 #include "mailbox/message/field_table.hpp"
 
 #include <fcntl.h>
@@ -32,28 +33,6 @@ std::string reason(int code) { return std::generic_category().message(code); }
 
 error gone(std::string why) {
   return {errc::unreachable, "the broker closed the connection: " + std::move(why)};
-}
-
-std::optional<std::string> percent_decoded(std::string_view text) {
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i];
-      continue;
-    }
-    if (i + 2 >= text.size()) return std::nullopt;
-    const auto digit = [](char c) {
-      return c >= '0' && c <= '9'                     ? c - '0'
-             : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                      : -1;
-    };
-    const int high = digit(text[i + 1]);
-    const int low = digit(text[i + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
-  return out;
 }
 
 // Connects, but for no longer than `timeout`; 0, or what went wrong.
@@ -125,39 +104,27 @@ result<amqp_address> parse_amqp_uri(std::string_view uri) {
     return refused("the URI " + std::string{uri} + ' ' + std::string{why} +
                    ": expected amqp://USER:PASSWORD@HOST:PORT/VHOST");
   };
-  std::string_view rest = uri;
-  if (rest.starts_with("amqps://")) return wrong("asks for TLS, which is not possible yet");
-  if (!rest.starts_with("amqp://")) return wrong("is none of AMQP");
-  rest.remove_prefix(7);
+  const auto scheme = url_scheme(uri);
+  if (scheme == "amqps") return wrong("asks for TLS, which is not possible yet");
+  if (scheme != "amqp") return wrong("is none of AMQP");
+  auto url = parse_url(uri);
+  if (!url) {
+    return wrong(url.error() == url_fault::port ? "has a port that is no number"
+                                                : "has a user that is not percent-encoded correctly");
+  }
   amqp_address out;
-  const auto slash = std::min(rest.find('/'), rest.size());
   // "amqp://host" leaves the virtual host open, "amqp://host/" too, as most clients read it.
-  if (slash + 1 < rest.size()) {
-    auto vhost = percent_decoded(rest.substr(slash + 1));
+  if (url->path.size() > 1) {
+    auto vhost = percent_decode(std::string_view{url->path}.substr(1));
     if (!vhost) return wrong("has a virtual host that is not percent-encoded correctly");
     out.vhost = std::move(*vhost);
   }
-  rest = rest.substr(0, slash);
-  if (const auto at = rest.rfind('@'); at != std::string_view::npos) {
-    const auto who = rest.substr(0, at);
-    const auto colon = std::min(who.find(':'), who.size());
-    auto user = percent_decoded(who.substr(0, colon));
-    auto password = percent_decoded(who.substr(std::min(colon + 1, who.size())));
-    if (!user || !password) return wrong("has a user that is not percent-encoded correctly");
-    out.user = std::move(*user);
-    out.password = std::move(*password);
-    rest = rest.substr(at + 1);
+  if (url->user) {
+    out.user = std::move(*url->user);
+    out.password = std::move(url->password);
   }
-  const auto colon = rest.rfind(':');
-  if (colon != std::string_view::npos && rest.find(']', colon) == std::string_view::npos) {
-    out.port = rest.substr(colon + 1);
-    rest = rest.substr(0, colon);
-    if (out.port.empty() || out.port.find_first_not_of("0123456789") != std::string::npos) {
-      return wrong("has a port that is no number");
-    }
-  }
-  if (rest.starts_with('[') && rest.ends_with(']')) rest = rest.substr(1, rest.size() - 2);
-  if (!rest.empty()) out.host = rest;
+  if (!url->host.empty()) out.host = std::move(url->host);
+  if (url->port) out.port = std::move(*url->port);
   return out;
 }
 

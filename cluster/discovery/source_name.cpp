@@ -1,5 +1,6 @@
 #include "cluster/discovery/source_name.hpp"
 
+#include "base/url.hpp"
 #include "cluster/links/address.hpp"
 
 #include <algorithm>
@@ -73,13 +74,16 @@ std::string web_address::text() const {
 }
 
 result<web_address> parse_web_address(std::string_view text, std::uint16_t usual_port) {
-  const bool is_tls = text.starts_with("https://");
-  if (!is_tls && !text.starts_with("http://")) return refused("it is no URL of HTTP");
-  const std::string rest{text.substr(text.find("://") + 3)};
-  const bool has_port = rest.find(':') != std::string::npos && !rest.ends_with(']');
-  const auto at = linking::parse_address(has_port ? rest : rest + ':' + std::to_string(usual_port));
-  if (!at || node_address(at->host, at->port).empty()) return refused("it names no host and port");
-  return web_address{is_tls, at->host, at->port};
+  const auto scheme = url_scheme(text);
+  if (scheme != "http" && scheme != "https") return refused("it is no URL of HTTP");
+  const auto wrong = refused("it names no host and port");
+  const auto url = parse_url(text);
+  if (!url || url->user || !url->path.empty()) return wrong;
+  // Without brackets, the end of an IPv6 address would be taken for a port.
+  if (url->host.find(':') != std::string::npos && text.find("://[") == std::string_view::npos) return wrong;
+  const auto at = linking::parse_address(node_address(url->host, url->port_or(usual_port)));
+  if (!at) return wrong;
+  return web_address{scheme == "https", at->host, at->port};
 }
 
 std::string node_address(std::string_view host, std::int64_t port) {
