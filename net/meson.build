@@ -1,6 +1,6 @@
 # TLS, the PROXY protocol, and HTTP.
 net = static_library('net',
-  'network.cpp', 'proxy_protocol.cpp', 'tls.cpp',
+  'http_client.cpp', 'network.cpp', 'proxy_protocol.cpp', 'tls.cpp',
   'http/authorization.cpp', 'http/compression.cpp', 'http/cross_origin.cpp', 'http/form.cpp', 'http/message.cpp',
   'http/query.cpp', 'http/server.cpp', 'http/session.cpp',
   include_directories: root_inc, cpp_args: version_args, dependencies: [base_dep, openssl_dep, threads_dep], cpp_pch: json_pch)
