@@ -1,7 +1,7 @@
-// An actor_link over AMQP 0-9-1: one connection, which is made again when it was lost.
+// An actor_link over AMQP 0-9-1. It is a light_link that reconnects, but never sends a message twice.
 //
-// Owns      a thread, and what waits for confirms and answers.
-// Limits    `waiting_max` messages may be on their way; further ones are refused as `overloaded`.
+// Owns      the light_link, and the watchers.
+// Limits    `link_waiting_max` messages may wait for the socket; further ones are refused as `overloaded`.
 #pragma once
 
 #include "client/actor_link.hpp"

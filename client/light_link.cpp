@@ -67,9 +67,12 @@ struct arriving_content {
 
 class light_link::state {
 public:
-  state(light_settings given, std::vector<amqp_address> addresses)
+  state(light_settings given, std::vector<amqp_address> addresses, resend_policy policy,
+        link_subscriber* subscriber)
       : settings{std::move(given)},
-        messages{name_of_run(), settings.waiting_max, settings.waiting_size_max},
+        messages{name_of_run(), settings.waiting_max, settings.waiting_size_max, policy},
+        resends_{policy != resend_policy::never},
+        subscriber_{subscriber},
         heartbeat_{addresses.front().heartbeat},
         nodes_{std::in_place, std::move(addresses), [this] { wake(); }} {}
   ~state() {
@@ -184,7 +187,9 @@ private:
     const auto wanted = static_cast<short>(has_more_to_write_ ? POLLIN | POLLOUT : POLLIN);
     pollfd ready[] = {{wake_, POLLIN, 0}, {connection_ ? connection_->socket() : -1, wanted, 0}};
     const auto sentences = std::exchange(unlogged_, {});
+    const auto deliveries = std::exchange(for_subscriber_, {});
     lock.unlock();
+    for (const auto& one : deliveries) subscriber_->on_delivery(*one);
     for (const auto& one : sentences) settings.log(one);
     (void)::poll(ready, 2, static_cast<int>(time.count()));
     eventfd_t count = 0;
@@ -198,13 +203,15 @@ private:
       if (!nodes_->has_tried_all() || std::exchange(has_told_of_none_, true)) return;
       if (!first_connection_) return note(nodes_->why_none().text);
       is_closed = true;
-      return std::exchange(first_connection_, std::nullopt)->set_value(nodes_->why_none());
+      return std::exchange(first_connection_, std::nullopt)
+          ->set_value(resends_ ? nodes_->why_none() : nodes_->last_failure());
     }
     address = nodes_->current();
-    heard_at_ = spoke_at_ = now;
+    heard_at_ = spoke_at_ = progress_at_ = now;
     has_told_of_none_ = false;
     has_more_to_write_ = true;
     messages.on_connected();
+    if (subscriber_ != nullptr) subscriber_->on_connected();
     note("connected to " + address);
     if (first_connection_) std::exchange(first_connection_, std::nullopt)->set_value({});
   }
@@ -213,7 +220,7 @@ private:
     note("lost " + std::exchange(address, {}) + ": " + why.text);
     connection_.reset();
     nodes_->on_lost(why, now);
-    messages.on_connection_lost();
+    messages.on_connection_lost(why);
     orders.on_connection_lost();
     arriving_.clear();
     out.clear();
@@ -223,6 +230,7 @@ private:
   void end_overdue(link_clock::time_point now) {
     std::optional<error> trouble;
     if (!connection_) {
+      if (!resends_) messages.end_all({errc::unreachable, "there is no connection to the node just now"});
       trouble = error{errc::unreachable, nodes_->why_none().text};
     } else if (connection_->is_blocked()) {
       trouble = overloaded("the node lets nobody publish (" + connection_->blocked_reason() +
@@ -238,13 +246,14 @@ private:
     if (!received) return received.error();
     if (*received) heard_at_ = now;
     while (true) {
-      const auto frame = connection_->next(amqp_client::channel_close::is_a_frame);
+      const auto frame = connection_->next(resends_ ? amqp_client::channel_close::is_a_frame
+                                                    : amqp_client::channel_close::is_an_error);
       if (!frame) return frame.error();
       if (!*frame) break;
       if (auto handled = on_frame(**frame, now); !handled) return handled;
     }
     if (*received) delivered.notify_all();
-    if (now - heard_at_ > settings.silence_max)
+    if (resends_ && now - heard_at_ > settings.silence_max)
       return error{errc::unreachable,
                    "it was silent for " + std::to_string(settings.silence_max.count()) + " ms"};
     if (nodes_->count() > 1 && messages.refusing_for() >= refusing_max)
@@ -254,16 +263,29 @@ private:
 
   result<void> write(link_clock::time_point now) {
     orders.write(out, connection_->channel_max(), now);
-    if (!connection_->is_blocked()) messages.write(out, unwritten_enough, connection_->frame_max(), now);
-    if (out.empty() && now - spoke_at_ >= heartbeat_ / 2)
+    if (subscriber_ != nullptr) subscriber_->write(unconfirmed_messages::channel, out);
+    if (!resends_ || !connection_->is_blocked())
+      messages.write(out, unwritten_enough, connection_->frame_max(), now);
+    if (out.empty() && heartbeat_.count() != 0 && now - spoke_at_ >= heartbeat_ / 2)
       out.append(amqp091::heartbeat_frame.data(), amqp091::heartbeat_frame.size());
     if (!out.empty()) spoke_at_ = now;
     auto rest = std::string_view{out}.substr(written_);
+    const auto size_before = rest.size();
     if (auto sent = connection_->send_some(rest); !sent) return sent;
+    if (rest.empty() || rest.size() < size_before) progress_at_ = now;
+    // These messages have no deadline, so nothing else would end them.
+    if (!resends_ && now - progress_at_ > settings.silence_max) return why_stalled();
     has_more_to_write_ = !rest.empty() || out.size() >= unwritten_enough;
     written_ = out.size() - rest.size();
     if (written_ >= rest.size()) out.erase(0, std::exchange(written_, 0));
     return {};
+  }
+
+  [[nodiscard]] error why_stalled() const {
+    auto text =
+        "the broker took nothing any more for " + std::to_string(settings.silence_max.count()) + " ms";
+    if (connection_->is_blocked()) text += ": it lets nobody publish (" + connection_->blocked_reason() + ')';
+    return {errc::unreachable, std::move(text)};
   }
 
   result<void> on_frame(const amqp091::frame& frame, link_clock::time_point now) {
@@ -314,6 +336,7 @@ private:
       messages.on_returned(*content.delivery.message);
     } else if (frame.channel == unconfirmed_messages::channel) {
       messages.on_answer(content.delivery.message);
+      if (subscriber_ != nullptr) for_subscriber_.push_back(content.delivery.message);
     } else {
       orders.on_delivery(std::move(content.delivery));
     }
@@ -322,10 +345,13 @@ private:
   }
 
   const int wake_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  const std::chrono::milliseconds heartbeat_;
+  const bool resends_;
+  link_subscriber* const subscriber_;          // may be null
+  const std::chrono::milliseconds heartbeat_;  // 0: none are sent
   std::optional<node_rotation> nodes_;
   std::optional<std::promise<result<void>>> first_connection_;  // while `start` waits for it
   std::vector<std::string> unlogged_;
+  std::vector<envelope_ptr> for_subscriber_;  // at most what one read brings
   bool has_told_of_none_ = false;
 
   std::unique_ptr<amqp_client> connection_;  // null: there is none
@@ -333,6 +359,7 @@ private:
   std::size_t written_ = 0;  // of `out`
   bool has_more_to_write_ = false;
   link_clock::time_point heard_at_, spoke_at_;
+  link_clock::time_point progress_at_;  // when the socket last took bytes, or none were waiting
 
   std::thread thread_;
 };
@@ -348,12 +375,29 @@ result<std::shared_ptr<light_link>> light_link::connect(light_settings settings)
   settings.deadline = std::min(settings.deadline, deadline_max);
   auto addresses = addresses_in(settings);
   if (!addresses) return addresses.error();
-  auto made = std::make_unique<state>(std::move(settings), std::move(*addresses));
+  return start(std::make_unique<state>(std::move(settings), std::move(*addresses),
+                                       resend_policy::until_deadline, nullptr));
+}
+
+result<std::shared_ptr<light_link>> light_link::connect_without_resending(const amqp_address& to,
+                                                                          std::size_t unsent_max,
+                                                                          link_subscriber& subscriber) {
+  light_settings settings;
+  settings.silence_max = to.answer_time;
+  settings.deadline = deadline_max;
+  settings.waiting_max = unsent_max;
+  return start(
+      std::make_unique<state>(std::move(settings), std::vector{to}, resend_policy::never, &subscriber));
+}
+
+result<std::shared_ptr<light_link>> light_link::start(std::unique_ptr<state> made) {
   if (auto started = made->start(); !started) return started.error();
   return std::shared_ptr<light_link>{new light_link{std::move(made)}};
 }
 
 void light_link::close() { state_->close(); }
+
+void light_link::wake() { state_->wake(); }
 
 std::string light_link::address() const {
   const std::lock_guard guard{state_->mutex};

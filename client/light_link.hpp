@@ -1,5 +1,5 @@
-// The working of a light client: one AMQP connection at a time, to whichever node of a cluster answers. Its face is
-// posthorn/light_client.hpp.
+// The reconnecting AMQP client: one connection at a time, to whichever node of a cluster answers. posthorn/light_client.hpp and
+// posthorn/remote.hpp are built on it.
 //
 // Owns      a thread, which does all I/O, and what waits for a node.
 // Threads   any.
@@ -19,6 +19,26 @@
 
 namespace posthorn {
 
+struct amqp_address;
+
+// Consumes on the channel on which a link publishes, so that its methods reach the node before the messages that follow them.
+//
+// Threads   all functions are called on the link's thread, and must not wait.
+class link_subscriber {
+public:
+  link_subscriber() = default;
+  virtual ~link_subscriber() = default;
+  link_subscriber(const link_subscriber&) = delete;
+  link_subscriber& operator=(const link_subscriber&) = delete;
+
+  // These two must not call the link. A new connection has none of the methods that were written before.
+  virtual void on_connected() = 0;
+  // Appends the methods that are due. The link ignores their replies.
+  virtual void write(std::uint16_t channel, amqp091::buffer& out) = 0;
+  // Gets every delivery on that channel, the answers to questions too.
+  virtual void on_delivery(const envelope& message) = 0;
+};
+
 class light_link {
 public:
   using consumer_handle = standing_orders::order_id;
@@ -26,6 +46,10 @@ public:
 
   // Returns when a node has taken it, or each address has failed once.
   [[nodiscard]] static result<std::shared_ptr<light_link>> connect(light_settings settings);
+  // The same for one node, with `resend_policy::never`: a message fails at once while there is no connection, and a channel
+  // error ends the connection. The subscriber must outlive the link.
+  [[nodiscard]] static result<std::shared_ptr<light_link>> connect_without_resending(
+      const amqp_address& to, std::size_t unsent_max, link_subscriber& subscriber);
   ~light_link();
   light_link(const light_link&) = delete;
   light_link& operator=(const light_link&) = delete;
@@ -52,9 +76,12 @@ public:
   void answer(const light_delivery& what, verdict how);
   // Has the client's thread log the sentence.
   void note(std::string sentence);
+  // Has the link call its subscriber's `write` soon.
+  void wake();
 
 private:
   class state;
+  [[nodiscard]] static result<std::shared_ptr<light_link>> start(std::unique_ptr<state> made);
   explicit light_link(std::unique_ptr<state> made);
 
   std::unique_ptr<state> state_;

@@ -41,6 +41,8 @@ public:
   [[nodiscard]] bool has_tried_all() const noexcept { return failures_in_row_ >= addresses_.size(); }
   // Says what each address has failed with. `refused`: a node has refused the login, or has a wrong certificate.
   [[nodiscard]] error why_none() const;
+  // The error of the latest attempt or connection. Only valid while `has_tried_all` and there is no connection.
+  [[nodiscard]] const error& last_failure() const;
 
 private:
   void go_on(const error& why, time_point now);

@@ -8,6 +8,8 @@
 // A broker that closes the channel does not say for which message. So those that were under way are sent one at a time, and the one
 // that closes it alone is refused.
 //
+// With `resend_policy::never`, a basic.nack or a lost connection ends the message instead.
+//
 // Threads   a plain value without I/O; the time is given.
 #pragma once
 
@@ -37,6 +39,11 @@ struct light_publish {
   std::chrono::milliseconds within{};
 };
 
+enum class resend_policy : std::uint8_t {
+  until_deadline,  // each message carries headers by which a node drops its copies
+  never,           // the only limit is `count_max`, and it counts the messages that are not written yet
+};
+
 class unconfirmed_messages {
 public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -50,8 +57,12 @@ public:
   static constexpr std::size_t actors_max = 65'536;
 
   // No other client, and no other run of this one, has the same `name`.
-  unconfirmed_messages(std::string name, std::size_t count_max, std::size_t size_max)
-      : name_{std::move(name)}, count_max_{count_max}, size_max_{size_max} {}
+  unconfirmed_messages(std::string name, std::size_t count_max, std::size_t size_max,
+                       resend_policy policy = resend_policy::until_deadline)
+      : name_{std::move(name)},
+        count_max_{count_max},
+        size_max_{size_max},
+        resends_{policy != resend_policy::never} {}
 
   void add(light_publish message, teller tell, time_point now);
   // Appends the frames of what is due, in the order of `add`, until `out` has `size_enough`.
@@ -62,7 +73,8 @@ public:
 
   // A connection begins with the channel open.
   void on_connected();
-  void on_connection_lost();
+  // `why` is for the messages that are not sent again.
+  void on_connection_lost(const error& why = {errc::unreachable, "the connection was lost"});
   void on_channel_closed(const error& why);
   void on_settled(std::uint64_t tag, bool is_multiple, bool is_taken, time_point now);
   void on_returned(const envelope& message);
@@ -96,6 +108,7 @@ private:
 
   const std::string name_;
   const std::size_t count_max_, size_max_;
+  const bool resends_;
   std::map<message_id, entry> all_;
   std::set<std::pair<time_point, message_id>> deadlines_;
   std::size_t size_ = 0;
