@@ -99,14 +99,18 @@ std::shared_ptr<address_list> addresses_of(const amqp_address& address) {
 
 }  // namespace
 
-result<amqp_address> parse_amqp_uri(std::string_view uri) {
+result<amqp_address> parse_amqp_uri(std::string_view uri) { return parse_amqp_uri(uri, nullptr); }
+
+result<amqp_address> parse_amqp_uri(std::string_view uri,
+                                    const std::function<result<socket_cover::maker>()>& load_tls) {
   const auto wrong = [&](std::string_view why) {
     return refused("the URI " + std::string{uri} + ' ' + std::string{why} +
                    ": expected amqp://USER:PASSWORD@HOST:PORT/VHOST");
   };
   const auto scheme = url_scheme(uri);
-  if (scheme == "amqps") return wrong("asks for TLS, which is not possible yet");
-  if (scheme != "amqp") return wrong("is none of AMQP");
+  const bool is_tls = scheme == "amqps";
+  if (is_tls && !load_tls) return wrong("asks for TLS, which is not possible yet");
+  if (!is_tls && scheme != "amqp") return wrong("is none of AMQP");
   auto url = parse_url(uri);
   if (!url) {
     return wrong(url.error() == url_fault::port ? "has a port that is no number"
@@ -124,14 +128,21 @@ result<amqp_address> parse_amqp_uri(std::string_view uri) {
     out.password = std::move(url->password);
   }
   if (!url->host.empty()) out.host = std::move(url->host);
+  if (is_tls) {
+    auto cover = load_tls();
+    if (!cover) return cover.error();
+    out.cover = std::move(*cover);
+    out.port = "5671";
+  }
   if (url->port) out.port = std::move(*url->port);
   return out;
 }
 
 result<std::unique_ptr<amqp_client>> amqp_client::open(const amqp_address& address) {
   const auto unreachable = [&](const std::string& why) {
-    return error{errc::unreachable, "no broker answers at amqp://" + address.host + ':' + address.port +
-                                        ": is it running? (" + why + ')'};
+    return error{errc::unreachable, std::string{"no broker answers at "} +
+                                        (address.cover ? "amqps://" : "amqp://") + address.host + ':' +
+                                        address.port + ": is it running? (" + why + ')'};
   };
   const auto found = addresses_of(address);
   if (found == nullptr) return unreachable("interrupted");

@@ -68,6 +68,9 @@ struct amqp_address {
 
 // amqp://USER:PASSWORD@HOST:PORT/VHOST, each part optional and percent-encoded.
 [[nodiscard]] result<amqp_address> parse_amqp_uri(std::string_view uri);
+// Also accepts amqps://, whose default port is 5671. `load_tls` is called only for such a URI.
+[[nodiscard]] result<amqp_address> parse_amqp_uri(
+    std::string_view uri, const std::function<result<socket_cover::maker>()>& load_tls);
 
 class amqp_client {
 public:
@@ -83,7 +86,10 @@ public:
   [[nodiscard]] result<void> open_channels(std::uint16_t last);
   [[nodiscard]] int socket() const noexcept { return fd_; }
   // How much is received at a time, in bytes.
-  void set_receive_size(std::size_t size) noexcept { receive_size_ = size; }
+  // With TLS it is at least one record: what OpenSSL kept back would not make the socket readable.
+  void set_receive_size(std::size_t size) noexcept {
+    receive_size_ = cover_ ? std::max(size, std::size_t{16} << 10U) : size;
+  }
   // Gives the memory for what was received back, when all of it was looked at.
   void shrink();
   [[nodiscard]] std::uint32_t frame_max() const noexcept { return frame_max_; }

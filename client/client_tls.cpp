@@ -24,7 +24,8 @@ std::string openssl_reason() {
 
 class tls_cover final : public socket_cover {
 public:
-  explicit tls_cover(SSL_CTX* context) : ssl_{SSL_new(context), SSL_free} {}
+  tls_cover(SSL_CTX* context, std::string ca_setting)
+      : ssl_{SSL_new(context), SSL_free}, ca_setting_{std::move(ca_setting)} {}
 
   result<void> greet(int socket, const amqp_address& to) {
     ::fcntl(socket, F_SETFL, ::fcntl(socket, F_GETFL) | O_NONBLOCK);
@@ -68,8 +69,8 @@ private:
   error why_not_greeted() {
     if (const auto verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK) {
       return refused(std::string{"its certificate is not accepted ("} +
-                     X509_verify_cert_error_string(verdict) +
-                     "): give its authority as tls.ca, and a host that it names as the address");
+                     X509_verify_cert_error_string(verdict) + "): give its authority as " + ca_setting_ +
+                     ", and a host that it names as the address");
     }
     return {errc::unreachable,
             "the handshake of TLS failed (" + openssl_reason() + "): has the node a certificate?"};
@@ -84,12 +85,12 @@ private:
   }
 
   std::unique_ptr<SSL, void (*)(SSL*)> ssl_;
-  std::string failure_;
+  std::string ca_setting_, failure_;
 };
 
 }  // namespace
 
-result<socket_cover::maker> load_client_tls(const light_tls& files) {
+result<socket_cover::maker> load_client_tls(const light_tls& files, const std::string& setting_prefix) {
   ERR_clear_error();
   const std::shared_ptr<SSL_CTX> context{SSL_CTX_new(TLS_client_method()), SSL_CTX_free};
   if (!context) return refused("TLS cannot begin: " + openssl_reason());
@@ -99,23 +100,24 @@ result<socket_cover::maker> load_client_tls(const light_tls& files) {
   SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   // Without this, OpenSSL would ask for a passphrase on the terminal.
   SSL_CTX_set_default_passwd_cb(c, [](char*, int, int, void*) { return -1; });
-  const auto unusable = [](const std::string& setting, const std::filesystem::path& file) {
-    return refused(setting + " '" + file.string() + "' cannot be used (" + openssl_reason() +
+  const auto unusable = [&setting_prefix](const std::string& setting, const std::filesystem::path& file) {
+    return refused(setting_prefix + setting + " '" + file.string() + "' cannot be used (" + openssl_reason() +
                    "): name a file in PEM");
   };
   const int trusted = files.ca.empty() ? SSL_CTX_set_default_verify_paths(c)
                                        : SSL_CTX_load_verify_locations(c, files.ca.c_str(), nullptr);
-  if (trusted != 1) return unusable("tls.ca", files.ca);
+  if (trusted != 1) return unusable("ca", files.ca);
   if (!files.certificate.empty() || !files.key.empty()) {
     if (SSL_CTX_use_certificate_chain_file(c, files.certificate.c_str()) != 1)
-      return unusable("tls.certificate", files.certificate);
+      return unusable("certificate", files.certificate);
     if (SSL_CTX_use_PrivateKey_file(c, files.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
         SSL_CTX_check_private_key(c) != 1)
-      return unusable("tls.key", files.key);
+      return unusable("key", files.key);
   }
   return socket_cover::maker{
-      [context](int socket, const amqp_address& to) -> result<std::unique_ptr<socket_cover>> {
-        auto made = std::make_unique<tls_cover>(context.get());
+      [context, ca_setting = setting_prefix + "ca"](
+          int socket, const amqp_address& to) -> result<std::unique_ptr<socket_cover>> {
+        auto made = std::make_unique<tls_cover>(context.get(), ca_setting);
         if (auto greeted = made->greet(socket, to); !greeted) return greeted.error();
         return std::unique_ptr<socket_cover>{std::move(made)};
       }};

@@ -10,6 +10,8 @@
 namespace posthorn {
 
 // Reads the files. What is returned belongs into `amqp_address::cover`.
-[[nodiscard]] result<socket_cover::maker> load_client_tls(const light_tls& files);
+// Errors name a file's setting with the prefix: "tls.ca", or "--ca".
+[[nodiscard]] result<socket_cover::maker> load_client_tls(const light_tls& files,
+                                                          const std::string& setting_prefix = "tls.");
 
 }  // namespace posthorn

@@ -8,6 +8,7 @@
 #include "cli/terminal/ending_signals.hpp"
 #include "cli/terminal/progress_line.hpp"
 #include "cli/terminal/text_table.hpp"
+#include "client/client_tls.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -55,7 +56,7 @@ private:
 constexpr const char* bench_help = R"(Benchmark any AMQP 0-9-1 broker: throughput and latency
 Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
        posthorn bench declare [OPTIONS]   times queue declares; see its --help
-  --uri URI                     amqp://USER:PASSWORD@HOST:PORT/VHOST
+  --uri URI --ca FILE           amqp[s]://USER:PASSWORD@HOST:PORT/VHOST; its CA
   --timeout SECONDS             Time limit for a response from the broker (30)
   --producers N --consumers N   Publishing (1) and consuming (1) connections
   --channels N --threads N      Channels per connection (1), total threads (8)
@@ -138,9 +139,16 @@ std::size_t progress_columns(const command_context& context) {
   return &context.err == &std::cerr ? columns_of_standard_error() : 0;
 }
 
+result<amqp_address> broker_address(const command_context& context, const std::string& uri) {
+  return parse_amqp_uri(uri, [&access = context.access] {
+    std::signal(SIGPIPE, SIG_IGN);  // see client/client_tls.hpp
+    return load_client_tls({access.ca, access.certificate, access.key}, "--");
+  });
+}
+
 exit_code bench(const command_context& context, bench_options options) {
   auto& load = options.load;
-  auto address = parse_amqp_uri(options.uri);
+  auto address = broker_address(context, options.uri);
   if (!address) return wrong_usage(context, address.error().text);
   load.broker = std::move(*address);
   load.broker.answer_time = as_milliseconds(options.timeout);
@@ -179,7 +187,7 @@ exit_code bench(const command_context& context, bench_options options) {
 }
 
 exit_code declare(const command_context& context, bench_options options) {
-  auto address = parse_amqp_uri(options.uri);
+  auto address = broker_address(context, options.uri);
   if (!address) return wrong_usage(context, address.error().text);
   options.declare.broker = std::move(*address);
   options.declare.broker.answer_time = as_milliseconds(options.timeout);
@@ -218,7 +226,7 @@ void add_number(CLI::App& command, const char* name, Value& value, const char* h
 void add_declare(CLI::App& bench, command_context& context, const std::shared_ptr<bench_options>& options) {
   auto* command = bench.add_subcommand("declare", "Measure durable queue declares, serial and pipelined");
   auto& chosen = options->declare;
-  command->add_option("--uri", options->uri, "amqp://USER:PASSWORD@HOST:PORT/VHOST")->option_text("URI");
+  command->add_option("--uri", options->uri, "amqp[s]://USER:PASSWORD@HOST:PORT/VHOST")->option_text("URI");
   add_number(*command, "--timeout", options->timeout, "Time limit for a response, in seconds (30)", 0.01,
              86400);
   add_number(*command, "--queues", chosen.queues, "Queues to declare in each mode (5000)", 1, 1'000'000);

@@ -28,4 +28,20 @@ TEST_CASE("an AMQP URI names host, port, user and virtual host, all optional", "
   }
 }
 
+TEST_CASE("a password in an AMQP URI needs no escapes but for a slash and a percent sign", "[amqp_client]") {
+  CHECK(parse_amqp_uri("amqp://me:p@ss #?+:@host").value().password == "p@ss #?+:");
+}
+
+TEST_CASE("only an amqps URI loads TLS, and its default port is 5671", "[amqp_client]") {
+  const auto load = []() -> result<socket_cover::maker> {
+    return socket_cover::maker{[](int, const amqp_address&) { return std::unique_ptr<socket_cover>{}; }};
+  };
+  CHECK(parse_amqp_uri("amqps://host", load).value().cover != nullptr);
+  CHECK(parse_amqp_uri("amqps://host", load).value().port == "5671");
+  CHECK(parse_amqp_uri("amqps://host:7", load).value().port == "7");
+  const auto fail = []() -> result<socket_cover::maker> { return refused("no such file"); };
+  CHECK(parse_amqp_uri("amqps://host", fail).error().text == "no such file");
+  CHECK(parse_amqp_uri("amqp://host", fail).value().cover == nullptr);
+}
+
 }  // namespace amqp_client_test

@@ -248,6 +248,32 @@ def test_the_command_line_speaks_https(t):
     equal(ask("--ca", root.certificate, "--certificate", certificate, "--key", key, at=at)[0], 0)
 
 
+def test_bench_speaks_amqps(t):
+    root, stranger = authority(t.directory), authority(t.directory, "stranger")
+    port = free_port()
+    t.node(options=tls_options(root.issue("node"), "required", root.certificate, "--amqps", f"127.0.0.1:{port}"))
+    certificate, key = root.issue("guest")
+    trusting, showing = ["--ca", root.certificate], ["--certificate", certificate, "--key", key]
+
+    def bench(*words):
+        return subprocess.run([t.suite.posthorn, "bench", *words, "--uri", f"amqps://127.0.0.1:{port}"],
+                              capture_output=True, text=True, timeout=60, check=False)
+
+    # So many connections get read buffers smaller than a TLS record, and a message is larger than one.
+    done = bench("--producers", "249", "--count", "498", "--size", "20000", "--json", *trusting, *showing)
+    equal(done.returncode, 0, done.stderr)
+    total = json.loads(done.stdout)["total"]
+    equal((total["confirmed"], total["consumed"]), (498, 498))
+    done = bench("declare", "--queues", "3", *trusting, *showing)
+    equal(done.returncode, 0, done.stderr)
+    for words, part in ((showing, "give its authority as --ca"),
+                        (["--ca", stranger.certificate, *showing], "its certificate is not accepted"),
+                        (["--ca", root.certificate + "x"], f"--ca '{root.certificate}x' cannot be used"),
+                        (trusting, "the broker closed the connection")):
+        done = bench("--count", "1", *words)
+        require(done.returncode != 0 and part in done.stderr, f"{part!r} is not in {done.stderr!r}")
+
+
 # --- what else the manual says -------------------------------------------------------------------------------------
 
 def test_no_renegotiation_no_resumption_no_compression(t):
