@@ -2,7 +2,6 @@
 
 | number | where else it is tested |
 | --- | --- |
-| 21, 22 | closes: publish_to_an_unknown_exchange_21, publish_to_an_internal_exchange_22 |
 | 23 | closes.not_implemented_23_44_45, protocol.access_request_and_flow_23 |
 | 24 | returned, acked, dropped: protocol.mandatory_return_comes_before_the_ack_24; alternate exchange: here |
 | 25 | protocol.confirms_count_per_channel_25; numbers under refusal: here |

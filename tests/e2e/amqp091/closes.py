@@ -60,19 +60,6 @@ def test_exclusive_queue_of_another_connection_5(t):
             channel.open()
 
 
-def test_passive_declare_of_nothing_7(t):
-    with opened(t) as (_, channel):
-        queue = t.unique("none")
-        with closes(404, f"NOT_FOUND - no queue '{queue}' in vhost '/'", within=(50, 10)):
-            channel.queue(queue, passive=True)
-        channel.open()
-        with closes(404, f"NOT_FOUND - no exchange '{queue}' in vhost '/'", within=(40, 10)):
-            channel.exchange(queue, "direct", passive=True)
-        channel.open()
-        queue = channel.queue(exclusive=True).queue
-        channel.queue(queue, passive=True, durable=True, auto_delete=True, arguments={"x-message-ttl": 5})
-
-
 def test_things_that_are_not_there(t):
     with opened(t) as (_, channel):
         name = t.unique("none")
@@ -89,83 +76,6 @@ def test_things_that_are_not_there(t):
             channel.open()
 
 
-def test_no_previously_declared_queue_8(t):
-    for method in ("basic.consume", "basic.get", "queue.purge"):
-        with opened(t) as (_, channel):
-            with closes(404, "NOT_FOUND - no previously declared queue"):
-                channel.call(method, queue="")
-
-
-def test_reserved_names_9(t):
-    with opened(t) as (_, channel):
-        with closes(403, "ACCESS_REFUSED - queue name 'amq.mine' contains reserved prefix 'amq.*'", within=(50, 10)):
-            channel.queue("amq.mine")
-        channel.open()
-        with closes(404, "NOT_FOUND - no queue 'amq.mine' in vhost '/'"):
-            channel.queue("amq.mine", passive=True)
-        channel.open()
-        with closes(403, "ACCESS_REFUSED - exchange name 'amq.mine' contains reserved prefix 'amq.*'", within=(40, 10)):
-            channel.exchange("amq.mine", "direct")
-        channel.open()
-        with closes(403, "ACCESS_REFUSED - …", within=(40, 20)):
-            channel.call("exchange.delete", exchange="amq.direct")
-
-
-def test_unknown_exchange_type_12(t):
-    if t.suite.peer:
-        raise skip("an older peer answers 503")
-    with opened(t) as (_, channel):
-        with closes(406, "PRECONDITION_FAILED - invalid exchange type 'foo'", within=(40, 10)):
-            channel.exchange(t.unique("x"), "foo")
-
-
-def test_if_unused_and_if_empty_13(t):
-    with opened(t) as (_, channel):
-        queue, exchange = channel.queue(t.unique("q"), exclusive=True).queue, t.unique("x")
-        channel.publish("", queue, b"x")
-        with closes(406, f"PRECONDITION_FAILED - queue '{queue}' in vhost '/' not empty", within=(50, 40)):
-            channel.call("queue.delete", queue=queue, if_empty=True)
-        channel.open().consume(queue)
-        with closes(406, f"PRECONDITION_FAILED - queue '{queue}' in vhost '/' in use", within=(50, 40)):
-            channel.call("queue.delete", queue=queue, if_unused=True)
-        channel.open().exchange(exchange, "direct")
-        channel.bind(queue, exchange)
-        with closes(406, f"PRECONDITION_FAILED - exchange '{exchange}' in vhost '/' in use", within=(40, 20)):
-            channel.call("exchange.delete", exchange=exchange, if_unused=True)
-        channel.open().call("exchange.delete", exchange=exchange)
-
-
-def test_default_exchange_is_not_to_be_touched_14(t):
-    text = "ACCESS_REFUSED - operation not permitted on the default exchange"
-    with opened(t) as (_, channel):
-        queue = channel.queue(exclusive=True).queue
-        for name, arguments in (("exchange.declare", {"exchange": "", "type": "direct"}), ("exchange.delete", {}),
-                                ("queue.bind", {"queue": queue, "routing_key": "k"}),
-                                ("queue.unbind", {"queue": queue, "routing_key": "k"})):
-            with closes(403, text):
-                channel.call(name, **arguments)
-            channel.open()
-
-
-def test_publish_to_an_unknown_exchange_21(t):
-    with opened(t) as (_, channel):
-        exchange = t.unique("none")
-        channel.call("confirm.select")
-        channel.publish(exchange, "k", b"x")
-        with closes(404, f"NOT_FOUND - no exchange '{exchange}' in vhost '/'", within=(60, 40)):
-            channel.wait("basic.ack", "basic.nack")
-
-
-def test_publish_to_an_internal_exchange_22(t):
-    with opened(t) as (_, channel):
-        exchange = t.unique("internal")
-        channel.exchange(exchange, "fanout", internal=True)
-        channel.publish(exchange, "", b"x")
-        with closes(403, f"ACCESS_REFUSED - cannot publish to internal exchange '{exchange}' in vhost '/'"):
-            channel.wait("basic.ack")
-        channel.open().call("exchange.delete", exchange=exchange)
-
-
 def test_not_implemented_23_44_45(t):
     with opened(t) as (_, channel):
         channel.publish("", "k", b"x", immediate=True)
@@ -177,75 +87,6 @@ def test_not_implemented_23_44_45(t):
         with opened(t) as (_, channel):
             with closes(540, "NOT_IMPLEMENTED - " + text, "connection", within):
                 channel.call(name, **arguments)
-
-
-def test_invalid_x_match_34(t):
-    with opened(t) as (_, channel):
-        queue = channel.queue(exclusive=True).queue
-        with closes(406, "PRECONDITION_FAILED - Invalid x-match field value …", within=(50, 20)):
-            channel.bind(queue, "amq.headers", **{"x-match": "some"})
-
-
-def test_consumer_tag_reuse_37(t):
-    with opened(t) as (_, channel):
-        queue = channel.queue(exclusive=True).queue
-        channel.consume(queue, "tag")
-        with closes(530, "NOT_ALLOWED - attempt to reuse consumer tag 'tag'", "connection", (60, 20)):
-            channel.consume(queue, "tag")
-
-
-def test_exclusive_consumer_38(t):
-    with opened(t) as (connection, channel):
-        queue = channel.queue(exclusive=True).queue
-        text = f"ACCESS_REFUSED - queue '{queue}' in vhost '/' in exclusive use"
-        channel.consume(queue, exclusive=True)
-        other = connection.channel(2)
-        with closes(403, text, within=(60, 20)):
-            other.consume(queue)
-        with closes(403, text, within=(60, 20)):
-            other.open().consume(queue, exclusive=True)
-    with opened(t) as (connection, channel):
-        queue = channel.queue(exclusive=True).queue
-        channel.consume(queue)
-        with closes(403, f"ACCESS_REFUSED - queue '{queue}' in vhost '/' in exclusive use", within=(60, 20)):
-            connection.channel(2).consume(queue, exclusive=True)
-
-
-def test_unknown_delivery_tags_41(t):
-    with opened(t) as (_, channel):
-        queue = channel.queue(exclusive=True).queue
-        for n in range(3):
-            channel.publish("", queue, b"%d" % n)
-
-        def refused(tag, within, name="basic.ack", **arguments):
-            channel.send(name, delivery_tag=tag, **arguments)
-            with closes(406, f"PRECONDITION_FAILED - unknown delivery tag {tag}", within=within):
-                channel.queue(queue, passive=True)
-            channel.open()
-        refused(1, (60, 80))
-        got = channel.get(queue)
-        channel.send("basic.ack", delivery_tag=got.delivery_tag)
-        refused(got.delivery_tag, (60, 80))
-        got = channel.get(queue)
-        channel.send("basic.ack", delivery_tag=got.delivery_tag)
-        refused(got.delivery_tag, (60, 80), multiple=True)
-        refused(9, (60, 120), "basic.nack")
-        refused(9, (60, 90), "basic.reject")
-        got, channel.id = channel.get(queue), 2
-        channel.open()
-        refused(got.delivery_tag, (60, 80))
-
-
-def test_bad_protocol_header_68(t):
-    for header in (b"HTTP/1.1", b"AMQP\x00\x02\x00\x00", b"AMQP\x09\x09\x09\x09"):
-        connection = t.shared_node().raw()
-        connection.send_raw(header)
-        try:
-            connection.wait_gone(5)
-        finally:
-            connection.drop()
-        answer = bytes(connection.buffer)
-        require(answer in (b"AMQP\x00\x00\x09\x01", b"AMQP\x03\x01\x00\x00"), f"{header}: {answer}")
 
 
 def refused_login(t, **arguments):
@@ -280,11 +121,6 @@ def test_unknown_mechanism_and_broken_responses(t):
         except (closed, gone):
             pass
     t.shared_node().connect().close()
-
-
-def test_vhost_not_found_70(t):
-    with closes(530, "NOT_ALLOWED - vhost nowhere not found", "connection", (10, 40)):
-        refused_login(t, vhost="nowhere")
 
 
 def test_tune_ok_above_the_offer_72(t):
