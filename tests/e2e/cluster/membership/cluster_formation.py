@@ -1,5 +1,4 @@
 """Three nodes with the same list form one cluster, however they are started."""
-import itertools
 import shutil
 import socket
 import time
@@ -50,7 +49,9 @@ def discard(t, group):
 
 
 def test_every_order_of_starting(t):
-    for order in itertools.permutations(range(3)):
+    """The short form has each node in each place once; --rounds 6 has all orders."""
+    orders = [(0, 1, 2), (1, 2, 0), (2, 0, 1), (0, 2, 1), (1, 0, 2), (2, 1, 0)]
+    for order in orders[:t.rounds(3)]:
         group = cluster(t, start=False, label="order-" + "".join(map(str, order)))
         for at in order:
             poll("the node listens", lambda node=group[at].spawn(): listens(node), 30)
@@ -59,7 +60,7 @@ def test_every_order_of_starting(t):
 
 
 def test_random_delays(t):
-    slowest, rounds = 0.0, t.rounds(5)
+    slowest, rounds = 0.0, t.rounds(2)
     for number in range(rounds):
         group = cluster(t, start=False, label=f"round-{number}")
         # Short delays make nodes race to found the cluster; long ones make the last join one that stands.

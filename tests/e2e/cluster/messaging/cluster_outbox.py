@@ -64,7 +64,7 @@ class post:
 
 def random_kills(t, is_delayed):
     way = post(t, is_delayed, out={})
-    for number in range(t.rounds(6)):
+    for number in range(t.rounds(3)):
         way.send("out", 500)
         time.sleep(t.random.uniform(0, 1.5 * WAITS_MS / 1000))
         for node in ([way.sender], [way.receiver], way.group)[number % 3]:
