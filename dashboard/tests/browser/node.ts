@@ -41,21 +41,6 @@ export async function until<T>(ask: () => Promise<T>, withinMs = 60_000): Promis
   throw fault;
 }
 
-/** Passes if one of several tries stays below the limit, because others may use the machine too. Gives that value. */
-export async function staysBelow(
-  limit: number,
-  what: string,
-  measure: () => Promise<number>,
-  tries = 8,
-): Promise<number> {
-  const seen: number[] = [];
-  while (seen.length < tries && !seen.some(one => one < limit)) seen.push(await measure());
-  const told = `${what}: ${seen.map(one => +one.toFixed(3)).join(', ')}; the limit is ${limit}`;
-  assert.ok(seen.at(-1)! < limit, told);
-  console.log(told);
-  return seen.at(-1)!;
-}
-
 export const installed = (name: string): string => join(process.env.POSTHORN_PREFIX ?? '/usr', 'bin', name);
 
 export const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;

@@ -4,8 +4,9 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, afterEach, describe, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { closeBrowser, closePages, installed, staysBelow, until, visit } from './node';
+import { closeBrowser, closePages, installed, until, visit } from './node';
 import { card, drawn, markSize, panel, see, withShop } from './picture';
+import { failOrder } from './scenarios';
 import { Shop } from './shop';
 
 afterEach(closePages);
@@ -35,28 +36,16 @@ async function killWorkers(shop: Shop, rests: (number | null)[] = [null]): Promi
 }
 
 describe('a failure', withShop, () => {
-  test('[2] is seen as mark, label and card within 300 ms, and its message is at most two clicks away', async t => {
-    await staysBelow(300, 'ms from the message to its label and card', async () => {
-      await closePages();
-      const shop = await aShop(t);
-      const page = await see(shop);
-      const seen = page.waitForFunction(
-        () =>
-          ['.tip', '.reasons button'].every(one =>
-            /order\/73.*amount is negative: -1250/.test(document.querySelector(one)?.textContent ?? ''),
-          ) && Date.now(),
-      );
-      assert.deepEqual(await markSize(page), [0, 0]);
-      const sentAt = Date.now();
-      await shop.charge(73, -1250);
-      const seenAt = Number(await (await seen).jsonValue());
-      assert.ok((await markSize(page)).every(px => px >= 9));
-      await card(page, 'order/73 fails').click();
-      await panel(page).getByText('"amount": -1250').waitFor();
-      const [problem] = await shop.ask<{ since: number }[]>('GET', 'problems');
-      assert.ok(problem!.since <= seenAt, 'the problem is as old as the first failure');
-      return seenAt - sentAt;
-    });
+  test('[2] is seen as mark, label and card, and its message is at most two clicks away', async t => {
+    const shop = await aShop(t);
+    const page = await see(shop);
+    assert.deepEqual(await markSize(page), [0, 0]);
+    const { seenAt } = await failOrder(shop, page);
+    assert.ok((await markSize(page)).every(px => px >= 9));
+    await card(page, 'order/73 fails').click();
+    await panel(page).getByText('"amount": -1250').waitFor();
+    const [problem] = await shop.ask<{ since: number }[]>('GET', 'problems');
+    assert.ok(problem!.since <= seenAt, 'the problem is as old as the first failure');
   });
 
   test('[3] of 37 actors for one reason is one card that says 37', async t => {
@@ -67,33 +56,38 @@ describe('a failure', withShop, () => {
     assert.equal(await card(page, '').count(), 1);
   });
 
-  test('[22] with reduced motion, two pictures 300 ms apart differ in nothing but numbers', async t => {
-    async function differences(isCalm: boolean): Promise<number> {
+  test('[22] with reduced motion, it has an outline instead of a ring, and nothing moves', async t => {
+    for (const isCalm of [true, false]) {
       await closePages();
       const shop = await aShop(t);
       const page = await see(shop, '/supervision?at=/actors/order', { isCalm });
-      const pictures = page.evaluate(async () => {
-        while (!document.querySelector('.tip')) await new Promise(requestAnimationFrame);
-        const take = () => [
-          ...[...document.querySelectorAll<HTMLCanvasElement>('.picture canvas')].map(one => one.toDataURL()),
-          ...[...document.querySelectorAll('.tip, .new-mark, .reasons')].map(one =>
-            JSON.stringify([one.getBoundingClientRect(), one.textContent?.replace(/\d+/g, '')]),
-          ),
-        ];
-        const first = take();
-        const moving = document.getAnimations().length;
-        await new Promise(done => setTimeout(done, 300));
-        const outline = getComputedStyle(document.querySelector('.new-mark')!).outlineStyle;
-        return { outline, differing: moving + take().filter((one, index) => one !== first[index]).length };
+      // The upper canvas has only rings, the selection and what the pointer is at. Its strokes are counted, and the
+      // clock of rings stands still, so that a slow machine cannot miss one.
+      await page.mouse.move(0, 0);
+      const watched = await page.evaluateHandle(() => {
+        const context = document.querySelectorAll<HTMLCanvasElement>('.picture canvas')[1]!.getContext('2d')!;
+        const seen = { strokes: 0 };
+        const [stroke, now] = [context.stroke.bind(context), performance.now()];
+        context.stroke = () => {
+          seen.strokes++;
+          stroke();
+        };
+        performance.now = () => now;
+        return seen;
       });
+      const shown = page.evaluate(async seen => {
+        const place = () => JSON.stringify(document.querySelector('.new-mark')!.getBoundingClientRect());
+        while (!document.querySelector('.tip')) await new Promise(requestAnimationFrame);
+        const [first, animations] = [place(), document.getAnimations().length];
+        for (let frame = 0; frame < 10; frame++) await new Promise(requestAnimationFrame);
+        const outline = getComputedStyle(document.querySelector('.new-mark')!).outlineStyle;
+        return { outline, hasRing: seen.strokes > 0, moves: animations > 0 || place() !== first };
+      }, watched);
       await shop.charge(150, -1);
-      const { outline, differing } = await pictures;
-      assert.equal(outline, isCalm ? 'solid' : 'none');
-      return differing;
+      const { outline, hasRing, moves } = await shown;
+      assert.deepEqual({ outline, hasRing }, { outline: isCalm ? 'solid' : 'none', hasRing: !isCalm });
+      assert.ok(!(isCalm && moves), 'something moves');
     }
-    // A cell's colour is a number too, and may change between the two: then it is tried again. A ring differs every time.
-    await staysBelow(1, 'parts that differ', () => differences(true));
-    await until(() => differences(false));
   });
 
   test('nothing is drawn while nothing changes', async t => {

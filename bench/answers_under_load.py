@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+"""Measures the slowest answer to fifty clients that log in, declare and read metrics while a hundred publishers flood the node.
+
+    bench/answers_under_load.py --posthornd PATH --bench PATH [--rounds 5] [--seconds 12]
+
+The load is that of tests/e2e/resilience/pressure.py. The figure is the median of the rounds. Run it on an idle machine.
+"""
+import argparse
+import contextlib
+import pathlib
+import statistics
+import sys
+import types
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "e2e"))
+import harness  # noqa: E402
+import pressure  # noqa: E402
+
+TARGET_SECONDS = 1.0
+
+
+def slowest_answer(chosen: argparse.Namespace) -> float:
+    suite = types.SimpleNamespace(seed=0, peer=None, node_type=harness.node, posthornd=chosen.posthornd, posthorn=chosen.bench)
+    with contextlib.closing(harness.context(suite, "bench")) as t:
+        took = float(pressure.press(t, chosen.seconds))
+        print("\n".join(t.notes), flush=True)
+        return took
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--posthornd", required=True, metavar="PATH")
+    parser.add_argument("--bench", required=True, metavar="PATH", help="the program posthorn")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=int, default=12)
+    chosen = parser.parse_args()
+    median = statistics.median(slowest_answer(chosen) for _ in range(chosen.rounds))
+    print(f"slowest answer: {median * 1000:.0f} ms; target {TARGET_SECONDS * 1000:.0f} ms{'' if median < TARGET_SECONDS else ', MISSED'}")
+
+
+if __name__ == "__main__":
+    main()
