@@ -8,7 +8,7 @@ import traceback
 
 from amqp_raw import closed, gone, publish_frames
 from harness import poll, require
-from promises import body_of, ledger, session
+from promises import body_of, replication_rules, session
 from replicas import QUORUM, WITHIN
 
 SINGLE = QUORUM | {"x-single-active-consumer": True}
@@ -45,7 +45,7 @@ class crowd:
     def __init__(self, t, group):
         self.group, self.random, self.lock = group, random.Random(t.random.random()), threading.Lock()
         self.outages, self.numbers, self.failure = [], itertools.count(1), None
-        self.books = {queue: ledger(self.outages, queue in SHARED) for queue in QUEUES}
+        self.books = {queue: replication_rules(self.outages, queue in SHARED) for queue in QUEUES}
         # These say when the newest message was published that was answered through a node, or that a client of a node has got.
         self.confirmed, self.refused, self.delivered = (collections.defaultdict(float) for _ in range(3))
         self.due, self.consuming = collections.Counter(), {}

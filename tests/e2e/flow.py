@@ -4,6 +4,7 @@ import threading
 
 from amqp_raw import closed, publish_frames
 from harness import equal, poll, require
+from ledger import ledger
 
 WINDOW, BACKLOG_MAX, PREFETCH = 100, 400, 100
 
@@ -13,14 +14,22 @@ def body_of(number):
     return struct.pack(">Q", number) * (20_000 if number % 499 == 0 else 1 + number * 37 % 128)
 
 
-class ledger:
-    """Publishes are numbered from 1."""
+class flow_rules(ledger):
+    """For one publisher, whose publishes are numbered from 1, and one consumer."""
 
     def __init__(self):
-        self.published = 0
-        self.confirmed, self.refused = [], []
+        super().__init__()
+        self.confirmed, self.refused = [], []  # Numbers, in the order of their answers.
         self.delivered = []  # Each is a number, and whether it was marked as redelivered.
         self.corrupt, self.cancels, self.left = [], 0, 0
+
+    @property
+    def published(self):
+        return len(self.messages)
+
+    def on_answer(self, number, is_confirmed):
+        self.answer(None, number, is_confirmed)
+        (self.confirmed if is_confirmed else self.refused).append(number)
 
     def on_delivery(self, body, is_marked):
         number = int.from_bytes(body[:8], "big")
@@ -38,10 +47,8 @@ class ledger:
                 overtaken.append(number)
             seen.add(number)
             newest = max(newest, number)
-        answered = sorted(self.confirmed + self.refused)
         found = {"lost": sorted(set(self.confirmed) - seen), "doubled": doubled, "out of order": overtaken, "corrupt": self.corrupt,
-                 "unanswered": sorted(set(range(1, self.published + 1)).difference(answered)),
-                 "answered twice": [one for one, other in zip(answered, answered[1:]) if one == other],
+                 "unanswered": [each.number for each in self.unanswered()], **self.broken,
                  "left in the queue": self.left and [self.left]}
         if not outage:
             found |= {"refused": self.refused, "cancelled": self.cancels and [self.cancels],
@@ -62,7 +69,7 @@ class flow:
     """Both clients are on `node`. The consumer comes back when it is cancelled; any other trouble ends the test."""
 
     def __init__(self, t, node, queue):
-        self.node, self.queue, self.book = node, queue, ledger()
+        self.node, self.queue, self.book = node, queue, flow_rules()
         self.failure, self.newest, self.unanswered = None, 0, set()
         self.enough, self.over = threading.Event(), threading.Event()
         t.on_exit(self.over.set)
@@ -85,7 +92,8 @@ class flow:
             is_ahead = len(book.confirmed) > BACKLOG_MAX and book.confirmed[-BACKLOG_MAX] > self.newest
             if not self.enough.is_set() and not is_ahead and len(self.unanswered) < WINDOW:
                 numbers = range(book.published + 1, book.published + 11)
-                book.published = numbers[-1]
+                for number in numbers:
+                    book.enter(None, number)
                 self.unanswered.update(numbers)
                 channel.owner.send_raw(b"".join(publish_frames("", self.queue, body_of(n), {"delivery_mode": 2}) for n in numbers))
                 continue
@@ -95,7 +103,8 @@ class flow:
                 continue
             numbers = sorted(n for n in self.unanswered if n <= answer.delivery_tag) if answer.multiple else [answer.delivery_tag]
             self.unanswered.difference_update(numbers)
-            (book.confirmed if answer.name == "basic.ack" else book.refused).extend(numbers)
+            for number in numbers:
+                book.on_answer(number, answer.name == "basic.ack")
             if answer.name == "basic.nack":
                 self.over.wait(0.002)  # A publisher that is refused backs off.
 

@@ -15,6 +15,7 @@ import zlib
 
 import amqp_raw
 from harness import require
+from ledger import ledger
 
 MAGIC = b"PHrn"
 HEADER = struct.Struct(">4sIQI")  # magic, producer, number, checksum of the rest
@@ -74,11 +75,11 @@ def read_body(body):
     return (producer, number) if magic == MAGIC and zlib.crc32(memoryview(body)[HEADER.size:]) == checksum else None
 
 
-class ledger:
+class crash_rules(ledger):
     """All that was ever promised, and the problems found. Producers and consumers write only what is their own."""
 
     def __init__(self):
-        self.producers = {}  # producer -> list of published, by number
+        super().__init__()
         self.settled = {queue: {} for queue in QUEUES}  # queue -> id -> when
         # An acknowledgement that was tried when the broker died may have arrived: its message may be there, or not.
         self.tried = {queue: set() for queue in QUEUES}
@@ -97,18 +98,17 @@ class ledger:
         with self.lock:
             self.problems.append(text)
 
-    def confirmed_count(self):
-        return sum(each.confirmed for producer in self.producers.values() for each in producer)
+    def on_broken(self, rule, evidence):
+        self.problem(f"{rule}: {evidence}")
+
+    def confirmed_count(self, of=None):
+        """Counts those of one producer, or of all."""
+        if of is None:
+            return self.counts["confirmed"]
+        return sum(bool(each.is_confirmed) for each in list(self.messages.values()) if each.publisher == of)
 
     def settled_count(self):
         return sum(len(each) for each in self.settled.values())
-
-
-class published:
-    __slots__ = ("queues", "persistent", "confirmed", "confirmed_at")
-
-    def __init__(self, queues, persistent):
-        self.queues, self.persistent, self.confirmed, self.confirmed_at = queues, persistent, False, 0.0
 
 
 class producer(threading.Thread):
@@ -119,7 +119,7 @@ class producer(threading.Thread):
         self.book, self.connection, self.number, self.chance = book, connection, number, chance
         self.window, self.batch, self.routes, self.transient = window, batch, routes or ROUTES, transient
         self.on_confirm = on_confirm or (lambda: None)
-        self.mine = book.producers[number] = []
+        self.count = 0
         self.waiting = set()
         self.stopping = False
         self.blocked = False
@@ -140,12 +140,12 @@ class producer(threading.Thread):
         self.read_rest()
 
     def next(self):
-        number = len(self.mine)
+        number, self.count = self.count, self.count + 1
         exchange, key, headers, queues = self.routes[self.chance.randrange(len(self.routes))]
         persistent = self.chance.random() >= self.transient
         body = make_body(self.number, number, self.chance)
         # It is in the ledger before it is on the wire.
-        self.mine.append(published(queues, persistent))
+        self.book.enter(self.number, number, to=queues, is_persistent=persistent)
         self.waiting.add(number)
         return amqp_raw.publish_frames(exchange, key, body, {"delivery_mode": 2 if persistent else 1, "headers": headers})
 
@@ -168,12 +168,11 @@ class producer(threading.Thread):
                 self.stopping = True
                 continue
             tag = answer.delivery_tag - 1
-            if tag >= len(self.mine):
-                self.book.problem(f"confirm {tag + 1} of {len(self.mine)} publishes")
+            if tag >= self.count:
+                self.book.problem(f"confirm {tag + 1} of {self.count} publishes")
             for number in [n for n in self.waiting if n <= tag] if answer.multiple else [tag]:
                 self.waiting.discard(number)
-                self.mine[number].confirmed = answer.name == "basic.ack"
-                self.mine[number].confirmed_at = time.monotonic()
+                self.book.answer(self.number, number, answer.name == "basic.ack", time.monotonic())
                 any_came = True
         for answer in connection.inbox[0]:
             if answer.name == "connection.blocked":
@@ -237,9 +236,9 @@ class consumer(threading.Thread):
             book.problem(f"{queue}: a corrupt body of {len(message.body)} octets was delivered")
             return None
         origin, number = name
-        if origin not in book.producers or number >= len(book.producers[origin]):
+        if name not in book.messages:
             book.problem(f"{queue}: {name} was delivered but never published")
-        elif queue not in book.producers[origin][number].queues:
+        elif queue not in book.messages[name].to:
             book.problem(f"{queue}: {name} was delivered but not routed there")
         book.delivered[queue].add(name)
         settled_at = book.settled[queue].get(name)
@@ -276,8 +275,8 @@ class consumer(threading.Thread):
 
 def last_commit(book, killed_at):
     """Seconds from the last confirm that only a commit can have caused, to the kill: nobody consumes the backlog."""
-    times = [each.confirmed_at for producer in book.producers.values() for each in producer
-             if each.confirmed and each.persistent and "backlog" in each.queues and each.confirmed_at <= killed_at]
+    times = [each.answered for each in book.messages.values()
+             if each.is_confirmed and each.is_persistent and "backlog" in each.to and each.answered <= killed_at]
     return killed_at - max(times) if times else float("inf")
 
 
@@ -316,7 +315,7 @@ class disk_probe(threading.Thread):
 
 def describe(book, queue, lost, found, killed_at):
     """Tells what is known of lost messages: a loss at the end tells of another defect than one in the midst."""
-    ages = [killed_at - book.producers[origin][number].confirmed_at for origin, number in lost]
+    ages = [killed_at - book.messages[name].answered for name in lost]
     last = {}
     for origin, number in found:
         last[origin] = max(number, last.get(origin, -1))
@@ -347,9 +346,7 @@ def check_queue(book, connection, channel_id, queue, killed_at, order_seen=(), e
     if len(names) != len(found):
         problem(f"{queue}: {len(found) - len(names)} messages came back twice")
     for name in found:
-        origin, number = name
-        known = origin in book.producers and number < len(book.producers[origin])
-        if not known or queue not in book.producers[origin][number].queues:
+        if name not in book.messages or queue not in book.messages[name].to:
             problem(f"{queue}: {name} was never published there")
         settled_at = book.settled[queue].get(name)
         if settled_at is not None and settled_at < killed_at - SETTLED_SAFELY:
@@ -357,17 +354,15 @@ def check_queue(book, connection, channel_id, queue, killed_at, order_seen=(), e
         if name in book.dropped[queue]:
             problem(f"{queue}: {name} was gone after an earlier restart and is there again")
     lost = []
-    for origin, messages in book.producers.items():
-        for number, each in enumerate(messages):
-            name = (origin, number)
-            if queue not in each.queues or name in names or name in book.settled[queue] or name in book.dropped[queue]:
-                continue
-            if each.persistent and (each.confirmed or name in book.survived[queue]):
-                if name in book.tried[queue]:
-                    book.undecided += 1
-                else:
-                    lost.append(name)
-            book.dropped[queue].add(name)
+    for name, each in book.messages.items():
+        if queue not in each.to or name in names or name in book.settled[queue] or name in book.dropped[queue]:
+            continue
+        if each.is_persistent and (each.is_confirmed or name in book.survived[queue]):
+            if name in book.tried[queue]:
+                book.undecided += 1
+            else:
+                lost.append(name)
+        book.dropped[queue].add(name)
     if lost:
         problem(f"{queue}: lost {len(lost)} of {len(lost) + len(found)} confirmed and unacknowledged messages, "
                 f"the first {lost[:5]}; {describe(book, queue, lost, found, killed_at)}; "

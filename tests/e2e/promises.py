@@ -2,10 +2,11 @@
 
 A *session* is one connection of a client. A message is named by its queue, the session that published it, and its number there.
 """
-import collections
 import dataclasses
 import math
 import struct
+
+from ledger import ledger, message
 
 NAME = struct.Struct(">II")
 RULES = ("lost", "corrupt", "came back", "came back after a commit", "taken from its holder", "unmarked", "out of order",
@@ -38,15 +39,6 @@ class session:
 
 
 @dataclasses.dataclass(slots=True, eq=False)
-class message:
-    publisher: int
-    number: int
-    published: float
-    is_confirmed: bool = None    # It is None until the answer comes.
-    last: "delivery" = None
-
-
-@dataclasses.dataclass(slots=True, eq=False)
 class delivery:
     of: message = dataclasses.field(repr=False)
     to: session
@@ -56,29 +48,25 @@ class delivery:
     is_committed: bool = False
 
 
-class ledger:
+class replication_rules(ledger):
     """It is about one queue. With `is_shared`, several consumers get messages side by side; otherwise one does at a time."""
 
     def __init__(self, outages, is_shared=False):
+        super().__init__()
         self.outages, self.is_shared = outages, is_shared
-        self.messages, self.newest, self.offsets, self.held, self.gone = {}, {}, {}, set(), set()
-        self.broken, self.counts = collections.defaultdict(list), collections.Counter()
+        self.newest, self.offsets, self.held, self.gone = {}, {}, set(), set()
 
     def _require(self, condition, rule, *evidence):
-        if not condition and len(self.broken[rule]) < 3:
-            self.broken[rule].append(repr(evidence))
+        self.check(condition, rule, evidence)
 
     def _outages_of(self, client, since):
         return [each for each in self.outages if each.over >= since and client.node in each.nodes]
 
     def on_publish(self, by, number, now):
-        self.messages[by.number, number] = message(by.number, number, now)
+        self.enter(by.number, number, now)
 
     def on_answer(self, to, number, is_confirmed, now):
-        it = self.messages[to.number, number]
-        self._require(it.is_confirmed is None, "answered twice", it, to, now)
-        it.is_confirmed = is_confirmed
-        self.counts["confirmed" if is_confirmed else "refused"] += 1
+        it = self.answer(to.number, number, is_confirmed, now)
         outages = self._outages_of(to, it.published)
         self._require(is_confirmed or outages, "refused", it, to, now)
         was_alone = any(each.is_minority and each.in_force < it.published and now < each.mended for each in outages)
@@ -156,5 +144,5 @@ class ledger:
         """Every publisher has waited for its answers, and the queue was read to its end."""
         lost = self.missing()
         self._require(not lost, "lost", len(lost), lost[:3])
-        for each in self.messages.values():
-            self._require(each.is_confirmed is not None or each.publisher in self.gone, "unanswered", each)
+        for each in self.unanswered():
+            self._require(each.publisher in self.gone, "unanswered", each)

@@ -16,6 +16,7 @@ import time
 
 from amqp_raw import closed, gone
 from harness import poll, require, skip
+from ledger import ledger
 
 QUEUE = "turns"
 ACTORS, WEIGHTS = "abcdef", (32, 16, 8, 4, 2, 1)  # The last ones are often asleep.
@@ -45,15 +46,24 @@ def total_in(state):
     return state["count"], int(state["sum"])
 
 
-class ledger:
+class turn_rules(ledger):
     """A number that was not confirmed may have its turns or not, but not twice."""
 
     def __init__(self):
-        self.published, self.confirmed, self.refused, self.lines = [], set(), set(), []
+        super().__init__()
+        self.confirmed, self.refused, self.lines = set(), set(), []
+
+    def on_answer(self, number, is_confirmed):
+        self.answer(None, number, is_confirmed)
+        (self.confirmed if is_confirmed else self.refused).add(number)
+
+    def publish_of(self, number):
+        it = self.messages.get((None, number))
+        return it and it.to
 
     def problems(self):
         """Maps each rule that was broken to the first numbers that broke it."""
-        found = collections.defaultdict(list)
+        found = collections.defaultdict(list, self.broken)
         seen, totals, newest = set(), {}, {}
         for line in self.lines:
             number, actor = line["number"], line["actor"]
@@ -62,14 +72,15 @@ class ledger:
                 totals[kind, actor] = total_in(line[kind])
                 if totals[kind, actor] != (count + 1, total + number):
                     found[f"the state of {kind} does not follow from its turns"].append(number)
-            if number >= len(self.published) or self.published[number].actor != actor:
+            sent = self.publish_of(number)
+            if not sent or sent.actor != actor:
                 found["a turn without a message"].append(number)
             elif number in seen:
                 found["a turn took effect twice"].append(number)
-            elif self.published[number].stream is not None:
-                if number < newest.get(self.published[number], 0):
+            elif sent.stream is not None:
+                if number < newest.get(sent, 0):
                     found["turns out of order"].append(number)
-                newest[self.published[number]] = number
+                newest[sent] = number
             seen.add(number)
         found["a turn was lost"] = sorted(self.confirmed - seen)
         return {rule: numbers[:10] for rule, numbers in found.items() if numbers}
@@ -79,7 +90,7 @@ class load:
     """Each node has a publisher, which sends up to `rate` numbers a second, and connects again whenever it has to."""
 
     def __init__(self, t, nodes, rate=50):
-        self.nodes, self.pause, self.book = list(nodes), 1 / rate, ledger()
+        self.nodes, self.pause, self.book = list(nodes), 1 / rate, turn_rules()
         self.lock, self.over, self.failure = threading.Lock(), threading.Event(), None
         self.newest = {}  # Each node has confirmed this number last.
         self.connections = collections.Counter()
@@ -92,8 +103,7 @@ class load:
 
     def _number_for(self, actor, stream):
         with self.lock:
-            self.book.published.append(publish(actor, stream))
-            return len(self.book.published) - 1
+            return self.book.enter(None, len(self.book.messages), to=publish(actor, stream)).number
 
     def _run(self, node, chance):
         while not self.over.is_set():
@@ -127,13 +137,13 @@ class load:
                 raise
             for tag in [tag for tag in unanswered if tag <= answer.delivery_tag] if answer.multiple else [answer.delivery_tag]:
                 number = unanswered.pop(tag)
-                (self.book.confirmed if answer.name == "basic.ack" else self.book.refused).add(number)
+                self.book.on_answer(number, answer.name == "basic.ack")
                 if answer.name == "basic.ack":
                     self.newest[node] = number
 
     def go_on(self, nodes=(), count=10):
         """Waits until `count` more numbers are published, and each of the nodes, or else any, has confirmed a later one."""
-        mark, enough = len(self.book.published) + count, all if nodes else any
+        mark, enough = len(self.book.messages) + count, all if nodes else any
         poll("durable actors take numbers",
              lambda: self.failure or enough(self.newest.get(each, 0) >= mark for each in nodes or self.nodes), WITHIN, 0.002)
         require(not self.failure, f"a publisher has failed: {self.failure!r}")

@@ -14,6 +14,7 @@ import amqp_raw
 import crash
 import load
 from harness import closes, equal, poll, require
+from ledger import ledger
 
 EVERY = 0.05  # seconds from one kill to the next
 TRANSIENT = 0.15  # of the messages
@@ -24,7 +25,7 @@ BACKLOG = 3000  # deliveries that are due; more, and the producers wait
 DUE, OUT, RETURNED, LOOSE, SETTLED = 1, 2, 4, 8, 16
 
 
-class ledger:
+class restart_rules(ledger):
     """Judges what happens, one event after the other; events may come from any thread.
 
     A publish is fed before it is sent, an acknowledgement too; what arrives is fed when it was read. With `record`, the
@@ -32,14 +33,15 @@ class ledger:
     """
 
     def __init__(self, record=False):
+        super().__init__()
         self.lock = threading.Lock()
         self.events = [] if record else None
         self.problems, self.problem_count = [], 0
         self.state = collections.defaultdict(dict)  # queue -> producer -> a state for each number
-        self.confirms = {}  # producer -> for each number: how often confirmed, 2 and more for what needs no confirm
+        self.without_confirms = set()  # producers
         self.low = {}  # (queue, producer) -> number: all below are settled
         self.last = collections.defaultdict(dict)  # (queue, reader) -> producer -> number
-        self.outstanding = self.published = self.confirmed = self.delivered = self.again = 0
+        self.outstanding = self.delivered = self.again = 0
         self.context = lambda: ""
 
     def feed(self, kind, *rest):
@@ -57,11 +59,13 @@ class ledger:
         if len(self.problems) < 50:
             self.problems.append(text + self.context())
 
+    def on_broken(self, rule, evidence):
+        self.note(f"{rule}: {evidence}")
+
     def on_publish(self, producer, number, queues, confirms):
-        marks = self.confirms.setdefault(producer, bytearray())
-        require(number == len(marks), "a producer counts")
-        marks.append(0 if confirms else 2)
-        self.published += 1
+        self.enter(producer, number)
+        if not confirms:
+            self.without_confirms.add(producer)
         for queue in queues:
             states = self.state[queue].setdefault(producer, bytearray())
             states.extend(bytes(number + 1 - len(states)))
@@ -69,12 +73,8 @@ class ledger:
             self.outstanding += 1
 
     def on_confirm(self, producer, number):
-        marks = self.confirms.get(producer, b"")
-        if number >= len(marks) or marks[number]:
-            self.note(f"{(producer, number)} was confirmed " + ("twice" if number < len(marks) else "but never published"))
-            return
-        marks[number] = 1
-        self.confirmed += 1
+        self.check(producer not in self.without_confirms, "confirmed without confirm.select", (producer, number))
+        self.answer(producer, number, True)
 
     def on_deliver(self, queue, reader, producer, number, redelivered):
         name = (producer, number)
@@ -134,15 +134,14 @@ class ledger:
     def finish(self):
         """Nothing is under way any more: what is missing now is lost."""
         with self.lock:
-            for producer, marks in self.confirms.items():
-                missing = [number for number, mark in enumerate(marks) if mark == 0]
-                if missing:
-                    self.note(f"{len(missing)} publishes of producer {producer} were never confirmed, first {missing[:5]}")
+            missing = [(each.publisher, each.number) for each in self.unanswered() if each.publisher not in self.without_confirms]
+            if missing:
+                self.note(f"{len(missing)} publishes were never confirmed, first {missing[:5]}")
             for queue, producers in self.state.items():
                 for producer, states in producers.items():
                     lost = [n for n, state in enumerate(states) if state & DUE and not state & (SETTLED | OUT)]
                     if lost:
-                        confirmed = sum(self.confirms[producer][n] == 1 for n in lost)
+                        confirmed = sum(bool(self.messages[producer, n].is_confirmed) for n in lost)
                         back = sum(bool(states[n] & RETURNED) for n in lost)
                         self.note(f"{queue}: {len(lost)} messages of producer {producer} were never delivered, "
                                   f"{confirmed} of them confirmed, {back} given back before, "
@@ -157,7 +156,7 @@ class ledger:
 
 def judged(events):
     """The problems of a run that was recorded."""
-    book = ledger()
+    book = restart_rules()
     for event in events:
         book.feed(*event)
     book.finish()
@@ -719,7 +718,7 @@ class blaze:
     """The clients of one run, and its end."""
 
     def __init__(self, node, chance, record=False):
-        self.node, self.chance, self.book = node, chance, ledger(record)
+        self.node, self.chance, self.book = node, chance, restart_rules(record)
         self.clients, self.slowest_visit = [], 0.0
         self.lock, self.ready_count = threading.Lock(), 0
         declare(node)
@@ -773,7 +772,7 @@ class blaze:
 
     def summary(self):
         book = self.book
-        return (f"{book.published} published, {book.confirmed} confirmed, {book.delivered} delivered, "
+        return (f"{len(book.messages)} published, {book.counts['confirmed']} confirmed, {book.delivered} delivered, "
                 f"{book.again} of them again; slowest confirm {max(each.slowest for each in self.producers):.2f} s, "
                 f"slowest visit {self.slowest_visit:.2f} s; "
                 + ", ".join(f"{each.label}: {each.rounds}" for each in self.clients if each.rounds))
@@ -897,7 +896,7 @@ def test_the_checker_can_fail(t):
         expect("not marked as redelivered", replaced(back, (*events[back][:5], False)))
         confirm = t.random.choice(found["confirm"])
         expect("never confirmed", without(confirm))
-        expect("confirmed twice", replaced(confirm, events[confirm], events[confirm]))
+        expect("answered twice", replaced(confirm, events[confirm], events[confirm]))
         elsewhere = next(queue for queue in QUEUES if number_in(events, found, queue, *events[at][3:5]) is None)
         expect("never published there", replaced(at, events[at], ("deliver", elsewhere, *events[at][2:])))
         later = next((n for n in once if n > at and events[n][1:4] == events[at][1:4]), None)
@@ -1319,7 +1318,7 @@ def test_the_declared_stands_while_the_topology_is_killed(t):
 
 
 def test_kill_9_in_the_midst_of_the_fire(t):
-    node, book, killed = t.node(), load.ledger(), 0
+    node, book, killed = t.node(), load.crash_rules(), 0
     with node.connect() as connection:
         load.declare(connection)
     for number in load.judged_rounds(book, min(t.rounds(6), 50)):
@@ -1339,7 +1338,7 @@ def test_kill_9_in_the_midst_of_the_fire(t):
 
 def test_sigterm_in_the_midst_of_the_fire(t):
     """A node that is asked to stop while its actors die stops in time and in order."""
-    node, book, killed, slowest = t.node(), load.ledger(), 0, 0.0
+    node, book, killed, slowest = t.node(), load.crash_rules(), 0, 0.0
     with node.connect() as connection:
         load.declare(connection)
     for number in range(1, min(t.rounds(4), 50) + 1):

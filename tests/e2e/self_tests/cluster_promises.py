@@ -3,7 +3,7 @@ import socket
 
 from harness import equal, poll
 from machines import apart, site
-from promises import RULES, body_of, ledger, outage, session
+from promises import RULES, body_of, outage, replication_rules, session
 
 # Messages 1 and 2 are published through node a; a and b are also clients of the nodes a and b. Each step takes a second.
 SENT = "publish 1, publish 2, confirm 1, confirm 2, "
@@ -41,7 +41,7 @@ HISTORIES = {
 
 def verdict(history, is_shared=False):
     outages, clients, last = [], {"a": session(1, "a", -1), "b": session(2, "b", -1)}, None
-    book = ledger(outages, is_shared)
+    book = replication_rules(outages, is_shared)
     for now, step in enumerate(history.split(", ")):
         match [int(word) if word.isdigit() else word for word in step.split()]:
             case ["publish", number]:

@@ -2,9 +2,9 @@
 import os
 import signal
 import subprocess
-import threading
 
 from harness import equal, poll, require
+from publisher import amqp_adapter, publisher
 
 
 def numbers_in(node, queue):
@@ -15,48 +15,21 @@ def numbers_in(node, queue):
         return [int(each.body[:10]) for each in channel.deliveries(count)]
 
 
-class publisher:
-    """Publishes numbered messages, one after the other, each confirmed, until told to stop."""
-
-    def __init__(self, node, queue):
-        self.node, self.queue, self.confirmed, self.failed = node, queue, 0, None
-        self.enough = threading.Event()
-        self.thread = threading.Thread(target=self.run)
-        self.thread.start()
-
-    def run(self):
-        try:
-            with self.node.connect() as connection:
-                channel = connection.channel()
-                channel.call("confirm.select")
-                while not self.enough.is_set():
-                    channel.publish("", self.queue, b"%010d" % (self.confirmed + 1) + b"x" * 2000, delivery_mode=2)
-                    channel.confirm()
-                    self.confirmed += 1
-        except Exception as problem:  # noqa: BLE001: told by the test
-            self.failed = problem
-
-    def stop(self):
-        self.enough.set()
-        self.thread.join()
-        require(self.failed is None, f"the publisher failed: {self.failed!r}")
-
-
 def test_a_running_node_is_copied_and_the_copy_starts(t):
     node = t.node()
     with node.connect() as connection:
         connection.channel().queue("q", durable=True)
-    busy = publisher(node, "q")
-    t.on_exit(busy.enough.set)
-    poll("the first messages", lambda: busy.confirmed >= 200 or busy.failed)
-    before = busy.confirmed
+    busy = publisher(amqp_adapter(node, "q"), lambda number: b"%010d" % number + b"x" * 2000, first=1)
+    t.on_exit(busy.stop)
+    poll("the first messages", lambda: len(busy.confirmed) >= 200 or busy.problem)
+    before = len(busy.confirmed)
     target = os.path.join(t.directory, "copy")
     done = t.posthorn("backup", node.data_dir, target)
-    after = busy.confirmed
+    after = len(busy.confirmed)
     require(done.returncode == 0, f"backup: {done.stdout}{done.stderr}")
     require(target in done.stdout, f"what backup says: {done.stdout!r}")
-    poll("the node goes on", lambda: busy.confirmed > after or busy.failed)
-    busy.stop()
+    poll("the node goes on", lambda: len(busy.confirmed) > after or busy.problem)
+    busy.finish()
 
     verified = t.posthorn("verify", target)
     require(verified.returncode == 0, f"verify: {verified.stdout}{verified.stderr}")
@@ -68,7 +41,7 @@ def test_a_running_node_is_copied_and_the_copy_starts(t):
     found = numbers_in(copy, "q")
     equal(found, list(range(1, len(found) + 1)), "a prefix of what was published")
     require(len(found) >= before, f"{len(found)} messages in the copy, where {before} had been confirmed before it began")
-    equal(len(numbers_in(node, "q")), busy.confirmed, "messages of the node itself")
+    equal(len(numbers_in(node, "q")), len(busy.confirmed), "messages of the node itself")
 
 
 def test_a_copy_that_is_killed_leaves_no_store_and_pins_nothing(t):

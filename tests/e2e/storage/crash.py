@@ -46,7 +46,7 @@ def one_round(t, node, book, number, consume=True, empty=None, at_confirm=None, 
 
 
 def test_kill_9_under_load(t):
-    node, book, restarts = t.node(), load.ledger(), []
+    node, book, restarts = t.node(), load.crash_rules(), []
     with node.connect() as connection:
         load.declare(connection)
     for number in load.judged_rounds(book, t.rounds(20)):
@@ -67,7 +67,7 @@ def test_kill_9_under_load(t):
 def test_the_checker_sees_a_confirm_before_the_commit(t):
     """A node that confirms too early must be found out; a checker that stays green proves nothing."""
     node = t.node(faulty=True, environment={"POSTHORN_FAULT": "confirm_before_commit"})
-    book = load.ledger()
+    book = load.crash_rules()
     with node.connect() as connection:
         load.declare(connection)
     for number in range(1, t.rounds(20) + 1):
@@ -81,7 +81,7 @@ def test_the_checker_sees_a_confirm_before_the_commit(t):
 
 def test_the_checker_sees_acknowledgements_that_are_late(t):
     """A node that lets acknowledgements wait must be found out, though nothing is lost by it."""
-    node, book = t.node(faulty=True), load.ledger()
+    node, book = t.node(faulty=True), load.crash_rules()
     with node.connect() as connection:
         load.declare(connection)
     # What is on disk is there to be acknowledged at once.
@@ -103,7 +103,7 @@ def test_the_checker_sees_acknowledgements_that_are_late(t):
 
 def test_a_disk_that_stands_still_is_no_excuse_for_long(t):
     """Late acknowledgements beside a slow sync repeat the round, so many times; beside a fast one they are problems."""
-    book = load.ledger()
+    book = load.crash_rules()
     rounds = load.judged_rounds(book, 8)
     for number in range(1, 5):
         equal(next(rounds), number)
@@ -126,7 +126,7 @@ def test_a_disk_that_stands_still_is_no_excuse_for_long(t):
 
 def test_the_faulty_node_without_its_fault_is_sound(t):
     """What turns the checker red is the fault, and not the load or the build."""
-    node, book = t.node(faulty=True), load.ledger()
+    node, book = t.node(faulty=True), load.crash_rules()
     with node.connect() as connection:
         load.declare(connection)
     for number in range(1, min(t.rounds(5), 5) + 1):

@@ -2,16 +2,14 @@
 import itertools
 import os
 import shutil
-import socket
 import struct
 import subprocess
-import threading
 import time
 
-import amqp_raw
 from behaviours_stage import publish
 from harness import equal, poll, require, skip
 from management import door
+from publisher import amqp_adapter, publisher
 
 QUEUE = "backlog"
 NAME = struct.Struct(">4sQ")
@@ -61,79 +59,19 @@ def metric(node, name):
     raise AssertionError(f"there is no metric {name}")
 
 
-class publisher(threading.Thread):
-    """Publishes with confirms, never more than a few megabytes ahead of them, as long as `wanted` says."""
-
-    def __init__(self, node, size, window=None, first=0, declared=False):
-        super().__init__(daemon=True)
-        self.connection = node.connect()
-        self.connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4 << 20)
-        self.size, self.window = size, window or max(10, min(2000, (4 << 20) // size))
-        self.first, self.next, self.wanted = first, first, 0  # numbers of messages
-        self.waiting, self.confirmed = set(), set()
-        self.blocked, self.told = False, 0  # connection.blocked, and how often it came
-        self.problem, self.stopping = None, False
-        channel = self.connection.channel()
-        channel.queue(QUEUE, durable=True, passive=declared)
-        channel.call("confirm.select")
-
-    def run(self):
-        try:
-            out = b""
-            while not self.stopping:
-                while (len(out) < 1 << 20 and self.next < self.wanted and len(self.waiting) < self.window
-                       and not self.blocked):
-                    self.waiting.add(self.next)
-                    body = NAME.pack(b"disk", self.next) + PADDING[:self.size - NAME.size]
-                    out += amqp_raw.publish_frames("", QUEUE, body, {"delivery_mode": 2})
-                    self.next += 1
-                if out:
-                    out = out[self.send_some(out):]
-                self.read(0.001 if out and not self.blocked else 0.02)
-        except Exception as error:  # a thread has nobody to raise to
-            if not self.stopping:
-                self.problem = f"the publisher failed: {error!r}"
-
-    def send_some(self, out):
-        """A node that makes publishers wait reads nothing more."""
-        try:
-            return self.connection.sock.send(out, socket.MSG_DONTWAIT)
-        except (BlockingIOError, TimeoutError):
-            return 0
-
-    def read(self, timeout):
-        try:
-            self.connection.pump(timeout)
-            while len(self.connection.buffer) >= 8:
-                self.connection.pump(0.001)
-        except TimeoutError:
-            pass
-        for answer in self.connection.inbox[1]:
-            require(answer.name == "basic.ack", f"the publisher got {answer}")
-            number = answer.delivery_tag - 1 + self.first
-            done = {n for n in self.waiting if n <= number} if answer.multiple else {number}
-            self.waiting -= done
-            self.confirmed |= done
-        self.connection.inbox[1].clear()
-        for answer in self.connection.inbox[0]:
-            require(answer.name in ("connection.blocked", "connection.unblocked"), f"the publisher got {answer}")
-            self.blocked = answer.name == "connection.blocked"
-            self.told += self.blocked
-        self.connection.inbox[0].clear()
-
-    def stop(self):
-        self.stopping = True
-        self.join(10)
-        self.connection.drop()
+def writer_of(node, size, window=None, first=0, declared=False):
+    """A publisher that is never more than a few megabytes ahead of its confirms. It begins when `wanted` is raised."""
+    adapter = amqp_adapter(node, QUEUE)
+    adapter.channel.queue(QUEUE, durable=True, passive=declared)
+    return publisher(adapter, lambda number: NAME.pack(b"disk", number) + PADDING[:size - NAME.size],
+                     window or max(10, min(2000, (4 << 20) // size)), first, wanted=0)
 
 
 class publishers:
     """Several of them, who together are faster than anybody looks at the disk."""
 
     def __init__(self, node, size, count, window):
-        self.all = [publisher(node, size, window, first=number << 32) for number in range(count)]
-        for each in self.all:
-            each.start()
+        self.all = [writer_of(node, size, window, first=number << 32) for number in range(count)]
 
     def fill(self, node):
         for each in self.all:
@@ -153,7 +91,7 @@ class publishers:
 def is_full(node, writer):
     require(not node.exited(), f"the full disk ended the node with {node.process.returncode}")
     require(writer.problem is None, writer.problem)
-    return writer.blocked
+    return writer.adapter.is_blocked
 
 
 def fill(node, writer):
@@ -195,8 +133,7 @@ def fill_and_empty(t, kind, megabytes, size, rounds):
     else:
         mount(t, node, kind, megabytes)
     node.start()
-    writer, seen, began = publisher(node, size), set(), time.monotonic()
-    writer.start()
+    writer, seen, began = writer_of(node, size), set(), time.monotonic()
     least = None
     for number in range(rounds):
         before = len(writer.confirmed)
@@ -223,8 +160,7 @@ def fill_and_empty(t, kind, megabytes, size, rounds):
             with node.connect() as connection:
                 equal(connection.channel().count(QUEUE)[0], 0, "messages that came back after a restart")
             require(writer.confirmed <= seen, "every confirmed message was there")
-            writer = publisher(node, size, first=writer.next)
-            writer.start()
+            writer = writer_of(node, size, first=writer.next)
     writer.stop()
     with open(node.log_path, encoding="utf-8", errors="replace") as log:
         require("damaged" not in log.read(), "the node called its store damaged")
@@ -264,8 +200,7 @@ def test_what_was_acknowledged_on_a_full_disk_stays_gone(t):
         node.kill()
         node.start()
         os.unlink(filler)
-        writer = publisher(node, 100_000, first=1 << 40)
-        writer.start()
+        writer = writer_of(node, 100_000, first=1 << 40)
         writer.wanted = writer.next + 50
         poll("publishers go on", lambda: len(writer.confirmed) == 50, 20)
         writer.stop()
@@ -347,8 +282,7 @@ def test_a_disk_that_grows_is_used_at_once(t):
     node = t.node(start=False)
     mount(t, node, "tmpfs", 1060)
     node.start()
-    writer = publisher(node, 1_000_000)
-    writer.start()
+    writer = writer_of(node, 1_000_000)
     fill(node, writer)  # beyond 1 GiB
     before = len(writer.confirmed)
     run_as_root("mount", "-o", "remount,size=1200m", node.data_dir)
@@ -367,8 +301,7 @@ def test_a_full_store_still_moves_and_forgets_messages(t):
         channel = connection.channel()
         channel.queue("dead", durable=True)
         channel.queue(QUEUE, durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
-    writer = publisher(node, 100_000, declared=True)
-    writer.start()
+    writer = writer_of(node, 100_000, declared=True)
     fill(node, writer)
     writer.stop()
     with node.connect() as connection:
@@ -391,8 +324,7 @@ def test_a_full_store_still_moves_and_forgets_messages(t):
         require(channel.call("queue.purge", queue="dead").message_count >= moved, "dead letters are there after a crash")
         channel.call("queue.delete", queue="deleted")
     poll("there is room again", lambda: metric(node, "posthorn_disk_alarm") == 0, 20)
-    writer = publisher(node, 100_000, declared=True)
-    writer.start()
+    writer = writer_of(node, 100_000, declared=True)
     fill(node, writer)  # as before
     writer.stop()
     with node.connect() as connection:

@@ -254,10 +254,10 @@ def publish_until_stopped(t, node, book, number):
     state = {"confirmed": 0, "since": time.monotonic()}
 
     def stopped():
-        confirmed = sum(each.confirmed for each in writer.mine)
+        confirmed = book.confirmed_count(writer.number)
         if confirmed != state["confirmed"]:
             state.update(confirmed=confirmed, since=time.monotonic())
-        refused = len(writer.mine) - confirmed - len(writer.waiting)
+        refused = writer.count - confirmed - len(writer.waiting)
         return writer.blocked or refused > 50 or node.exited() or not writer.is_alive() or (
             writer.waiting and time.monotonic() - state["since"] > 4)
     poll("the full disk stops the publisher", stopped, 60)
@@ -285,7 +285,7 @@ def test_a_log_that_cannot_be_made(t):
 
 
 def test_a_full_disk_and_space_again(t):
-    node, book = t.node(start=False), load.ledger()
+    node, book = t.node(start=False), load.crash_rules()
     small_disk(t, node)
     filler = os.path.join(node.data_dir, "filler")
     take_space(filler, 12 << 20)
@@ -293,7 +293,7 @@ def test_a_full_disk_and_space_again(t):
     with node.connect() as connection:
         load.declare(connection)
     writer = publish_until_stopped(t, node, book, 1)
-    stopped_at = sum(each.confirmed for each in writer.mine)
+    stopped_at = book.confirmed_count(writer.number)
     t.note(f"{stopped_at} confirmed until the disk was full; the publisher was "
            f"{'told connection.blocked' if writer.blocked else 'refused, or waits for its confirms'}")
     require(stopped_at > 100, "something fitted on the disk")
@@ -309,7 +309,7 @@ def test_a_full_disk_and_space_again(t):
         require(not any(each.name == "connection.blocked" for each in connection.inbox[0]), "a consumer was blocked")
     # Space returns.
     os.unlink(filler)
-    poll("the publisher goes on", lambda: sum(each.confirmed for each in writer.mine) > stopped_at + 100, 30)
+    poll("the publisher goes on", lambda: book.confirmed_count(writer.number) > stopped_at + 100, 30)
     writer.stopping = True
     writer.join(30)
     writer.connection.drop()
@@ -324,20 +324,19 @@ def test_a_full_disk_and_space_again(t):
 
 def test_a_disk_filled_to_the_last_octet(t):
     """No reserve helps when somebody else takes all of the space; still nothing confirmed is lost."""
-    node, book = t.node(start=False), load.ledger()
+    node, book = t.node(start=False), load.crash_rules()
     small_disk(t, node)
     node.start()
     with node.connect() as connection:
         load.declare(connection)
         channel = connection.channel(3)
         channel.call("confirm.select")
-        book.producers[9] = []
         for number in range(300):
-            book.producers[9].append(load.published(("backlog",), True))
+            book.enter(9, number, to=("backlog",))
             channel.publish("", "backlog", load.make_body(9, number, t.random), delivery_mode=2)
         channel.confirm()
-        for each in book.producers[9]:
-            each.confirmed = True
+        for number in range(300):
+            book.answer(9, number, True)
         filler = os.path.join(node.data_dir, "filler")
         take_space(filler, 1 << 30)
         writer = publish_until_stopped(t, node, book, 1)
@@ -347,8 +346,8 @@ def test_a_disk_filled_to_the_last_octet(t):
             equal(load.read_body(message.body), (9, 0))
             reader.send(1, "basic.nack", delivery_tag=message.delivery_tag, requeue=True)
         os.unlink(filler)
-        before = sum(each.confirmed for each in writer.mine)
-        poll("the publisher goes on", lambda: sum(each.confirmed for each in writer.mine) > before + 20, 30)
+        before = book.confirmed_count(writer.number)
+        poll("the publisher goes on", lambda: book.confirmed_count(writer.number) > before + 20, 30)
         writer.stopping = True
         writer.join(30)
         writer.connection.drop()

@@ -126,7 +126,7 @@ def prepared(t, **arguments):
 
 
 def test_power_cuts_under_load(t):
-    node, book = prepared(t), load.ledger()
+    node, book = prepared(t), load.crash_rules()
     reports = []
     for number in load.judged_rounds(book, t.rounds(20)):
         reports.append(cut_round(t, node, book, number))
@@ -153,7 +153,7 @@ def test_a_store_cut_while_it_is_made(t):
 
 def test_the_checker_sees_a_skipped_fsync(t):
     """With the store's syncs switched off the same checker must turn red."""
-    node, book = t.node(faulty=True), load.ledger()
+    node, book = t.node(faulty=True), load.crash_rules()
     with node.connect() as connection:
         load.declare(connection)
     node.terminate()

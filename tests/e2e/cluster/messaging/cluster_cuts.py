@@ -83,7 +83,8 @@ def test_the_ledger_sees_each_rule_broken(t):
     always = {"lost": lambda book: book.delivered.pop(3), "doubled": lambda book: book.on_delivery(body_of(2), False),
               "out of order": lambda book: book.delivered.insert(0, book.delivered.pop(1)),
               "corrupt": lambda book: book.on_delivery(body_of(book.delivered.pop()[0]) + b"!", False),
-              "unanswered": lambda book: book.confirmed.pop(), "answered twice": lambda book: book.confirmed.append(1),
+              "unanswered": lambda book: book.enter(None, book.published + 1), "answered twice": lambda book: book.on_answer(1, True),
+              "answered but never published": lambda book: book.answer(None, 0, True),
               "left in the queue": lambda book: setattr(book, "left", 1)}
     unless_down = {"refused": lambda book: book.refused.append(book.confirmed.pop()),
                    "cancelled": lambda book: setattr(book, "cancels", 1),

@@ -1,14 +1,12 @@
 """A standby site follows, costs the main site nothing, and is promoted: docs/standby.md."""
-import itertools
 import json
 import os
 import statistics
-import threading
 import time
 
-from amqp_raw import closed, gone
 from cluster_harness import cluster
 from harness import closes, equal, poll, require
+from publisher import amqp_adapter, publisher
 from replicas import QUORUM, WITHIN, declare
 from turn_ledger import ledger_node, load
 
@@ -97,30 +95,10 @@ def wait_replicated(nodes):
     poll(f"all groups have their voters on {names}", is_whole, WITHIN)
 
 
-class publisher(threading.Thread):
-    """Sends one number after the other until its node is gone, and notes the date of each confirm."""
-
-    def __init__(self, node, queue):
-        super().__init__(daemon=True)
-        self.node, self.queue, self.confirmed = node, queue, []
-        self.start()
-
-    def run(self):
-        try:
-            channel = self.node.connect().channel()
-            channel.call("confirm.select")
-            for number in itertools.count():
-                channel.publish("", self.queue, b"%d" % number, delivery_mode=2)
-                channel.confirm(timeout=WITHIN)
-                self.confirmed.append(time.time() * 1000)
-                time.sleep(0.01)  # It sets the rate of the load.
-        except (gone, closed, OSError):
-            pass
-
-
 def lose_site_under_load(main, standby, queues):
     """Returns the publishers, and the lags that the main site has shown meanwhile."""
-    publishers, lags = [publisher(node, queue) for node, queue in zip(main, queues)], []
+    publishers, lags = [publisher(amqp_adapter(node, queue), lambda number: b"%d" % number, pause=0.01, clock=time.time)
+                        for node, queue in zip(main, queues)], []
 
     def has_enough():
         lags.append(shown(main[0], standby)["lag_seconds"])
@@ -158,11 +136,11 @@ def test_the_main_site_is_lost_under_load_and_the_far_one_takes_over(t):
     equal((told["caught_up"], told["unreplicated_queues"], told["queues_without_copy"]), (False, 1, 0))
     far[0].api("GET", "health/checks/ready-to-serve-clients", user="later:secret")
     require(0 < metric(far[0], "posthorn_cluster_promotion_seconds") <= told["took_seconds"], "the metric has the time")
-    kept = {each.queue: content(far[0], each.queue) for each in publishers}
-    for each in publishers:
-        promised = sum(date <= told["complete_until"] for date in each.confirmed)
-        require(promised > 0, f"nothing of {each.queue} was confirmed before the recovery point")
-        equal(kept[each.queue], numbers(max(promised, len(kept[each.queue]))), f"{each.queue} after the promotion")
+    kept = {queue: content(far[0], queue) for queue in queues}
+    for queue, each in zip(queues, publishers):
+        promised = sum(it.answered * 1000 <= told["complete_until"] for it in each.book.messages.values() if it.is_confirmed)
+        require(promised > 0, f"nothing of {queue} was confirmed before the recovery point")
+        equal(kept[queue], numbers(max(promised, len(kept[queue]))), f"{queue} after the promotion")
     equal(content(far[0], "classic"), [])
     equal(len(far[0].api("GET", "bindings/%2F/e/amq.direct/q/classic")), 1)
     t.note(f"{2000 * ONE_WAY:.0f} ms round trip: median lag {statistics.median(lags):.2f} s; the recovery point lies "

@@ -1,7 +1,7 @@
 """The store of a member has its replicas: in a backup, after a stop, and when all stores of a group are full."""
 from behaviours_stage import bodies, got, open_channel, publish
 from cluster_harness import cluster
-from disk import QUEUE, drain, fill, is_full, metric, publisher
+from disk import QUEUE, drain, fill, is_full, metric, writer_of
 from harness import equal, poll, require
 from replicas import declare
 
@@ -37,8 +37,7 @@ def test_full_stores_stop_publishers_until_a_consumer_has_made_room(t):
     group = cluster(t, options=["--store-map-size", "32 MiB"])
     node = group[0]
     declare(group, QUEUE, node)
-    writer, seen = publisher(node, 50_000, declared=True), set()
-    writer.start()
+    writer, seen = writer_of(node, 50_000, declared=True), set()
     t.on_exit(writer.stop)
     fill(node, writer)
     goal = len(writer.confirmed) + 2 * writer.window

@@ -266,7 +266,7 @@ def test_the_ledger_sees_turns_that_are_lost_doubled_or_half_done(t):
     node.start()
     busy, meddler = load(t, [node], rate=200), confirming(t, node)
     busy.go_on(count=40)
-    tell(meddler, f"first/{busy.book.published[3].actor}", "Add", {"number": 3})
+    tell(meddler, f"first/{busy.book.publish_of(3).actor}", "Add", {"number": 3})
     meddler.confirm()
     equal(busy.finish(), {"a turn took effect twice": [3]})
 
