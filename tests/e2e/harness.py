@@ -222,7 +222,7 @@ class context:
 
     def shared_node(self):
         """The node of a test that only talks to it: the same at each call, and with --peer the other broker."""
-        return self.suite.shared_node(self.directory)
+        return self.suite.shared_node()
 
     def rounds(self, default):
         return self.suite.options.rounds or default

@@ -1,6 +1,7 @@
 """Runs one end-to-end test in the process that tests/run.py has forked for it, and prints its result."""
 import fcntl
 import os
+import shutil
 import subprocess
 import tempfile
 import time
@@ -25,13 +26,18 @@ class suite:
         self.shared = None
         harness.node.layers = {"LD_PRELOAD": self.jitter()} if options.jitter else {}
 
-    def shared_node(self, directory):
+    def shared_node(self):
         if self.peer:
             return self.peer
         if self.shared is None:
-            self.shared = self.node_type(self.posthornd, tempfile.mkdtemp(prefix="shared-", dir=directory))
+            self.shared = self.node_type(self.posthornd, tempfile.mkdtemp(prefix="shared-", dir=self.directory))
             self.shared.start()
         return self.shared
+
+    def close(self):
+        if self.shared:
+            self.shared.stop()
+            shutil.rmtree(self.shared.directory, ignore_errors=True)
 
     def build_once(self, name, build):
         """Calls build(path) unless a test of this run has done so, and returns the path."""
@@ -99,6 +105,5 @@ def run(options, name, function):
             print(f"      replay: tests/run.py {name} --seed {options.seed}, with the other options of this run")
         return outcome, t.unreaped_cpu
     finally:
-        if t.suite.shared:
-            t.suite.shared.stop()
-        t.close()
+        t.close()  # The test's own cleanups still talk to the shared node.
+        t.suite.close()

@@ -158,6 +158,7 @@ def run(options, job):
     try:
         here.run()
     finally:
+        here.clean()
         here.close()
     for name in sorted(set(known) - running.seen):
         if name.startswith(suite + ".") and not (options.filter or options.skip):
