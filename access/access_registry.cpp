@@ -31,19 +31,18 @@ std::optional<error> fault_of(std::string_view what, std::string_view name) {
   if (name.empty()) return refused("a " + called + " must have a name");
   if (name.size() > access_registry::name_size_max) {
     return refused("the name of a " + called + " has at most " +
-                   std::to_string(access_registry::name_size_max) + " octets, not " +
+                   std::to_string(access_registry::name_size_max) + " bytes, not " +
                    std::to_string(name.size()));
   }
-  if (!is_utf8(name)) return refused("the name of a " + called + " is UTF-8, and this one is not");
+  if (!is_utf8(name)) return refused("the name of a " + called + " must be valid UTF-8");
   if (std::any_of(name.begin(), name.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; })) {
-    return refused("the name of a " + called + " has no control characters");
+    return refused("the name of a " + called + " must not contain control characters");
   }
   return std::nullopt;
 }
 
 error closing(std::string_view vhost) {
-  return overloaded("the virtual host " + in_quotes(vhost) +
-                    " is just being deleted: try again when that is done");
+  return overloaded("the virtual host " + in_quotes(vhost) + " is being deleted: try again afterwards");
 }
 
 std::optional<std::int64_t>* limit_of(vhost_limits& limits, std::string_view name) {
@@ -75,7 +74,7 @@ result<std::optional<std::string>> default_type_of(const std::optional<std::stri
   if (name.starts_with("rabbit_") && name.ends_with("_queue")) name = name.substr(7, name.size() - 13);
   if (!is_queue_type(name)) {
     return refused("the default queue type " + in_quotes(*given) +
-                   " is not known: it is classic, quorum or stream");
+                   " is not known: it must be classic, quorum or stream");
   }
   return std::optional{name};
 }
@@ -292,7 +291,7 @@ result<access_answer> access_registry::apply(const remove_policy& c, touched& ou
       out);
   if (!had && !had_unread) {
     return error{errc::unreachable, "there is no policy " + in_quotes(c.name) + " in virtual host " +
-                                        in_quotes(c.vhost) + ": see which with `posthorn policies list`"};
+                                        in_quotes(c.vhost) + ": see `posthorn policies list`"};
   }
   return access_answer::removed;
 }
@@ -334,7 +333,7 @@ result<access_answer> access_registry::apply(const import_definitions& c, touche
 result<access_answer> access_registry::apply(const keep_unread& c, touched& out) {
   auto next = *unread_;
   if (!merge_unread(next, c.what)) {
-    return refused("what was left out is not kept for an export: there is room for " +
+    return refused("the skipped entries are not kept for an export: the limit is " +
                    std::to_string(unread_size_max >> 10U) + " KiB of such entries");
   }
   unread_ = std::make_shared<const json::object>(std::move(next));

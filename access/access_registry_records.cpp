@@ -227,7 +227,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   }
   auto parsed = json_value(text);
   if (!parsed) return damaged(parsed.error().text);
-  if (!parsed->is_object()) return damaged("it is no JSON object");
+  if (!parsed->is_object()) return damaged("it is not a JSON object");
   auto& fields = parsed->get_object();
   const bool is_closing = fields.erase(closing_key) != 0;
   auto unread = taken_text(fields, unread_key);
@@ -253,7 +253,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
     global_parameters_ = content.global_parameters;
     kind_homes_ = {};
     for (const auto& [its_kind, home] : homes) {
-      if (!home.is_int64()) return damaged("the home of a kind is no number");
+      if (!home.is_int64()) return damaged("the owner node of a kind is not a number");
       kind_homes_.set(std::string{its_kind}, node_number{static_cast<std::uint64_t>(home.get_int64())});
     }
     unread_ = std::make_shared<const json::object>(std::move(unread));
@@ -261,7 +261,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       passes_ = std::make_shared<const pass_book>(std::move(*book));
     return {};
   }
-  if (kind != record_kind::user) return damaged("it is of no kind that this version knows");
+  if (kind != record_kind::user) return damaged("its type is unknown to this version");
   for (const auto& entry : content.users) {
     if (auto set = users_.set(entry.value); !set) return damaged(set.error().text);
   }

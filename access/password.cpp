@@ -58,7 +58,7 @@ std::string digest512(std::string_view salt, std::string_view password) {
   return out;
 }
 
-error no_memory() { return overloaded("there is no memory to check a password"); }
+error no_memory() { return overloaded("not enough memory to check a password"); }
 
 // One run of Argon2id, for nothing but its time.
 result<void> spend(const secret& password, password_cost cost) {
@@ -131,11 +131,11 @@ result<password_hash> password_hash::of(const secret& password, password_cost co
         how == scheme::sha256 ? digest256(salt, password.reveal()) : digest512(salt, password.reveal());
     return password_hash{how, salt + digest};
   }
-  if (how != scheme::argon2id) return refused("a password is hashed with argon2id, SHA-256 or SHA-512");
+  if (how != scheme::argon2id) return refused("a password must be hashed with argon2id, SHA-256 or SHA-512");
   std::array<char, crypto_pwhash_STRBYTES> out{};
   if (crypto_pwhash_str(out.data(), password.reveal().data(), password.reveal().size(), cost.passes,
                         cost.memory) != 0) {
-    return overloaded("there is no memory to hash a password");
+    return overloaded("not enough memory to hash a password");
   }
   return password_hash{scheme::argon2id, std::string{out.data()}};
 }
@@ -148,7 +148,7 @@ result<password_hash> password_hash::imported(std::string_view algorithm, std::s
     const auto padded = as_sodium_text(text);
     // libsodium reads the whole text when it is asked whether its cost is the wanted one.
     if (!cost || !padded || crypto_pwhash_str_needs_rehash(padded->data(), cost->passes, cost->memory) != 0) {
-      return refused("the password hash is not what the algorithm argon2id makes");
+      return refused("the password hash is not a valid argon2id hash");
     }
     if (cost->passes > imported_cost_max.passes || cost->memory > imported_cost_max.memory) {
       return refused("the password hash takes too long to check: at most " +

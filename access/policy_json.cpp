@@ -189,12 +189,12 @@ result<json::value> usable_value(policy_kind kind, std::string_view key, const j
   const auto* rule = find_policy_key(key);
   if (rule == nullptr || rule->checked_in == group::locator ||
       (kind == policy_kind::of_operator && !rule->for_operator)) {
-    return refused("means nothing here");
+    return refused("is not supported");
   }
   if (rule->valid(value)) return value;
   if (const auto number = whole_number(value); number && rule->valid(json::value(*number)))
     return json::value(*number);
-  return refused("has a value that is none: " + shortened(erlang_term(value)) + " " +
+  return refused("has an invalid value: " + shortened(erlang_term(value)) + " " +
                  std::string{rule->complaint});
 }
 
@@ -214,7 +214,8 @@ result<checked_policy> policy_of(policy_kind kind, std::string name, const json:
 
 result<checked_policy> imported_policy_of(policy_kind kind, std::string name, const json::object& fields) {
   const auto* definition = fields.if_contains("definition");
-  if (is_none(definition)) return refused("the field 'definition' is missing or empty: it lays nothing down");
+  if (is_none(definition))
+    return refused("the field 'definition' is missing or empty: the policy sets nothing");
   if (!definition->is_object()) return refused("the field 'definition' is not an object");
   checked_policy out;
   out.value.name = std::move(name);
@@ -226,7 +227,7 @@ result<checked_policy> imported_policy_of(policy_kind kind, std::string name, co
   }
   if (const auto* priority = frame.if_contains("priority")) {
     const auto number = whole_number(*priority);
-    if (!number) out.warnings.push_back("its priority is no whole number, and 0 was taken");
+    if (!number) out.warnings.push_back("its priority is not an integer, so 0 was used");
     frame["priority"] = number.value_or(0);
   }
   if (const auto wrong = read_frame(frame, out.value); !wrong.empty()) return refused(wrong.substr(1));
@@ -250,7 +251,7 @@ result<checked_policy> imported_policy_of(policy_kind kind, std::string name, co
   if (const auto wrong = check_delayed_retry(sorted)) {
     for (const auto* key : {"delayed-retry-type", "delayed-retry-min", "delayed-retry-max"}) {
       if (const auto* value = known.if_contains(key))
-        set_aside(key, json::value(*value), "was not taken: " + *wrong);
+        set_aside(key, json::value(*value), "was ignored: " + *wrong);
       known.erase(key);
     }
   }

@@ -52,12 +52,13 @@ bool is_promotion(const json::value& v) { return is_one_of(v, {"always", "when-s
 bool never(const json::value&) { return false; }
 
 constexpr std::string_view mirrored =
-    " does nothing on a node alone, where there are no mirrored queues; in a cluster, it replicates durable "
-    "classic queues";
+    " does nothing on a standalone node, where there are no mirrored queues; in a cluster, it replicates "
+    "durable classic queues";
 constexpr std::string_view always_in_step =
     " does nothing: replicas catch up by themselves, and only one that has every confirmed message takes "
     "over";
-constexpr std::string_view no_other_replica = " does nothing on a node alone, where no queue has replicas";
+constexpr std::string_view no_other_replica =
+    " does nothing on a standalone node, where no queue has replicas";
 constexpr std::string_view ignored = " does nothing; RabbitMQ ignores it since version 4, too";
 
 // Sorted by key.

@@ -47,10 +47,10 @@ struct event_subscriber {
     try {
       tell(e);
     } catch (const std::exception& thrown) {
-      warn("a subscriber of events threw at " + e.path + " " + std::string{to_string(e.kind)} + ": " +
-           thrown.what());
+      warn("an event subscriber threw an exception at " + e.path + " " + std::string{to_string(e.kind)} +
+           ": " + thrown.what());
     } catch (...) {
-      warn("a subscriber of events threw something that is no std::exception");
+      warn("an event subscriber threw an exception that is not a std::exception");
     }
   }
 

@@ -55,17 +55,17 @@ struct user_tree {
   result<void> start(const std::string& path, std::function<bool()> is_nothing,
                      const std::function<void()>& begin) {
     std::unique_lock lock{mutex};
-    if (closed) return overloaded("the node stops");
+    if (closed) return overloaded("the node is stopping");
     if (!starting.try_emplace(path, start_of{std::move(is_nothing)}).second)
-      return overloaded("'" + path + "' is being started just now");
+      return overloaded("'" + path + "' is still starting");
     lock.unlock();
     begin();
     lock.lock();
     news.wait_for(lock, supervised_group::wait_max, [&] { return closed || starting.at(path).known; });
     const auto node = starting.extract(path);
     if (node.mapped().known) return *node.mapped().known;
-    return overloaded(closed ? "the node stops"
-                             : "'" + path + "' has not started in time; it may still do so");
+    return overloaded(closed ? "the node is stopping"
+                             : "'" + path + "' did not start in time; it may still start");
   }
 
 private:
@@ -137,11 +137,11 @@ struct user_group : std::enable_shared_from_this<user_group> {
     }
     const bool is_elsewhere = !child.node.empty() && !child.starter.empty();
     if (is_elsewhere && tree->others == nullptr) {
-      return refused("child '" + child.rules.name + "' of '" + path + "' is to run on node '" + child.node +
-                     "', but this node is in no cluster: start it with cluster_settings");
+      return refused("child '" + child.rules.name + "' of '" + path + "' should run on node '" + child.node +
+                     "', but this node is not in a cluster: start it with cluster_settings");
     }
     if (!child.start && !is_elsewhere) {
-      return refused("child '" + child.rules.name + "' of '" + path + "' has nothing that starts it");
+      return refused("child '" + child.rules.name + "' of '" + path + "' has no start function");
     }
     auto entry = std::make_shared<user_actor>(path + "/" + name);
     out.reports_start = is_elsewhere;
@@ -254,7 +254,7 @@ struct user_group : std::enable_shared_from_this<user_group> {
       // Events come a little before what they tell of can be seen.
       tree->news.wait_for(lock, std::chrono::milliseconds{5});
       if (std::chrono::steady_clock::now() > give_up_at) {
-        return overloaded("'" + entry.path + "' has not ended in time; it is still asked to");
+        return overloaded("'" + entry.path + "' did not stop in time; the stop request remains in effect");
       }
     }
     return {};
@@ -264,11 +264,11 @@ struct user_group : std::enable_shared_from_this<user_group> {
     const auto by = running();
     if (!by) return {};
     if (!stands_alone) {
-      return refused("the group '" + path + "' is a part of the one that it stands in: stop that one");
+      return refused("the group '" + path + "' is part of its parent group: stop the parent");
     }
     by->shut_down();
     if (!by->wait_until_finished(supervised_group::wait_max)) {
-      return overloaded("'" + path + "' has not ended in time; it is still asked to");
+      return overloaded("'" + path + "' did not stop in time; the stop request remains in effect");
     }
     return {};
   }

@@ -119,8 +119,8 @@ void simulation::run_all() {
   do {
     while (step()) {
       if (++steps > steps_max) {
-        throw std::runtime_error{"the node never comes to rest: " + std::to_string(steps_max) +
-                                 " steps at one moment"};
+        throw std::runtime_error{"the node never becomes idle: " + std::to_string(steps_max) +
+                                 " steps without time advancing"};
       }
     }
   } while (run_due());

@@ -47,7 +47,7 @@ caf::error failure_of(const std::exception_ptr& thrown) {
     return caf::make_error(caf::sec::runtime_error, std::string{e.what()});
   } catch (...) {
     return caf::make_error(caf::sec::runtime_error,
-                           std::string{"something that is no std::exception was thrown"});
+                           std::string{"an exception that is not a std::exception was thrown"});
   }
 }
 
@@ -127,8 +127,7 @@ result<std::shared_ptr<supervisor>> supervisor::make(caf::actor_system& system, 
       c.spec.is_supervisor = true;
       c.kind = "supervisor";
     } else if (!c.start) {
-      return refused("child '" + c.spec.name +
-                     "' has nothing that starts it: give it `start` or `as_supervisor`");
+      return refused("child '" + c.spec.name + "' has no start function: give it `start` or `as_supervisor`");
     }
     spec.children.push_back(c.spec);
   }
@@ -358,7 +357,7 @@ void supervisor::start_after_end(const std::string& name, time_point now, superv
   if (stands_as(name, child_state::starting)) {
     fx.list.emplace_back(supervisor_effects::start_child{name, 0});
   } else {
-    core_->start_failed(name, {exit_kind::shutdown, "it was not started any more"}, now, fx);
+    core_->start_failed(name, {exit_kind::shutdown, "its start was cancelled"}, now, fx);
   }
 }
 

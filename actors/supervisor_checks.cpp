@@ -15,8 +15,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds duration_max = std::chrono::hours{24 * 365 * 10};
 
 std::string wrong_with(milliseconds t, std::string_view what) {
-  if (t < milliseconds::zero())
-    return std::string{what} + " is " + in_ms(t) + ": give a time that is not negative";
+  if (t < milliseconds::zero()) return std::string{what} + " is " + in_ms(t) + ": it must not be negative";
   if (t > duration_max)
     return std::string{what} + " is " + in_ms(t) + ": give at most " + in_ms(duration_max);
   return {};
@@ -33,7 +32,7 @@ std::string wrong_with(const backoff& b) {
   if (b.minimum == milliseconds::zero() && b.maximum != milliseconds::zero())
     return "the back-off has a maximum (" + in_ms(b.maximum) + ") but no minimum: give both, or neither";
   if (!(b.jitter >= 0 && b.jitter <= 1))
-    return "the back-off's jitter is " + std::to_string(b.jitter) + ": give a share from 0 to 1";
+    return "the back-off's jitter is " + std::to_string(b.jitter) + ": it must be between 0 and 1";
   return {};
 }
 
@@ -48,7 +47,7 @@ std::string wrong_with(const restart_intensity& limit, std::string_view what) {
 }
 
 std::string wrong_with(const child_spec& spec, strategy how, auto_shutdown shutdown_when) {
-  if (spec.name.empty()) return "a child has no name: give it one, it is a part of its path";
+  if (spec.name.empty()) return "a child has no name: give it one; the name is part of its path";
   const auto named = "child " + in_quotes(spec.name) + ": ";
   if (spec.name.find('/') != std::string::npos)
     return named + "a name is one part of a path: leave out the '/'";
@@ -58,10 +57,10 @@ std::string wrong_with(const child_spec& spec, strategy how, auto_shutdown shutd
            "leave significant out";
   if (spec.significant && spec.restart == restart_kind::permanent)
     return named +
-           "it is significant, but permanent children never end for good: make it transient or temporary";
+           "it is significant, but permanent children are always restarted: make it transient or temporary";
   if (spec.budget && (how == strategy::one_for_all || how == strategy::rest_for_one))
-    return named + "it has a budget of its own, but under " + std::string{to_string(how)} +
-           " its failures are its siblings' too: leave the budget out, or choose one_for_one or dynamic";
+    return named + "it has its own restart limit, but under " + std::string{to_string(how)} +
+           " its failures also restart its siblings: remove the limit, or choose one_for_one or dynamic";
   if (spec.budget)
     if (auto wrong = wrong_with(*spec.budget, "its budget"); !wrong.empty()) return named + wrong;
   if (spec.shutdown && spec.shutdown->way == shutdown_rule::how::timeout)

@@ -11,7 +11,7 @@ namespace {
 
 failure failure_from(const caf::error& why) {
   if (!why || why == caf::exit_reason::normal) return {exit_kind::normal, ""};
-  if (why == caf::exit_reason::user_shutdown) return {exit_kind::shutdown, "it was asked to end"};
+  if (why == caf::exit_reason::user_shutdown) return {exit_kind::shutdown, "it was asked to stop"};
   if (why == caf::exit_reason::kill) return {exit_kind::killed, "it was killed"};
   if (why == caf::sec::runtime_error) {
     const auto& context = why.context();
@@ -132,7 +132,7 @@ void supervisor::start_child(const std::string& name) {
   } catch (const std::exception& e) {
     why = {exit_kind::start_failed, e.what()};
   } catch (...) {
-    why = {exit_kind::start_failed, "something that is no std::exception was thrown"};
+    why = {exit_kind::start_failed, "an exception that is not a std::exception was thrown"};
   }
   if (!handle) {
     tell(start_failed_note{name, std::move(why)});

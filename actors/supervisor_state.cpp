@@ -240,7 +240,7 @@ void supervisor_state::core::ended(position it, failure why, moment m) {
   switch (c.state) {
     case child_state::stopping: return stopped(it, why, m);
     case child_state::starting:
-      if (!why.abnormal()) why = {exit_kind::start_failed, "it ended before it had started"};
+      if (!why.abnormal()) why = {exit_kind::start_failed, "it exited during its start"};
       return did_not_start(it, std::move(why), m);
     case child_state::running:
       if (why.abnormal()) remember(c, why, m.now);
@@ -313,10 +313,10 @@ void supervisor_state::core::failed(position it, const failure& why, moment m) {
   } else if (too_many(restarts_, intensity_, m.now)) {
     children_.set_state(c, child_state::failed, m.now);
     report(event_kind::escalated, c, why, m);
-    return finish(
-        {exit_kind::shutdown, "reached_max_restart_intensity: " + text_of(intensity_) +
-                                  "; the last is of child " + in_quotes(c.name) + " (" + text_of(why) + ")"},
-        m);
+    return finish({exit_kind::shutdown, "reached_max_restart_intensity: " + text_of(intensity_) +
+                                            "; the last failure was in child " + in_quotes(c.name) + " (" +
+                                            text_of(why) + ")"},
+                  m);
   }
   restart_after(it, ran, m);
 }
@@ -526,7 +526,7 @@ result<void> supervisor_state::core::takes_orders(std::string_view order) const 
   if (std::holds_alternative<ending>(phase_)) return refused(text + "it is shutting down");
   if (std::holds_alternative<gone>(phase_)) return refused(text + "it has finished");
   if (std::holds_alternative<regrouping>(phase_))
-    return overloaded(text + "it is starting or restarting its children, ask again when they run");
+    return overloaded(text + "it is starting or restarting its children, try again when they are running");
   return {};
 }
 
@@ -546,7 +546,7 @@ result<void> supervisor_state::core::add(child_spec spec, entry as, moment m) {
   if (auto ready = takes_orders("add child " + in_quotes(spec.name)); !ready) return ready;
   if (children_.size() >= children_max_)
     return overloaded("the supervisor has " + std::to_string(children_.size()) +
-                      " children, as many as children_max allows: raise it, or wait until some have ended");
+                      " children, the limit set by children_max: raise it, or wait until some have stopped");
   const auto it = children_.insert(std::move(spec));
   if (as == entry::to_start) {
     begin_start(it, start_reason::added, m);
@@ -624,7 +624,7 @@ result<void> supervisor_state::core::remove(std::string_view name) {
   if (std::holds_alternative<ending>(phase_)) return refused("the supervisor is shutting down");
   if ((*found)->live())
     return refused("child " + in_quotes(name) + " is " + std::string{to_string((*found)->state)} +
-                   ": terminate it before it is deleted");
+                   ": terminate it before you delete it");
   erase(*found);
   return {};
 }
@@ -652,7 +652,7 @@ result<supervisor_state> supervisor_state::make(supervisor_spec spec, std::uint6
     if (auto wrong = wrong_with(one, spec.how, spec.shutdown_when); !wrong.empty())
       return refused(std::move(wrong));
     if (!names.emplace(one.name, true).second)
-      return refused("two children are named " + in_quotes(one.name) + ": give each a name of its own");
+      return refused("two children are named " + in_quotes(one.name) + ": give each a unique name");
   }
   return supervisor_state{std::make_unique<core>(std::move(spec), seed)};
 }
@@ -699,7 +699,8 @@ result<void> supervisor_state::adopt_child(child_spec spec, time_point now, supe
 }
 result<void> supervisor_state::add_sleeping_child(child_spec spec, time_point now, supervisor_effects& fx) {
   if (core_->how_ != strategy::dynamic)
-    return refused("child " + in_quotes(spec.name) + " sleeps: only a dynamic supervisor has such children");
+    return refused("child " + in_quotes(spec.name) +
+                   " is asleep: only a dynamic supervisor can have sleeping children");
   return core_->add(std::move(spec), core::entry::asleep, {now, fx});
 }
 void supervisor_state::wake_child(std::string_view name, time_point now, supervisor_effects& fx) {

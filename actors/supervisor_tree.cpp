@@ -27,7 +27,8 @@ std::string supervisor::path_of(const std::string& name) const {
 }
 
 result<supervisor::location> supervisor::resolve(std::string_view path) const {
-  if (!path.starts_with('/')) return error{errc::unreachable, "a path starts with '/': " + std::string{path}};
+  if (!path.starts_with('/'))
+    return error{errc::unreachable, "a path must start with '/': " + std::string{path}};
   auto of = shared_from_this();
   std::string_view rest = path.substr(1);
   while (rest.ends_with('/')) rest.remove_suffix(1);
@@ -50,7 +51,7 @@ result<supervisor::location> supervisor::resolve(std::string_view path) const {
     if (slash == std::string_view::npos) return location{of, name};
     if (!sub) {
       return error{errc::unreachable,
-                   "no actor has the path " + std::string{path} + ": " + its_path + " is no supervisor"};
+                   "no actor has the path " + std::string{path} + ": " + its_path + " is not a supervisor"};
     }
     of = sub;
     rest = rest.substr(slash + 1);
@@ -77,7 +78,7 @@ result<void> supervisor::kill(std::string_view path) {
                        : s != at->within->children_.end() ? &s->second->handle
                                                           : nullptr;
   if (handle == nullptr || !*handle || at->within->finished_) {
-    return overloaded("the actor " + std::string{path} + " does not run just now");
+    return overloaded("the actor " + std::string{path} + " is not running");
   }
   caf::anon_send_exit(*handle, caf::exit_reason::kill);
   return {};
@@ -91,7 +92,7 @@ result<void> supervisor::restart(std::string_view path) {
   {
     const std::lock_guard guard{of->mutex_};
     if (!of->children_.contains(at->name))
-      return overloaded("the actor " + std::string{path} + " has just ended");
+      return overloaded("the actor " + std::string{path} + " has just stopped");
   }
   of->tell(restart_note{at->name});
   return {};
@@ -150,7 +151,7 @@ result<actor_report> supervisor::show(std::string_view path) const {
   const std::lock_guard guard{at->within->mutex_};
   const auto status = at->within->core_ ? at->within->core_->find_child(at->name) : std::nullopt;
   const auto s = at->within->children_.find(at->name);
-  if (!status) return error{errc::unreachable, "the actor " + std::string{path} + " has just ended"};
+  if (!status) return error{errc::unreachable, "the actor " + std::string{path} + " has just stopped"};
   return at->within->report_on(*status, s == at->within->children_.end() ? nullptr : s->second.get());
 }
 
@@ -274,7 +275,7 @@ void supervisor::find_low_restarts(std::vector<low_restarts>& out) const {
         if (child.last_failure != nullptr && (!last || child.failed_at > last->failed_at)) last = child;
       });
       if (last)
-        reason += "; " + std::string{last->name} + " spent the last one: " + last->last_failure->reason;
+        reason += "; " + std::string{last->name} + " caused the last restart: " + last->last_failure->reason;
       out.push_back({path_, std::move(reason)});
     }
   }

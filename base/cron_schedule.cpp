@@ -94,15 +94,15 @@ result<cron_schedule> cron_schedule::parse(std::string_view text) {
   std::erase(words, std::string_view{});
   if (words.size() != fields.size()) {
     return refused(
-        "'" + whole + "' is no schedule: it has " + std::to_string(words.size()) +
+        "'" + whole + "' is not a valid schedule: it has " + std::to_string(words.size()) +
         " fields, not 5 (minute, hour, day of the month, month, day of the week), as in \"30 3 * * 1-5\"");
   }
   cron_schedule out;
   for (std::size_t n = 0; n < fields.size(); ++n) {
     const auto values = values_in(words[n], fields[n]);
     if (!values) {
-      return refused("'" + whole + "' is no schedule: '" + std::string{words[n]} + "' is no " +
-                     fields[n].name + " (" + std::to_string(fields[n].least) + " to " +
+      return refused("'" + whole + "' is not a valid schedule: '" + std::string{words[n]} +
+                     "' is not a valid " + fields[n].name + " (" + std::to_string(fields[n].least) + " to " +
                      std::to_string(fields[n].most) + ")");
     }
     for (const auto value : *values) {

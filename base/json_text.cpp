@@ -33,39 +33,39 @@ public:
 
 private:
   std::string cause(const boost::system::error_code& why) {
-    if (text_.find_first_not_of(blanks) == std::string_view::npos) return "there is nothing in it";
+    if (text_.find_first_not_of(blanks) == std::string_view::npos) return "it is empty";
     if (why == json::error::incomplete) {
       at_ = text_.find_last_not_of(blanks) + 1;
-      return "it ends in the midst of something: is the file cut off, or a closing bracket missing?";
+      return "it ends unexpectedly: is the file truncated, or a closing bracket missing?";
     }
     if (why == json::error::too_deep) {
-      return "more than " + std::to_string(depth_max) + " brackets stand in each other";
+      return "more than " + std::to_string(depth_max) + " levels of nested brackets";
     }
     const auto last = at_ == 0 ? std::string_view::npos : text_.find_last_not_of(blanks, at_ - 1);
     const char before = last == std::string_view::npos ? '\0' : text_[last];
     const auto rest = text_.substr(at_);
-    if (rest.empty()) return "it ends in the midst of something";
+    if (rest.empty()) return "it ends unexpectedly";
     const char here = rest.front();
     if (before == ',' && (here == '}' || here == ']')) {
       at_ = last;
-      return std::string{"a comma stands before the closing "} + here + ": remove it";
+      return std::string{"there is a trailing comma before the closing "} + here + ": remove it";
     }
     if (static_cast<unsigned char>(here) < 0x20 && blanks.find(here) == std::string_view::npos) {
-      return "a control character stands there: remove it";
+      return "unexpected control character: remove it";
     }
     if (here == '\n' || here == '\r' || here == '\t') {
-      return "a text has the end of a line or a tab in it: write \\n or \\t, or close its quotes";
+      return "a string contains a line break or a tab: write \\n or \\t, or close its quotes";
     }
     if (here == '/' || here == '#') return "JSON has no comments: remove it";
-    if (here == '\'') return "texts and names stand in double quotes, not in single ones";
+    if (here == '\'') return "strings and keys need double quotes, not single quotes";
     if (rest.starts_with("\xE2\x80\x9C") || rest.starts_with("\xE2\x80\x9D") ||
         rest.starts_with("\xE2\x80\x9E")) {
-      return "texts and names stand in straight double quotes, not in those of a word processor";
+      return "strings and keys need straight double quotes, not typographic ones";
     }
-    if (rest.starts_with("\xC2\xA0")) return "a no-break space stands there: replace it by a plain one";
-    if (here == '`') return "that is a mark of Markdown: copy the text without the lines with ```";
+    if (rest.starts_with("\xC2\xA0")) return "unexpected no-break space: replace it with a plain space";
+    if (here == '`') return "this is a Markdown code fence: copy the text without the lines with ```";
     if (here == '<' && before == '\0') return "this is HTML or XML, not JSON: was a web page saved instead?";
-    if (why == json::error::extra_data) return "something stands behind the end of the JSON: remove it";
+    if (why == json::error::extra_data) return "unexpected text after the end of the JSON: remove it";
     const bool is_value =
         here == '"' || here == '{' || here == '[' || here == '-' || (here >= '0' && here <= '9');
     const bool is_after_value = before == '"' || before == '}' || before == ']' ||
@@ -92,8 +92,8 @@ private:
       if (word == written) return std::string{written} + " is not JSON: write " + std::string{meant};
     }
     if (word == "NaN" || word == "Infinity")
-      return std::string{word} + " is no number of JSON: write one, or null";
-    return "'" + std::string{word} + "' is not expected there: texts and names stand in double quotes";
+      return std::string{word} + " is not a JSON number: write a number or null";
+    return "'" + std::string{word} + "' is not expected there: strings and keys need double quotes";
   }
 
   std::string_view text_;

@@ -15,7 +15,7 @@ std::string_view to_string(errc code) noexcept {
 }
 
 void throw_exception_from_error(const error& failure, const boost::source_location& where) {
-  throw std::logic_error{"a result was used without looking at its error: " + failure.text + " at " +
+  throw std::logic_error{"a result was used without checking its error: " + failure.text + " at " +
                          where.to_string()};
 }
 

@@ -77,7 +77,7 @@ result<std::string> decoded(std::string_view octets, const encoding& how) {
     append(out, character);
   }
   if (!octets.empty()) {
-    return refused("the file is cut off in the midst of a character of " + std::string{how.name} +
+    return refused("the file is truncated in the middle of a character of " + std::string{how.name} +
                    ": copy it again");
   }
   return out;

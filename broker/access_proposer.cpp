@@ -56,7 +56,7 @@ void access_proposer::resume(bool may_retry) {
   if (phase_ == phase::trying && may_retry) take_back();
   if (phase_ == phase::trying) {
     for (auto& one : proposed_)
-      one.outcome = refused("the directory has failed at this request, and was restarted");
+      one.outcome = refused("the access registry failed during this request and was restarted");
   }
   if (phase_ != phase::proposed) answer_all();
   propose_waiting();

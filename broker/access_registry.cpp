@@ -105,7 +105,7 @@ private:
       if (!request.answer || (!rejects && !std::holds_alternative<import_definitions>(request.command))) {
         add_first(std::move(request));
       } else {
-        request.answer(refused("the directory has failed at this request, and was restarted"));
+        request.answer(refused("the access registry failed during this request and was restarted"));
       }
     }
   }

@@ -131,7 +131,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
           name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(), kind_figures{node_.system, name}});
       if (!is_new) {
         for (const auto* earlier : added) kinds_.erase(kinds_.find(earlier->kind->name));
-        return refused("a kind of actors named '" + name + "' is there already");
+        return refused("a kind of actors named '" + name + "' already exists");
       }
       added.push_back(&entry->second);
     }
@@ -275,8 +275,8 @@ result<void> actor_registry::check_type(std::string_view name, std::string_view 
   const auto* kind = kind_of(name);
   if (kind == nullptr || kind->kind->find_handler(type) != nullptr) return {};
   return refused("the kind '" + kind->kind->name + "' does not handle messages of type '" +
-                 std::string{type} + "', so that '" + std::string{name} +
-                 "' would never take it: add it with on<Message>(…)");
+                 std::string{type} + "', so '" + std::string{name} +
+                 "' would never process it: add it with on<Message>(…)");
 }
 
 error actor_registry::why_nowhere(std::string_view name) const {
@@ -288,16 +288,17 @@ error actor_registry::why_nowhere(std::string_view name) const {
     const std::lock_guard guard{mutex_};
     return kinds_.contains(kind);
   }();
-  const auto nothing = "nothing has the name '" + std::string{name} + "': ";
+  const auto nothing = "unknown destination '" + std::string{name} + "': ";
   if (has_kind && id.empty())
-    return refused(nothing + "it is that of a kind; add the id of one of its actors, as in \"" + kind +
+    return refused(nothing + "this is the name of a kind; add the id of one of its actors, as in \"" + kind +
                    "/1\"");
   if (has_kind && path_part(id) != id) {
-    return refused(nothing + "an actor's has no '/', '%', space or control character behind \"" + kind +
+    return refused(nothing +
+                   "an actor's name must not contain '/', '%', spaces or control characters after \"" + kind +
                    "/\"; write '-' or '_' instead");
   }
   return refused(
-      "nothing has the name '" + std::string{name} +
+      "unknown destination '" + std::string{name} +
       "': send to an actor of a known kind (\"kind/id\"), to a router (\"routers/name\"), or to a queue "
       "that was declared");
 }

@@ -181,8 +181,8 @@ result<void> broker::open_store() {
   if (std::error_code unknown;
       !s.others && std::filesystem::exists(s.data_directory / member_file, unknown)) {
     return refused("the store in " + s.data_directory.string() +
-                   " belongs to a cluster: start the node with its cluster settings (--cluster), and "
-                   "let it go with `posthorn cluster leave` if it is to be alone");
+                   " belongs to a cluster: start the node with its cluster settings (--cluster), then run "
+                   "`posthorn cluster leave` if it should be a standalone node");
   }
   std::function<void(std::string_view)> at_point;
   if (!s.faults.crash_at.empty() || s.simulated != nullptr) {
@@ -210,11 +210,12 @@ result<void> broker::open_store() {
     if (auto alone = store_->replicas().writer().dissolve(); !alone) return alone;
   }
   if (const auto remote = network_file_system(s.data_directory); remote && s.log) {
-    s.log(node_context::severity::warning,
-          "the data directory " + s.data_directory.string() + " is on a network file system (" +
-              std::string{*remote} +
-              "): no other machine may use it, and what is confirmed is as safe as that makes it; " +
-              "a disk of this machine is better");
+    s.log(
+        node_context::severity::warning,
+        "the data directory " + s.data_directory.string() + " is on a network file system (" +
+            std::string{*remote} +
+            "): no other machine may use it, and confirmed messages are only as safe as that file system; " +
+            "prefer a local disk");
   }
   return {};
 }
@@ -291,8 +292,8 @@ void broker::listen_to_actors() {
   };
   node.on_disk_low = [this](bool low) {
     settings_.log(low ? node_context::severity::warning : node_context::severity::info,
-                  low ? "the disk is nearly full: publishers wait until space returns"
-                      : "the disk has room again: publishers go on");
+                  low ? "disk alarm set: the disk is nearly full, publishers are blocked"
+                      : "disk alarm cleared: publishers are unblocked");
     alarms_.measured(resource::disk, low);
     announce_alarm(runtime_->context, to_string(resource::disk), low);
   };
@@ -365,9 +366,9 @@ void broker::stop(std::string_view how) {
   }
   finished.wait();
   if (auto kept = store_->write_clock(runtime_->context.clock.to_keep()); !kept) {
-    settings_.log(node_context::severity::warning,
-                  "the next start has to believe the wall clock, since this one could not keep the time: " +
-                      kept.error().text);
+    settings_.log(
+        node_context::severity::warning,
+        "cannot save the node's clock, so the next start will use the wall clock: " + kept.error().text);
   }
   runtime_->bus.close();  // what subscribers do may still need the rest
   if (settings_.others) settings_.others->let_go();
@@ -473,7 +474,7 @@ void broker::watch_clock() {
   if (const auto change = node.clock.look(); change != 0) {
     node.log(node_context::severity::info,
              "the wall clock was set " + std::string{change > 0 ? "forward" : "back"} + " by " +
-                 std::to_string((std::abs(change) + 500) / 1000) + " s: durations go on as they were");
+                 std::to_string((std::abs(change) + 500) / 1000) + " s: timers and TTLs are not affected");
     if (node.on_reminders) node.on_reminders();  // some are due by date
   }
   if (!node.clock.is_to_be_kept()) return;
@@ -504,10 +505,9 @@ void broker::watch_memory() {
   announce_alarm(runtime_->context, to_string(resource::memory), is_low);
   const auto mebibytes = [](std::uint64_t bytes) { return std::to_string(bytes >> 20U) + " MiB"; };
   settings_.log(is_low ? node_context::severity::warning : node_context::severity::info,
-                (is_low ? "the memory is nearly used up: publishers wait until consumers have made room ("
-                        : "there is memory again: publishers go on (") +
-                    mebibytes(now) + " used, of them " +
-                    mebibytes(static_cast<std::uint64_t>(messages.load())) +
+                (is_low ? "memory alarm set: publishers are blocked until consumers free memory ("
+                        : "memory alarm cleared: publishers are unblocked (") +
+                    mebibytes(now) + " used, " + mebibytes(static_cast<std::uint64_t>(messages.load())) +
                     " by messages; memory.high_watermark is " + mebibytes(limit) + ")");
 }
 

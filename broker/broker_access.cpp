@@ -88,7 +88,7 @@ access_registry_ptr broker::access() const noexcept { return context().access->s
 void broker::administrate(access_command command, std::function<void(const result<access_answer>&)> answer) {
   if (const auto* closing = std::get_if<close_vhost>(&command); closing && closing->name == "/") {
     if (answer) {
-      answer(refused("the virtual host '/' cannot be deleted: the durable actors of the node live in it"));
+      answer(refused("the virtual host '/' cannot be deleted: it contains the node's durable actors"));
     }
     return;
   }

@@ -172,7 +172,7 @@ void tell_event(node_context& node, std::string_view key, field_table about) {
 
 void announce_alarm(node_context& node, std::string_view resource, bool is_raised) {
   keep_event(node, is_raised ? "alarm_raised" : "alarm_cleared", resource,
-             is_raised ? "publishers wait: low on " + std::string{resource} : "");
+             is_raised ? "publishers are blocked: low on " + std::string{resource} : "");
   announce(node, is_raised ? "alarm.set" : "alarm.cleared", [&] { return texts({{"name", resource}}); });
 }
 

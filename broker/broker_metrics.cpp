@@ -28,27 +28,26 @@ node_counters::node_counters(caf::actor_system& system) {
   };
   published = counter("messages-published", "Messages that reached a queue, once for each queue.");
   delivered = counter("messages-delivered", "Messages handed to consumers.");
-  acknowledged =
-      counter("messages-acknowledged", "Messages that consumers acknowledged or rejected for good.");
-  confirmed = counter("messages-confirmed", "Publishes answered with a confirm.");
-  dead_lettered =
-      counter("messages-dead-lettered", "Messages that a queue gave up to its dead-letter exchange.");
-  consumer_timeouts =
-      counter("consumer-timeouts", "Times that a consumer left deliveries unanswered for too long.");
+  acknowledged = counter("messages-acknowledged",
+                         "Messages that consumers acknowledged or rejected without requeueing.");
+  confirmed = counter("messages-confirmed", "Publishes confirmed.");
+  dead_lettered = counter("messages-dead-lettered", "Messages sent to a dead-letter exchange.");
+  consumer_timeouts = counter("consumer-timeouts", "Consumer acknowledgement timeouts.");
   dead_letter_retries = counter("dead-letter-retries",
-                                "Times that a dead letter found no way, and was kept to be tried again.");
+                                "Times that a dead letter could not be routed and was kept for a retry.");
   headers_oversized =
       counter("deliveries-oversized", "Deliveries whose headers do not fit a frame of their client.");
   unroutable = counter("messages-unroutable", "Publishes that reached no queue.");
-  deduplicated = counter("messages-deduplicated", "Publishes that an exchange or an actor had seen before.");
+  deduplicated =
+      counter("messages-deduplicated", "Publishes dropped as duplicates by an exchange or an actor.");
   connections_opened = counter("connections-opened", "Connections accepted.");
-  connections_closed = counter("connections-closed", "Connections that ended.");
+  connections_closed = counter("connections-closed", "Connections closed.");
   commits = counter("store-commits", "Transactions of the store.");
-  commit_failures = counter("store-commit-failures", "Transactions that found no room.");
+  commit_failures = counter("store-commit-failures", "Transactions that failed for lack of space.");
   messages_written = counter("store-messages-written", "Messages written to the store.");
   using kind = supervisor_effects::event_kind;
   auto* events = registry.counter_family("posthorn", "actor-events", {"kind"},
-                                         "What befell actors of the supervision tree.", "1", true);
+                                         "Lifecycle events of actors in the supervision tree.", "1", true);
   for (const auto k : {kind::started, kind::failed, kind::restarted, kind::escalated, kind::stopped,
                        kind::start_failed, kind::gave_up, kind::overran}) {
     actor_events[static_cast<std::size_t>(k)] = events->get_or_add({{"kind", to_string(k)}});
@@ -56,8 +55,8 @@ node_counters::node_counters(caf::actor_system& system) {
   bytes_written = counter("store-written", "Bytes of messages written to the store.", "bytes");
   constexpr double bounds[] = {0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0};
   commit_seconds = registry.histogram_singleton<double>(
-      "posthorn", "store-commit-duration", bounds, "Time from the begin of a transaction to its end on disk.",
-      "seconds");
+      "posthorn", "store-commit-duration", bounds,
+      "Time from the start of a transaction until it is on disk.", "seconds");
 }
 
 broker_totals broker::totals() const {
@@ -115,9 +114,9 @@ void add_bin(const message_bin& bin, metric_lines& lines) {
     count += entry.count;
     size += entry.size;
   });
-  lines.gauge("posthorn_bin_messages", "Messages that operators took out of queues, and can bring back.",
+  lines.gauge("posthorn_bin_messages", "Messages in the trash: removed by an operator, and restorable.",
               count);
-  lines.gauge("posthorn_bin_bytes", "Bodies of the messages in the bin.", size);
+  lines.gauge("posthorn_bin_bytes", "Total body size of the messages in the trash.", size);
 }
 
 void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const actor_registry& actors,
@@ -152,43 +151,41 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
   lines.gauge("posthorn_durable_actors_awake", "Durable actors that are in memory.", awake);
   lines.gauge("posthorn_exchanges", "Exchanges.", exchanges);
   lines.gauge("posthorn_bindings", "Bindings.", bindings);
-  lines.gauge("posthorn_exchange_messages_delayed", "Messages that wait in exchanges for their time.",
+  lines.gauge("posthorn_exchange_messages_delayed", "Messages waiting in delayed-message exchanges.",
               in_exchanges);
   lines.gauge("posthorn_exchange_messages_blocked", "Due messages that wait in exchanges for a full queue.",
               blocked);
   lines.gauge("posthorn_consumers", "Consumers.", all.consumers);
-  lines.gauge("posthorn_messages_ready", "Messages that wait for a consumer.", all.ready);
-  lines.gauge("posthorn_oldest_message_seconds",
-              "How long the message has waited that waits longest at the head of its queue.",
+  lines.gauge("posthorn_messages_ready", "Messages ready for delivery.", all.ready);
+  lines.gauge("posthorn_oldest_message_seconds", "Age of the oldest message at the head of any queue.",
               all.head_since == 0
                   ? 0
                   : static_cast<std::uint64_t>(std::max<std::int64_t>(0, now - all.head_since)) / 1000);
-  lines.gauge("posthorn_messages_unacknowledged", "Messages that consumers hold.", all.held);
-  lines.gauge("posthorn_messages_delayed", "Messages that came back and wait for their next try.",
-              all.delayed);
-  lines.gauge("posthorn_dead_letters_waiting", "Dead letters that wait for a way.", all.dead_waiting);
+  lines.gauge("posthorn_messages_unacknowledged", "Messages delivered but not yet acknowledged.", all.held);
+  lines.gauge("posthorn_messages_delayed", "Requeued messages waiting for a delayed retry.", all.delayed);
+  lines.gauge("posthorn_dead_letters_waiting", "Dead letters that cannot be routed yet.", all.dead_waiting);
   lines.gauge("posthorn_streams", "Queues of the type stream.", all.streams);
   lines.gauge("posthorn_stream_segments", "Segments of all streams.", all.stream_segments);
   lines.gauge("posthorn_stream_bytes", "Bytes of messages that can be read in streams.", all.stream_bytes);
   lines.gauge("posthorn_stream_readers", "Consumers of streams.", all.stream_readers);
-  lines.gauge("posthorn_stream_reader_lag_max",
-              "Messages that the reader has to go who is farthest behind the end of its stream.",
+  lines.gauge("posthorn_stream_reader_lag_max", "Largest lag of any stream consumer, in messages.",
               all.lag_max);
-  lines.gauge("posthorn_messages_resident_bytes", "Memory that messages take.", all.resident);
+  lines.gauge("posthorn_messages_resident_bytes", "Memory used by messages.", all.resident);
 }
 
 void add_publishes(const node_context& node, metric_lines& lines) {
   const auto &publishes = node.publishes, &uploads = node.uploads;
-  lines.gauge("posthorn_publishes_bytes", "Memory of publishes on their way to their queues and the disk.",
+  lines.gauge("posthorn_publishes_bytes", "Memory used by publishes in flight to their queues and the disk.",
               publishes.used());
-  lines.gauge("posthorn_uploads_bytes", "Memory of large messages of which parts have come.", uploads.used());
-  lines.gauge("posthorn_transactions_bytes", "Memory of publishes that wait for their transaction's commit.",
+  lines.gauge("posthorn_uploads_bytes", "Memory used by partly received large messages.", uploads.used());
+  lines.gauge("posthorn_transactions_bytes", "Memory used by publishes in uncommitted transactions.",
               static_cast<std::uint64_t>(std::max<std::int64_t>(0, node.transactions.load())));
   lines.gauge("posthorn_publishes_max_bytes",
-              "Memory for publishes on their way, beyond which publishers wait.", publishes.max());
-  lines.gauge("posthorn_publishers_waiting", "Connections that wait for memory for their publishes.",
+              "Memory limit for publishes in flight, above which publishers are blocked.", publishes.max());
+  lines.gauge("posthorn_publishers_waiting", "Connections blocked by the memory limit for publishes.",
               publishes.waiting() + uploads.waiting());
-  lines.counter("posthorn_publishers_waits_total", "Times that a connection had to wait for it.",
+  lines.counter("posthorn_publishers_waits_total",
+                "Times that a connection was blocked by the memory limit for publishes.",
                 publishes.waits() + uploads.waits());
 }
 
@@ -208,10 +205,11 @@ void add_kinds(const node_context& node, metrics_text& out) {
     const auto since = port.stands_since.load(std::memory_order_relaxed);
     if (since != 0) its.longest = std::max(its.longest, now - since);
   });
-  out.begin("posthorn_actor_messages_waiting", "gauge", "Messages that wait for turns of durable actors.");
+  out.begin("posthorn_actor_messages_waiting", "gauge",
+            "Messages waiting in the mailboxes of durable actors.");
   for (const auto& [kind, its] : kinds) out.add(its.waiting, {{"kind", kind}});
   out.begin("posthorn_actor_standstill_seconds", "gauge",
-            "How long an actor with messages has done with none: the longest time of each kind.");
+            "Longest time that an actor with waiting messages has made no progress, per kind.");
   for (const auto& [kind, its] : kinds)
     out.add(static_cast<std::uint64_t>(its.longest / 1000), {{"kind", kind}});
 }
@@ -229,56 +227,55 @@ std::string broker::metrics() const {
   shared().quotas->add_metrics(out);
   const auto s = store_->space(false);
   lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);
-  lines.gauge("posthorn_store_map_bytes", "Size that the store may grow to.", s.map_size);
+  lines.gauge("posthorn_store_map_bytes", "Maximum size of the store.", s.map_size);
   lines.gauge("posthorn_disk_free_bytes", "Free space of the store's file system.", s.disk_free);
-  lines.gauge("posthorn_disk_free_min_bytes", "Free space below which publishers wait.",
+  lines.gauge("posthorn_disk_free_min_bytes", "Free space below which publishers are blocked.",
               shared().disk_free_min);
   lines.gauge("posthorn_store_reserve_bytes",
-              "Disk space that the store has for what frees room, and keeps from new messages.",
+              "Disk space reserved for writes that free space; new messages cannot use it.",
               std::min(s.ahead + (s.ahead < s.reserve ? store_->space(true).reusable : 0), s.reserve));
   const auto& figures = shared().figures;
   out.durations("posthorn_publish_confirm_seconds",
-                "Time from a publish to its confirm, of one message at a time in each channel.",
+                "Latency from publish to confirm, sampled on one message at a time per channel.",
                 figures.until_confirmed);
   out.durations("posthorn_publish_acknowledge_seconds",
-                "Time from a message's arrival in its queue to its acknowledgement, of one message at a time "
-                "in each queue.",
+                "Latency from enqueue to acknowledgement, sampled on one message at a time per queue.",
                 figures.until_acknowledged);
   out.durations("posthorn_store_sync_seconds", "Time that the disk takes to sync a commit.",
                 store_->sync_times());
   const auto log = store_->figures_of_log();
   out.begin("posthorn_store_log_commits_total", "counter",
-            "Commits that went into the store's log, not its tables.");
+            "Commits written to the store's write-ahead log instead of its tables.");
   out.add(log.commits);
-  lines.gauge("posthorn_store_log_waiting_bytes", "Messages that the store has in its log only.",
-              log.waiting);
+  lines.gauge("posthorn_store_log_waiting_bytes",
+              "Bytes of messages that are only in the store's write-ahead log.", log.waiting);
   lines.gauge("posthorn_store_log_failed",
-              "1 when the store's log could not be made or written: small commits take longer.",
+              "1 when the store's log could not be created or written: small commits take longer.",
               log.fault.empty() ? 0 : 1);
   lines.gauge("posthorn_queues_unread",
-              "Queues whose messages are still to be read from the store after the start.",
-              unread_queue_count());
+              "Queues whose messages are not yet loaded from the store after a start.", unread_queue_count());
   if (const auto& copies = store_->replicas().writer(); shared().others != nullptr) {
     lines.gauge("posthorn_store_replicas_waiting_bytes",
-                "Committed changes of journal groups that wait in memory for the store.",
+                "Committed changes of Raft groups that are not yet written to the store.",
                 copies.waiting_size());
     out.begin("posthorn_store_replicas_written_total", "counter",
               "Replicated messages that stayed long enough to reach the store's tables.");
     out.add(copies.written_count());
   }
   lines.gauge("posthorn_store_removals_wait",
-              "1 while acknowledgements and the like find no room on the disk.",
+              "1 while acknowledgements and other removals cannot be saved because the disk is full.",
               shared().removals_wait ? 1 : 0);
-  lines.gauge("posthorn_disk_alarm", "1 while publishers wait for disk space.",
+  lines.gauge("posthorn_disk_alarm", "1 while the disk alarm blocks publishers.",
               alarms_.of(resource::disk).is_raised() ? 1 : 0);
-  lines.gauge("posthorn_memory_high_watermark_bytes", "Memory beyond which publishers wait; 0: any.",
+  lines.gauge("posthorn_memory_high_watermark_bytes",
+              "Memory use above which publishers are blocked; 0 means no limit.",
               settings_.memory_high_watermark);
   std::array<std::uint64_t, all_problem_kinds.size()> counts{};
   for (const auto& one : problems()) counts[static_cast<std::size_t>(one.what)] += one.count;
-  out.begin("posthorn_problems", "gauge", "What is wrong, as `posthorn status` lists it.");
+  out.begin("posthorn_problems", "gauge", "Current problems, as listed by `posthorn status`.");
   for (const auto what : all_problem_kinds)
     out.add(counts[static_cast<std::size_t>(what)], {{"code", to_string(what)}});
-  lines.gauge("posthorn_memory_alarm", "1 while publishers wait for memory.",
+  lines.gauge("posthorn_memory_alarm", "1 while the memory alarm blocks publishers.",
               alarms_.of(resource::memory).is_raised() ? 1 : 0);
   return out.text();
 }

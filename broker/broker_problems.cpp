@@ -58,7 +58,7 @@ void find_ending_certificate(const node_context& node, std::vector<problem>& out
         left < 2 * day ? std::to_string(left / hour) + " h" : std::to_string(left / day) + " days";
     out.push_back(
         {problem_kind::certificate, path,
-         left < 0 ? which + " has ended, and " + users + " refuse it" : which + " ends in " + time});
+         left < 0 ? which + " has expired, and " + users + " reject it" : which + " expires in " + time});
   };
   check(node.certificate_ends_at, "/", "the node's certificate", "clients");
   check(node.cluster_certificate_ends_at, "cluster", "the node's cluster certificate or its issuer",
@@ -113,7 +113,8 @@ std::vector<problem> broker::problems() const {
   const auto& node = context();
   auto out = actor_problems();
   if (node.removals_wait || lock_file_lacks_room())
-    out.push_back({problem_kind::journal, "/journal", "the disk is full, and acknowledgements are not kept"});
+    out.push_back(
+        {problem_kind::journal, "/journal", "the disk is full, and acknowledgements cannot be saved"});
   for (auto& one : node.unread->problems()) out.push_back(std::move(one));
   find_damaged_replicas(*this, out);
   std::vector<low_restarts> low;
@@ -144,13 +145,13 @@ std::vector<problem> broker::actor_problems() const {
     const auto count = queue->ready.load(std::memory_order_relaxed);
     if (count == 0 || queue->is_proxy()) continue;
     out.push_back({problem_kind::dead_letters, queue->origin->name,
-                   "durable actors gave up messages, which wait to be looked at", 0, count, "/"});
+                   "durable actors have dead-lettered messages that need attention", 0, count, "/"});
   }
   for (const auto& [which, what] :
        {std::pair{resource::disk, problem_kind::disk}, {resource::memory, problem_kind::memory}}) {
     if (!alarms_.of(which).is_raised()) continue;
-    const auto reason = "publishers wait: low on " + std::string{to_string(which)} +
-                        (alarms_.of(which).is_low ? "" : ", as a drill");
+    const auto reason = "publishers are blocked: low on " + std::string{to_string(which)} +
+                        (alarms_.of(which).is_low ? "" : " (alarm raised manually)");
     out.insert(out.begin(), {what, "/", reason, 0, 1});
   }
   return out;

@@ -36,7 +36,7 @@ void failure_streak::rethrow_or_stop(node_context& node, std::string path, const
   const auto cause = cause_of_failure();
   on_failure(node.now());
   if (is_too_long()) return stop(node, std::move(path), described, cause);
-  node.log(node_context::severity::error, described + " has failed, and is restarted: " + cause);
+  node.log(node_context::severity::error, described + " failed and is being restarted: " + cause);
   throw;
 }
 

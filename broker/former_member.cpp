@@ -95,7 +95,7 @@ result<bool> leave_cluster_behind(
     const auto done = deliver_stranded_letters(in, recovered, *access);
     if (!done) return done.error();
     log(node_context::severity::info,
-        "messages were on their way between nodes or groups when this copy was made: " +
+        "messages were in transit between nodes or Raft groups when this backup was made: " +
             std::to_string(done->delivered) + " are delivered now, " + std::to_string(done->had_arrived) +
             " had arrived, and " + std::to_string(done->for_nobody) +
             " were for deleted queues or for clients");

@@ -75,7 +75,7 @@ message_tracer::~message_tracer() = default;
 result<void> message_tracer::start(const trace_watch& watch, std::int64_t date) {
   (void)has_time_left();
   const std::lock_guard guard{now_->mutex};
-  if (is_watching()) return overloaded("another trace still watches for messages: stop it first");
+  if (is_watching()) return overloaded("another trace is still running: stop it first");
   end();
   now_->marks_before += now_->book.messages().size();
   if (now_->marks_before + trace_watch::messages_max > UINT16_MAX) now_->marks_before = 0;
@@ -170,7 +170,7 @@ void message_tracer::note(const envelope& message, station_kind kind, std::strin
 
 void message_tracer::note_routes(const envelope& message, std::span<const std::string_view> to) {
   for (const auto name : to) note(message, station_kind::routed, name);
-  if (to.empty()) note(message, station_kind::dropped, message.exchange(), "no queue wanted it");
+  if (to.empty()) note(message, station_kind::dropped, message.exchange(), "no binding matched");
 }
 
 void message_tracer::on_published(std::string_view vhost, const envelope& message,
@@ -221,7 +221,7 @@ void message_tracer::note_delivered(const delivery& what, std::string_view queue
                                     bool awaits_answer) {
   if (!has_time_left()) return;
   const auto detail = (what.redelivered ? "again, to " : "to ") + std::string{to} +
-                      (awaits_answer ? "" : ", who does not acknowledge");
+                      (awaits_answer ? "" : ", with automatic acknowledgement");
   const std::lock_guard guard{now_->mutex};
   const auto number = number_of(*what.message);
   now_->note(number, station_kind::delivered, queue, detail);

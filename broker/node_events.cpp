@@ -19,13 +19,14 @@ std::string end_of_last_run(const node_context& node, const std::filesystem::pat
     std::getline(left, what);
     std::error_code ignored;
     std::filesystem::remove(data_directory / last_error_file, ignored);
-    return "it had ended with an error: " + (what.empty() ? "see its log" : what);
+    return "the previous run ended with an error: " + (what.empty() ? "see its log" : what);
   }
   const auto before = node.store.read_events(UINT64_MAX, events_max);
   if (!before) return {};
-  const std::string crash = "it had ended without a stop: a kill, a crash, or a loss of power";
+  const std::string crash =
+      "the previous run ended without a clean shutdown: a kill, a crash or a power failure";
   for (const auto& event : *before) {
-    if (event.kind == "node_stopped") return "it had been stopped " + event.reason;
+    if (event.kind == "node_stopped") return "the previous run was stopped " + event.reason;
     if (event.kind == "node_started") return crash;
   }
   // A stop would be among the newest events, while a start may have been crowded out.

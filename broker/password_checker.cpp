@@ -60,7 +60,7 @@ void password_checker::hash(secret password, std::optional<password_hash::scheme
 }
 
 void password_checker::drop(const task& t) {
-  if (t.hashed) return t.hashed(overloaded("too many passwords wait to be checked: try again"));
+  if (t.hashed) return t.hashed(overloaded("too many password checks are pending: try again"));
   t.checked(verdict::overloaded);
 }
 

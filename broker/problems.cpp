@@ -73,24 +73,23 @@ std::string remedy_of(const problem& which) {
     case problem_kind::disk: return "posthorn alarms list";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::damaged:
-      return "restore a backup, or give up its messages: posthorn delete_queue" + queue;
+      return "restore a backup, or discard its messages: posthorn delete_queue" + queue;
     case problem_kind::replica_damaged:
-      return "start the other nodes of its group, which refill it. If none has a sound replica, restore a "
-             "backup of "
-             "the cluster, or delete the damaged queue and restart this node";
+      return "start the other nodes of its group, which rebuild it. If none has an intact replica, restore a "
+             "backup of the cluster, or delete the damaged queue and restart this node";
     case problem_kind::given_up:
-      return is_end_of_group(which.reason) ? "its program has to start this group again"
+      return is_end_of_group(which.reason) ? "the program must start this group again"
                                            : "posthorn actors restart " + path;
-    case problem_kind::unable: return "start a program that knows this state";
+    case problem_kind::unable: return "start a version of the program that supports this state";
     case problem_kind::handler_stuck:
     case problem_kind::failing: return "posthorn actors show " + path;
     case problem_kind::unknown_type:
       return "start a program that handles this type, or give the type an alias";
     case problem_kind::dead_letters: return "posthorn messages send-back" + queue;
     case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
-    case problem_kind::journal: return "free some space on the disk before the node is stopped";
+    case problem_kind::journal: return "free some disk space before you stop the node";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
-    case problem_kind::nobody_takes: return "start a consumer of this queue";
+    case problem_kind::nobody_takes: return "start a consumer for this queue";
     case problem_kind::stuck: return "posthorn list_consumers" + vhost;
     case problem_kind::filling: return "start more consumers, or raise the limit";
     case problem_kind::outbox:

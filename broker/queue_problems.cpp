@@ -165,10 +165,11 @@ std::string reason_of_piled(const node_context& node, problem_kind what, const p
   const working_port working{*one.queue};
   const auto& port = *working;
   const auto waiting = counted_things(one.ready, "message") + (one.ready == 1 ? " waits" : " wait");
-  if (what == problem_kind::dead_letters) return "other queues gave up messages, which wait to be looked at";
+  if (what == problem_kind::dead_letters)
+    return "contains dead letters from other queues that need attention";
   if (what == problem_kind::stuck) {
-    return waiting + " behind " + std::to_string(port.held.load()) + " held by " +
-           counted_things(port.consumers.load(), "consumer") + ", without an answer for " +
+    return waiting + " behind " + std::to_string(port.held.load()) + " unacknowledged at " +
+           counted_things(port.consumers.load(), "consumer") + ", with no acknowledgement for " +
            rough_time((now - one.since) / 1000);
   }
   if (what == problem_kind::nobody_takes) {
@@ -184,8 +185,9 @@ std::string reason_of_piled(const node_context& node, problem_kind what, const p
   const auto limit = limit_ahead(port, *port.rules(), one.ready, now);
   if (!limit) return waiting;
   const auto seconds = static_cast<std::int64_t>(limit->seconds_left);
-  return (seconds == 0 ? "it is full" : "it is full in " + rough_time(seconds)) + ": " + waiting + ", and " +
-         limit->key + " is " + std::to_string(limit->value) + " by " + origin_of_limit(node, one, *limit);
+  return (seconds == 0 ? "it is full" : "it will be full in " + rough_time(seconds)) + ": " + waiting +
+         ", and " + limit->key + " is " + std::to_string(limit->value) + " by " +
+         origin_of_limit(node, one, *limit);
 }
 
 void name_the_fullest(const node_context& node, problem_kind what, std::vector<piled_queue>& all,

@@ -60,7 +60,7 @@ std::uint64_t sum_of_rates(const access_registry& access, std::optional<std::str
 
 result<void> check_rates(std::uint64_t sum, std::optional<std::uint64_t> total) {
   if (!total || sum <= *total) return {};
-  return refused("the quotas would take " + std::to_string(sum) + " publishes a second, and " +
+  return refused("the quotas would add up to " + std::to_string(sum) + " publishes per second, and " +
                  std::string{total_rate_parameter} + " would be " + std::to_string(*total) +
                  ": lower a quota-rate, or raise the total");
 }
@@ -90,10 +90,10 @@ void count_turns_elsewhere(rate_line& line, std::uint64_t before, std::uint64_t 
 
 std::string_view quota_wait::text() const noexcept {
   switch (why) {
-    case reason::rate: return "the virtual host publishes as fast as it may";
-    case reason::little_room: return "the virtual host has little room left";
+    case reason::rate: return "the virtual host has reached its quota-rate";
+    case reason::little_room: return "the virtual host is close to its storage limit";
     case reason::own_size: return "the virtual host has used up its quota-bytes";
-    case reason::kept_room: return "the rest of the disk is kept for other virtual hosts";
+    case reason::kept_room: return "the remaining disk space is reserved for other virtual hosts";
     case reason::no_rate: return "the virtual host has no share of the rate";
   }
   return {};
@@ -140,7 +140,7 @@ result<void> quota_book::check(const access_command& command, const access_regis
       !parameter->value)
     return {};
   const auto total = whole_number(*parameter->value);
-  if (!total) return refused(std::string{total_rate_parameter} + " is a whole number: publishes a second");
+  if (!total) return refused(std::string{total_rate_parameter} + " must be an integer: publishes per second");
   return check_rates(sum_of_rates(access), quota_number(total));
 }
 
@@ -284,26 +284,27 @@ void quota_book::find_problems(std::vector<problem>& out) const {
   const std::lock_guard guard{mutex_};
   if (has_no_room_) {
     out.push_back({problem_kind::quota, "/",
-                   "publishers without quota-bytes wait: the rest of the disk is kept for those with one"});
+                   "publishers without quota-bytes are blocked: the remaining disk space is reserved for "
+                   "those with one"});
   }
   if (shared_.rate == 0) {
-    out.push_back(
-        {problem_kind::quota, "/",
-         "publishers without quota-rate wait: the others take all of " + std::string{total_rate_parameter}});
+    out.push_back({problem_kind::quota, "/",
+                   "publishers without quota-rate are blocked: other virtual hosts use all of " +
+                       std::string{total_rate_parameter}});
   }
   for (const auto& [name, account] : limited_) {
     const auto size_max = quota_number(account->size_max.load());
     if (!size_max || account->used() < *size_max) continue;
     out.push_back({problem_kind::quota, "/vhosts/" + path_part(name),
-                   "publishers of virtual host " + in_quotes(name) + " wait: its messages take " +
-                       rounded_size(account->used()) + ", and its quota-bytes are " +
+                   "publishers of virtual host " + in_quotes(name) + " are blocked: its messages use " +
+                       rounded_size(account->used()) + ", and its quota-bytes is " +
                        rounded_size(*size_max)});
   }
 }
 
 void quota_book::add_metrics(metrics_text& out) const {
   const std::lock_guard guard{mutex_};
-  out.gauge("posthorn_quota_kept_bytes", "Disk space that is kept for the unused part of all quotas.",
+  out.gauge("posthorn_quota_kept_bytes", "Disk space reserved for the unused part of all quotas.",
             kept_now());
   const auto add = [&](const char* family, const char* type, const char* help, const auto& figure_of) {
     if (limited_.empty()) return;
@@ -313,14 +314,14 @@ void quota_book::add_metrics(metrics_text& out) const {
         out.add(static_cast<std::uint64_t>(figure), {{"vhost", name}});
     }
   };
-  add("posthorn_quota_bytes", "gauge", "Bytes that the messages of a virtual host may take.",
+  add("posthorn_quota_bytes", "gauge", "Storage quota of a virtual host, in bytes.",
       [](const quota_account& one) { return one.size_max.load(); });
-  add("posthorn_quota_used_bytes", "gauge", "Bytes that they take, on all nodes.",
+  add("posthorn_quota_used_bytes", "gauge", "Bytes used by the messages of a virtual host, on all nodes.",
       [](const quota_account& one) { return one.size_max < 0 ? -1 : static_cast<std::int64_t>(one.used()); });
-  add("posthorn_quota_rate", "gauge", "Messages that the clients of a virtual host may publish in a second.",
+  add("posthorn_quota_rate", "gauge", "Publish rate quota of a virtual host, in messages per second.",
       [](const quota_account& one) { return one.publishes.rate.load(); });
-  add("posthorn_quota_publishes_total", "counter", "Publishes at this node that counted for that rate.",
-      [](const quota_account& one) {
+  add("posthorn_quota_publishes_total", "counter",
+      "Publishes on this node that counted against the rate quota.", [](const quota_account& one) {
         return one.publishes.rate < 0 ? -1 : static_cast<std::int64_t>(one.publishes.taken.load());
       });
 }

@@ -68,7 +68,7 @@ private:
     if (!letter) return letter.error();
     const bool is_for_actor = is_outbox_for_actors(outbox);
     if (!is_for_actor && letter->to.size() < sizeof(mailbox_id))
-      return corrupted("a message does not say which queue it is for");
+      return corrupted("a message has no destination queue");
     if (!last_receipt_) {
       receiver_ = is_for_actor ? outbox : receiver_of(letter->to);
       const auto last = store_.read_receipt(receiver_, {outbox.value});

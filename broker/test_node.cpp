@@ -42,7 +42,7 @@ std::filesystem::path temporary_place() {
 std::filesystem::path new_directory() {
   auto path = (temporary_place() / "posthorn-test-node-XXXXXX").string();
   if (::mkdtemp(path.data()) == nullptr) {
-    throw test_failure{"cannot make a directory like " + path + ": " + std::strerror(errno)};
+    throw test_failure{"cannot create a directory like " + path + ": " + std::strerror(errno)};
   }
   return path;
 }
@@ -77,7 +77,7 @@ public:
                                                {.chance = context.next_chance()});
     if (targets.empty()) {
       throw test_failure{
-          "nothing has the name '" + std::string{message->routing_key()} +
+          "unknown destination '" + std::string{message->routing_key()} +
           "': send to an actor of a kind that was added (\"kind/id\"), to a probe of this node, or to "
           "a queue that was declared"};
     }
@@ -193,7 +193,7 @@ void raw_test_node::fail_at(std::string_view point, unsigned on) {
   if (std::find(std::begin(fault_points), std::end(fault_points), point) == std::end(fault_points)) {
     std::string known;
     for (const auto p : fault_points) known += (known.empty() ? "" : ", ") + std::string{p};
-    throw test_failure{"'" + std::string{point} + "' is no fault point; there are " + known};
+    throw test_failure{"'" + std::string{point} + "' is not a fault point; valid points are " + known};
   }
   simulation_.crash_at(point, on);
 }
@@ -270,7 +270,7 @@ posthorn::client& raw_test_node::client() {
 sent_message raw_test_node::send_raw(std::string_view to, const typed_message& m, std::string_view reply_to,
                                      std::string_view correlation) {
   must_run();
-  if (to.size() > envelope::name_size_max) throw test_failure{"a name has at most 255 octets"};
+  if (to.size() > envelope::name_size_max) throw test_failure{"a name must not exceed 255 bytes"};
   if (const auto checked = check_tree(m.body); !checked) {
     throw test_failure{"a message of type '" + m.type + "' " + checked.error().text};
   }
@@ -330,8 +330,8 @@ envelope_ptr raw_test_node::ask_raw(std::string_view to, const typed_message& m,
   });
   if (found) return found;
   if (has_crashed()) must_run();
-  throw test_failure{"no answer of '" + std::string{to} + "' came within " +
-                     std::to_string(deadline.count()) + " ms of virtual time"};
+  throw test_failure{"no reply from '" + std::string{to} + "' within " + std::to_string(deadline.count()) +
+                     " ms of virtual time"};
 }
 
 void raw_test_node::store(std::string_view name, std::uint32_t version, std::uint64_t type,

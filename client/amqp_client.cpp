@@ -110,10 +110,10 @@ result<amqp_address> parse_amqp_uri(std::string_view uri,
   const auto scheme = url_scheme(uri);
   const bool is_tls = scheme == "amqps";
   if (is_tls && !load_tls) return wrong("asks for TLS, which is not possible yet");
-  if (!is_tls && scheme != "amqp") return wrong("is none of AMQP");
+  if (!is_tls && scheme != "amqp") return wrong("is not an AMQP URI");
   auto url = parse_url(uri);
   if (!url) {
-    return wrong(url.error() == url_fault::port ? "has a port that is no number"
+    return wrong(url.error() == url_fault::port ? "has a port that is not a number"
                                                 : "has a user that is not percent-encoded correctly");
   }
   amqp_address out;
@@ -245,9 +245,10 @@ result<void> amqp_client::send(std::string_view bytes) {
     if (errno != EAGAIN) return why_gone(errno);
     if (auto ok = may_wait(); !ok) return ok;
     if (std::chrono::steady_clock::now() > give_up_at) {
-      return error{errc::unreachable,
-                   "the broker took nothing any more for " + std::to_string(answer_time_.count()) + " ms" +
-                       (is_blocked_ ? ": it lets nobody publish (" + blocked_reason_ + ')' : std::string{})};
+      return error{
+          errc::unreachable,
+          "the broker accepted no data for " + std::to_string(answer_time_.count()) + " ms" +
+              (is_blocked_ ? ": it is blocking publishers (" + blocked_reason_ + ')' : std::string{})};
     }
     pollfd waiting{fd_, POLLIN | POLLOUT, 0};
     if (::poll(&waiting, 1, static_cast<int>(look_interval.count())) < 0 && errno != EINTR)

@@ -30,7 +30,7 @@ public:
   result<void> greet(int socket, const amqp_address& to) {
     ::fcntl(socket, F_SETFL, ::fcntl(socket, F_GETFL) | O_NONBLOCK);
     if (!ssl_ || SSL_set_fd(ssl_.get(), socket) != 1 || !expect_host(to.host))
-      return refused("TLS cannot begin: " + openssl_reason());
+      return refused("cannot start TLS: " + openssl_reason());
     const auto give_up_at = std::chrono::steady_clock::now() + to.answer_time;
     while (true) {
       ERR_clear_error();
@@ -39,7 +39,7 @@ public:
       if (wanted != SSL_ERROR_WANT_READ && wanted != SSL_ERROR_WANT_WRITE) return why_not_greeted();
       if (std::chrono::steady_clock::now() > give_up_at ||
           (to.ended_by != nullptr && to.ended_by->is_wished()))
-        return error{errc::unreachable, "the broker did not finish the handshake of TLS in time"};
+        return error{errc::unreachable, "the broker did not finish the TLS handshake in time"};
       pollfd waiting{socket, static_cast<short>(wanted == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT), 0};
       (void)::poll(&waiting, 1, 100);
     }
@@ -69,11 +69,11 @@ private:
   error why_not_greeted() {
     if (const auto verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK) {
       return refused(std::string{"its certificate is not accepted ("} +
-                     X509_verify_cert_error_string(verdict) + "): give its authority as " + ca_setting_ +
-                     ", and a host that it names as the address");
+                     X509_verify_cert_error_string(verdict) + "): give its CA certificate as " + ca_setting_ +
+                     ", and connect to a host name that it lists");
     }
     return {errc::unreachable,
-            "the handshake of TLS failed (" + openssl_reason() + "): has the node a certificate?"};
+            "the TLS handshake failed (" + openssl_reason() + "): does the node have a certificate?"};
   }
 
   std::ptrdiff_t fail(int code) {
@@ -93,7 +93,7 @@ private:
 result<socket_cover::maker> load_client_tls(const light_tls& files, const std::string& setting_prefix) {
   ERR_clear_error();
   const std::shared_ptr<SSL_CTX> context{SSL_CTX_new(TLS_client_method()), SSL_CTX_free};
-  if (!context) return refused("TLS cannot begin: " + openssl_reason());
+  if (!context) return refused("cannot start TLS: " + openssl_reason());
   auto* const c = context.get();
   SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
   SSL_CTX_set_verify(c, SSL_VERIFY_PEER, nullptr);
@@ -102,7 +102,7 @@ result<socket_cover::maker> load_client_tls(const light_tls& files, const std::s
   SSL_CTX_set_default_passwd_cb(c, [](char*, int, int, void*) { return -1; });
   const auto unusable = [&setting_prefix](const std::string& setting, const std::filesystem::path& file) {
     return refused(setting_prefix + setting + " '" + file.string() + "' cannot be used (" + openssl_reason() +
-                   "): name a file in PEM");
+                   "): use a PEM file");
   };
   const int trusted = files.ca.empty() ? SSL_CTX_set_default_verify_paths(c)
                                        : SSL_CTX_load_verify_locations(c, files.ca.c_str(), nullptr);

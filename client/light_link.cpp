@@ -39,7 +39,7 @@ constexpr std::size_t arguments_size_max = 3800;
 result<void> check_names(std::initializer_list<std::string_view> names) {
   for (const auto name : names) {
     if (name.size() > envelope::name_size_max || !is_utf8(name))
-      return refused("a name is UTF-8 of at most 255 octets");
+      return refused("a name must be UTF-8 of at most 255 bytes");
   }
   return {};
 }
@@ -52,7 +52,7 @@ std::string name_of_run() {
 }
 
 error link_closed() {
-  return {errc::unreachable, "the client was closed; what it had sent may have arrived or not"};
+  return {errc::unreachable, "the client was closed; messages in flight may or may not have arrived"};
 }
 
 // A message whose frames come in.
@@ -83,7 +83,7 @@ public:
   state& operator=(const state&) = delete;
 
   result<void> start() {
-    if (wake_ < 0) return overloaded("the process may open no more files: raise its limit");
+    if (wake_ < 0) return overloaded("the process has too many open files: raise its limit");
     auto connected = first_connection_.emplace().get_future();
     thread_ = std::thread{[this] { run(); }};
     return connected.get();
@@ -230,10 +230,10 @@ private:
   void end_overdue(link_clock::time_point now) {
     std::optional<error> trouble;
     if (!connection_) {
-      if (!resends_) messages.end_all({errc::unreachable, "there is no connection to the node just now"});
+      if (!resends_) messages.end_all({errc::unreachable, "there is currently no connection to the node"});
       trouble = error{errc::unreachable, nodes_->why_none().text};
     } else if (connection_->is_blocked()) {
-      trouble = overloaded("the node lets nobody publish (" + connection_->blocked_reason() +
+      trouble = overloaded("the node is blocking publishers (" + connection_->blocked_reason() +
                            "); see `posthorn status`");
     }
     messages.end_overdue(now, trouble);
@@ -257,7 +257,7 @@ private:
       return error{errc::unreachable,
                    "it was silent for " + std::to_string(settings.silence_max.count()) + " ms"};
     if (nodes_->count() > 1 && messages.refusing_for() >= refusing_max)
-      return overloaded("it refuses all messages, and may be cut off from the others");
+      return overloaded("it rejects all messages, and may be partitioned from the other nodes");
     return write(now);
   }
 
@@ -282,9 +282,9 @@ private:
   }
 
   [[nodiscard]] error why_stalled() const {
-    auto text =
-        "the broker took nothing any more for " + std::to_string(settings.silence_max.count()) + " ms";
-    if (connection_->is_blocked()) text += ": it lets nobody publish (" + connection_->blocked_reason() + ')';
+    auto text = "the broker accepted no data for " + std::to_string(settings.silence_max.count()) + " ms";
+    if (connection_->is_blocked())
+      text += ": it is blocking publishers (" + connection_->blocked_reason() + ')';
     return {errc::unreachable, std::move(text)};
   }
 
@@ -369,9 +369,9 @@ light_link::~light_link() = default;
 
 result<std::shared_ptr<light_link>> light_link::connect(light_settings settings) {
   if (settings.silence_max < std::chrono::seconds{2} || settings.silence_max > std::chrono::hours{1})
-    return refused("silence_max is between 2 s and an hour: heartbeats are agreed in whole seconds");
+    return refused("silence_max must be between 2 s and an hour: heartbeats are negotiated in whole seconds");
   if (settings.deadline.count() <= 0 || settings.waiting_max == 0)
-    return refused("deadline and waiting_max have to be more than 0");
+    return refused("deadline and waiting_max must be greater than 0");
   settings.deadline = std::min(settings.deadline, deadline_max);
   auto addresses = addresses_in(settings);
   if (!addresses) return addresses.error();
@@ -430,7 +430,7 @@ result<void> light_link::declare_queue(std::string_view name, const field_table&
   if (name.empty()) return refused("a queue needs a name");
   const auto encoded = table_body(arguments);
   if (encoded.size() > arguments_size_max)
-    return refused("the arguments of a queue have at most " + std::to_string(arguments_size_max) + " octets");
+    return refused("the arguments of a queue have at most " + std::to_string(arguments_size_max) + " bytes");
   method::queue_declare what;
   what.queue = name;
   what.durable = true;
@@ -458,7 +458,8 @@ result<void> light_link::bind(std::string_view to, std::string_view exchange, st
 
 result<light_link::consumer_handle> light_link::consume(std::string_view queue, std::uint32_t credit) {
   if (auto named = check_names({queue}); !named) return named.error();
-  if (credit == 0 || credit > UINT16_MAX) return refused("the credit of a consumer is between 1 and 65535");
+  if (credit == 0 || credit > UINT16_MAX)
+    return refused("the credit of a consumer must be between 1 and 65535");
   return state_->order("the consumer of '" + std::string{queue} + "'", true,
                        [name = std::string{queue}, credit](std::uint16_t channel, amqp091::buffer& out) {
                          method::basic_qos limit;

@@ -19,12 +19,12 @@ constexpr std::chrono::seconds connection_life_min{1};
 // The text is not repeated in the error if it may hold a password.
 result<amqp_address> host_and_port_in(const std::string& text) {
   if (text.find_first_of("@/") != std::string::npos)
-    return refused("an address is HOST:PORT and no URI: user, password and vhost are settings of their own");
+    return refused("an address must be HOST:PORT, not a URI: user, password and vhost are separate settings");
   auto out = parse_amqp_uri("amqp://" + text);
   std::uint16_t port = 0;
   if (out) std::from_chars(out->port.data(), out->port.data() + out->port.size(), port);
   if (port == 0 || text.empty() || text.front() == ':')
-    return refused("'" + text + "' is no address: write HOST:PORT, as in mq1:5672 or [::1]:5672");
+    return refused("'" + text + "' is not an address: write HOST:PORT, as in mq1:5672 or [::1]:5672");
   return out;
 }
 
@@ -33,7 +33,7 @@ result<amqp_address> host_and_port_in(const std::string& text) {
 result<std::vector<amqp_address>> addresses_in(const light_settings& settings) {
   if (settings.addresses.empty()) return refused("there is no address: give HOST:PORT of each node");
   if (settings.vhost.size() > 255 || !is_utf8(settings.vhost))
-    return refused("the name of a virtual host is UTF-8 of at most 255 octets");
+    return refused("the name of a virtual host must be UTF-8 of at most 255 bytes");
   const auto cover = settings.tls ? load_client_tls(*settings.tls) : socket_cover::maker{};
   if (!cover) return cover.error();
   std::vector<amqp_address> out;
@@ -108,7 +108,7 @@ const error& node_rotation::last_failure() const {
 }
 
 error node_rotation::why_none() const {
-  error out{errc::unreachable, "no node takes this client"};
+  error out{errc::unreachable, "no node accepts this client"};
   for (std::size_t i = 0; i < addresses_.size(); ++i) {
     const auto& why = failures_[i];
     if (!why) continue;

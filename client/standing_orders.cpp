@@ -41,9 +41,9 @@ void standing_orders::end_overdue(time_point now, const std::optional<error>& tr
   for (auto at = all_.begin(); at != all_.end();) {
     auto& [id, one] = *at++;
     if (!one.what.tell || now < one.what.deadline) continue;
-    const auto why =
-        trouble.value_or(overloaded(one.channel == 0 ? "the node allows no further channel: end a consumer"
-                                                     : "the node has not answered"));
+    const auto why = trouble.value_or(
+        overloaded(one.channel == 0 ? "the node's channel limit is reached: cancel a consumer"
+                                    : "the node has not answered"));
     one.what.tell(error{why.code, one.what.described + " has missed its deadline: " + why.text});
     remove(id, out);
   }
@@ -108,7 +108,7 @@ std::string standing_orders::interrupt(entry& which, const std::string& why, tim
   which.untaken.clear();
   which.not_before = now + pause;
   if (std::exchange(which.interruption, why) == why) return {};
-  return which.what.described + " is interrupted, and keeps trying: " + why;
+  return which.what.described + " was interrupted and is retrying: " + why;
 }
 
 void standing_orders::on_delivery(light_delivery what) {

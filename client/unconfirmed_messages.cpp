@@ -33,8 +33,8 @@ void unconfirmed_messages::add(light_publish message, teller tell, time_point no
   }
   if (resends_ && (all_.size() >= count_max_ || (!all_.empty() && size_ + message.body.size() > size_max_))) {
     return tell(overloaded(std::to_string(all_.size()) + " messages of " + std::to_string(size_) +
-                           " bytes wait already, and this one was not sent: wait for the oldest, or raise "
-                           "waiting_max and waiting_size_max"));
+                           " bytes are already pending, and this one was not sent: wait for the oldest, or "
+                           "raise waiting_max and waiting_size_max"));
   }
   const auto id = ++last_id_;
   const auto deadline = now + message.within;
@@ -110,12 +110,12 @@ void unconfirmed_messages::end_overdue(time_point now, const std::optional<error
   while (next_deadline() <= now) {
     const auto id = deadlines_.begin()->second;
     const auto& late = all_.at(id);
-    auto text = (late.message.is_question ? "no answer of " : "no confirm of ") + receiver_of(late.message) +
-                " came within " + std::to_string(late.message.within.count()) + " ms, and the message " +
-                (late.was_sent ? "may have arrived or not" : "was not sent");
+    auto text = (late.message.is_question ? "no reply from " : "no confirm from ") +
+                receiver_of(late.message) + " within " + std::to_string(late.message.within.count()) +
+                " ms, and the message " + (late.was_sent ? "may or may not have arrived" : "was not sent");
     if (late.was_refused) {
       text +=
-          ": it was refused because a mailbox is full, no program with its kind runs, or no majority of its "
+          ": it was rejected because a mailbox is full, no program with its kind runs, or no majority of its "
           "replicas answers; see `posthorn cluster status`";
     } else if (trouble) {
       text += ": " + trouble->text;
@@ -171,7 +171,7 @@ void unconfirmed_messages::on_settled(std::uint64_t tag, bool is_multiple, bool 
 
 void unconfirmed_messages::on_returned(const envelope& message) {
   end(id_in(message_id_of(message.properties())),
-      refused("nothing has the name '" + std::string{message.routing_key()} +
+      refused("unknown destination '" + std::string{message.routing_key()} +
               "': send to an actor of a kind that a node has added (\"kind/id\"), or to a queue that was "
               "declared"));
 }

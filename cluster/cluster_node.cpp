@@ -46,7 +46,7 @@ bool has_content(const node_context& node, const recovered_store& recovered) {
 }
 
 result<void> mark_as_member(const std::filesystem::path& file) {
-  if (!std::ofstream{file}) return overloaded("cannot make " + file.string() + ": is the disk full?");
+  if (!std::ofstream{file}) return overloaded("cannot create " + file.string() + ": is the disk full?");
   return sync_directory(file.parent_path());
 }
 
@@ -304,8 +304,8 @@ private:
   void go_on_without_majority() {
     if (std::exchange(has_waited_, true)) return;
     log_(severity::warning,
-         "no majority of the cluster answers: the node serves the queues that it can reach, and refuses "
-         "changes of the schema until more nodes run");
+         "no majority of the cluster is reachable: the node serves the queues that it can reach, and rejects "
+         "metadata changes until more nodes are running");
     on_ready_();
   }
 

@@ -56,9 +56,9 @@ proxy_status parse_line(std::string_view in, proxy_header& out, std::string_view
   const auto fits = [&](std::string_view text) {
     return (text.find(':') == std::string_view::npos) == v4 && parse_ip_address(text).has_value();
   };
-  if (!fits(source) || !fits(target)) return malformed("an address in it is none");
+  if (!fits(source) || !fits(target)) return malformed("it contains an invalid address");
   const auto source_port = port_of(take_word(rest)), target_port = port_of(take_word(rest));
-  if (!source_port || !target_port || !rest.empty()) return malformed("a port in it is none");
+  if (!source_port || !target_port || !rest.empty()) return malformed("it contains an invalid port");
   out.whom = proxy_header::speaks_for::client;
   out.source = *parse_ip_address(source);
   out.source_port = *source_port;
@@ -115,7 +115,7 @@ proxy_status parse_proxy_header(bytes in, proxy_header& out, std::string_view& w
     return text.size() < proxy_line_begin.size() ? proxy_status::incomplete : parse_line(text, out, why);
   }
   if (begins(proxy_block_begin)) return parse_block(in, out, why);
-  why = "it begins as neither version does";
+  why = "it is neither version 1 nor version 2";
   return proxy_status::malformed;
 }
 

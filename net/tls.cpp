@@ -156,7 +156,7 @@ key_ptr key_in(const std::string& path) {
 }
 
 constexpr const char* right_order =
-    "the node's own comes first, then the one that issued it, and so on; the root may be left out";
+    "put the node's certificate first, then its issuer, and so on; the root is optional";
 
 // Says why the first certificate of the file is not that of the key.
 std::string explain_mismatch(const tls_settings& settings) {
@@ -185,7 +185,7 @@ std::string find_gap(const std::string& path) {
     if (X509_check_issued(all[i].get(), all[i - 1].get()) == X509_V_OK) continue;
     return "number " + std::to_string(i + 1) + " ('" + text_of(X509_get_subject_name(all[i].get())) +
            "') did not issue the one before it ('" + text_of(X509_get_subject_name(all[i - 1].get())) +
-           "'), and some clients will refuse the node: " + right_order;
+           "'), and some clients will reject the node: " + right_order;
   }
   return {};
 }
@@ -212,7 +212,7 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const tls_settings&
   if (auto wrong = unreadable("key", "tls.key", settings.key)) return *wrong;
   const bool verifies = settings.verify != tls_verify::none;
   if (verifies || !settings.ca.empty()) {
-    if (auto wrong = unreadable("file of trusted authorities", "tls.ca", settings.ca)) return *wrong;
+    if (auto wrong = unreadable("CA file", "tls.ca", settings.ca)) return *wrong;
   }
   std::shared_ptr<tls_context> made{new tls_context{settings.login}};
   auto* const context = made->context_;
@@ -232,7 +232,7 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const tls_settings&
 
   if (SSL_CTX_use_certificate_chain_file(context, settings.certificate.c_str()) != 1) {
     return refused("the certificate " + settings.certificate +
-                   " (tls.certificate) is none in PEM: " + complaint());
+                   " (tls.certificate) is not in PEM format: " + complaint());
   }
   if (SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM) != 1) {
     const auto code = ERR_peek_error();
@@ -241,13 +241,12 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const tls_settings&
     const auto why = complaint();
     if (mismatch) return refused(explain_mismatch(settings));
     return refused("the key " + settings.key +
-                   " (tls.key) is none in PEM, or has a passphrase, which it must not: " + why);
+                   " (tls.key) is not in PEM format, or has a passphrase, which is not supported: " + why);
   }
   if (SSL_CTX_check_private_key(context) != 1) return refused(explain_mismatch(settings));
   if (verifies) {
     if (SSL_CTX_load_verify_file(context, settings.ca.c_str()) != 1) {
-      return refused("the file of trusted authorities " + settings.ca +
-                     " (tls.ca) holds no certificates in PEM: " + complaint());
+      return refused("the CA file " + settings.ca + " (tls.ca) contains no PEM certificates: " + complaint());
     }
     // A client with several certificates chooses one by these names.
     SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(settings.ca.c_str()));
@@ -376,7 +375,7 @@ tls_session::step tls_session::handshake() {
 void tls_session::note_failure(int code) {
   is_broken_ = true;
   if (!certificate_failure_.empty()) {
-    failure_ = "its certificate is refused: " + certificate_failure_;
+    failure_ = "its certificate was rejected: " + certificate_failure_;
     ERR_clear_error();
   } else if (code == SSL_ERROR_SSL && ERR_peek_error() != 0) {
     failure_ = complaint();

@@ -107,7 +107,7 @@ result<void> store::commit_within(const commit_limits& limits, const commit_requ
     }
     if (auto r = writer.write(request); !r) return r;
     if (limits.growth_max && size_of_tables(txn.handle()) > size_before + *limits.growth_max) {
-      return overloaded("the disk is nearly full, and this would take more of it than it gives back");
+      return overloaded("the disk is nearly full, and this change would use more space than it frees");
     }
     return {};
   });

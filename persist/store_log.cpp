@@ -97,7 +97,7 @@ result<void> store::open_log() {
     const auto stored = find(txn->handle(), tables_.meta, as_key(log_epoch_key));
     if (!stored) return stored.error();
     if (*stored && (*stored)->size() != sizeof epoch)
-      return corrupted("the number of the log has an odd size");
+      return corrupted("the number of the log has an invalid size");
     if (*stored) std::memcpy(&epoch, (*stored)->data(), sizeof epoch);
   }
   next_epoch_ = new_epoch();
@@ -110,7 +110,7 @@ result<void> store::open_log() {
       const auto directory = settings_.directory.string();
       return corrupted("the store in " + directory + " is damaged and was left as it is: " +
                        entries.error().text + "; " + damage_remedy(settings_.directory) + ", or delete " +
-                       commit_log::file_name + " and go on without what was written last");
+                       commit_log::file_name + " and continue without the most recent writes");
     }
     has_entries = !entries->empty();
     for (const auto& batches : *entries) {

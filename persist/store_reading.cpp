@@ -53,7 +53,7 @@ result<std::vector<loaded_message>> unless_lost(result<std::vector<loaded_messag
                                                 const load_request& request) {
   if (!found || !found->empty() || request.may_find_none) return found;
   return corrupted("message " + std::to_string(request.where.first.value) + " of mailbox " +
-                   std::to_string(mailbox.value) + " is not in the store any more");
+                   std::to_string(mailbox.value) + " is no longer in the store");
 }
 
 }  // namespace

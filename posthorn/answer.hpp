@@ -39,13 +39,13 @@ template <class Answer>
   if (!answer) return answer.error();
   const auto type = text_property((*answer)->properties(), property::type);
   if (type != type_of<Answer>()) {
-    return refused("'" + std::string{from} + "' answered with a message of type '" +
+    return refused("'" + std::string{from} + "' replied with a message of type '" +
                    std::string{type.value_or("")} + "', not " + type_of<Answer>());
   }
   try {
     return std::make_unique<answer_of<Answer>>(**answer);
   } catch (const unreadable_message& e) {
-    return refused("'" + std::string{from} + "' answered with something else: " + e.what());
+    return refused("'" + std::string{from} + "' sent an unreadable reply: " + e.what());
   }
 }
 

@@ -47,7 +47,7 @@ void read_json(std::span<const std::byte> body, capnp::MallocMessageBuilder& to)
   } catch (const turn_error&) {
     throw;
   } catch (const std::exception& e) {
-    throw unreadable_message{"the body is no JSON for '" + name_of<Message>() + "': " + e.what()};
+    throw unreadable_message{"the body is not valid JSON for '" + name_of<Message>() + "': " + e.what()};
   }
 }
 
@@ -76,7 +76,7 @@ std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(const kj::Array<capnp::
     reader = std::make_unique<capnp::FlatArrayMessageReader>(words, without_limits());
     (void)reader->getRoot<Message>();
   } catch (const std::exception& e) {
-    throw unreadable_message{"the body is no Cap'n Proto message of type '" + name_of<Message>() +
+    throw unreadable_message{"the body is not a Cap'n Proto message of type '" + name_of<Message>() +
                              "': " + e.what()};
   }
   if (const auto checked = check_tree(bytes_of(words)); !checked) {

@@ -95,9 +95,10 @@ private:
         take_(held);
         held.acknowledge();
       } catch (const std::exception& why) {
-        link_->note(std::string{"a message goes back, because its consumer threw: "} + why.what());
+        link_->note(std::string{"a message was requeued because its consumer threw an exception: "} +
+                    why.what());
       } catch (...) {
-        link_->note("a message goes back, because its consumer threw");
+        link_->note("a message was requeued because its consumer threw an exception");
       }
     }
   }
@@ -187,7 +188,7 @@ public:
     return consume_bytes(queue, credit, [link = link_, take = std::move(take)](light_message& held) mutable {
       const auto read = answer_as<Message>(held.message().routing_key(), envelope_ptr{&held.message()});
       if (read) return (void)take((*read)->get(), held);
-      link->note("a message was rejected, because it is no " + detail::name_of<Message>());
+      link->note("a message was rejected because it is not of type " + detail::name_of<Message>());
       held.reject();
     });
   }

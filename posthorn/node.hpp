@@ -192,7 +192,7 @@ public:
     if (!*found || (*found)->state.empty())
       return error{errc::unreachable, "actor '" + std::string{name} + "' has no state"};
     if ((*found)->type != 0 && (*found)->type != capnp::typeId<State>())
-      return refused("the state of '" + std::string{name} + "' is no " + detail::name_of<State>());
+      return refused("the state of '" + std::string{name} + "' is not of type " + detail::name_of<State>());
     return std::make_unique<answer_of<State>>(std::span<const std::byte>{(*found)->state});
   }
 
@@ -210,7 +210,7 @@ public:
   template <class Start>
   [[nodiscard]] result<void> offer(const std::string& name, Start start) {
     if (!others_)
-      return refused("this node is in no cluster: start it with cluster_settings to offer '" + name + "'");
+      return refused("this node is not in a cluster: start it with cluster_settings to offer '" + name + "'");
     return others_->offer(name, child(name, std::move(start)).definition().start);
   }
   // Tells what befalls the actors of the tree, on all nodes of a cluster, as long as the subscription is there.

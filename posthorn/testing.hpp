@@ -167,7 +167,7 @@ public:
         detail::with_message<Question>(fill, [&](const typed_message& m) { return ask_raw(to, m, within); });
     const auto type = text_property(answer->properties(), property::type);
     if (type != type_of<Answer>()) {
-      throw test_failure{"'" + std::string{to} + "' answered with a message of type '" +
+      throw test_failure{"'" + std::string{to} + "' replied with a message of type '" +
                          std::string{type.value_or("")} + "', not " + detail::name_of<Answer>()};
     }
     return read_struct<Answer>{answer->body()};

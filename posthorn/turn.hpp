@@ -99,7 +99,7 @@ template <class Message>
 void check_before_json(capnp::MessageBuilder& message) {
   const auto words = capnp::messageToFlatArray(message);
   if (const auto checked = check_tree(bytes_of(words), json_nesting_max); !checked) {
-    throw turn_error{"an answer of type '" + name_of<Message>() + "' in JSON " + checked.error().text};
+    throw turn_error{"a reply of type '" + name_of<Message>() + "' in JSON " + checked.error().text};
   }
 }
 

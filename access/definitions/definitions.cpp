@@ -87,9 +87,8 @@ private:
   void look_for_other_sections() {
     if (!vhost_ && from_.if_contains("original_vhost_name") != nullptr) {
       out_.report.left_out.emplace_back(
-          "the file is that of one virtual host and names none: say where it belongs, with `--vhost NAME` or "
-          "at "
-          "/api/definitions/NAME");
+          "the file is for a single virtual host but does not name it: specify the virtual host with "
+          "`--vhost NAME` or at /api/definitions/NAME");
     }
     for (const auto& [key, value] : from_) {
       const std::string_view name{key.data(), key.size()};
@@ -174,17 +173,17 @@ private:
   void read_password(const definitions_entry& e, definitions::user_entry& out) {
     if (const auto* given = e.find("password")) {
       if (!given->is_string()) {
-        return give_no_password(e, out, "the password is not a text");
+        return give_no_password(e, out, "the password is not a string");
       }
       if (e.find("password_hash") != nullptr)
-        warn(e, "both a password and a password hash are given: the password counts");
+        warn(e, "both a password and a password hash are given: the password is used");
       secret password{std::string{std::string_view{given->get_string()}}};
       if (!password.empty()) out.password = std::move(password);
       return;
     }
     const auto algorithm = e.text_if_any("hashing_algorithm"), text = e.text_if_any("password_hash");
     if (!algorithm || !text) {
-      return give_no_password(e, out, "the password hash is not a text");
+      return give_no_password(e, out, "the password hash is not a string");
     }
     // Before RabbitMQ 3.6 there was MD5 alone, and no name for it: 20 octets, in base64.
     const bool is_old = algorithm->empty() && text->size() == 28;
@@ -229,7 +228,7 @@ private:
       }
     }
     if (list == nullptr || out.size() != list->size()) {
-      return refused("the field '" + std::string{name} + "' is not a list of texts");
+      return refused("the field '" + std::string{name} + "' is not a list of strings");
     }
     return out;
   }
@@ -250,7 +249,7 @@ private:
       if (is_known && number) {
         out[key] = *number;
       } else {
-        warn(e, "the limit '" + shortened(name) + (is_known ? "' is no whole number" : "' is not known") +
+        warn(e, "the limit '" + shortened(name) + (is_known ? "' is not an integer" : "' is not known") +
                     ", and was left out");
       }
     }
@@ -285,7 +284,7 @@ private:
       const auto* value = fields.if_contains(json::string_view{name.data(), name.size()});
       if (is_none(value)) return std::nullopt;
       if (value->is_string()) return std::string{std::string_view{value->get_string()}};
-      warn(e, "the field '" + std::string{name} + "' is not a text, and was left out");
+      warn(e, "the field '" + std::string{name} + "' is not a string, and was left out");
       return std::nullopt;
     };
     if (auto text = text_in("description")) out.description = std::move(*text);
@@ -482,7 +481,7 @@ result<definitions> definitions_of(std::string_view octets, std::optional<std::s
   auto out = definitions_in(*fields, vhost);
   for (const auto name : repeated_names(*text)) {
     out.report.left_out.push_back("the section '" + shortened(name) +
-                                  "' stands there more than once: only the last was taken");
+                                  "' appears more than once: only the last was used");
   }
   return out;
 }

@@ -42,7 +42,7 @@ const json::value* definitions_entry::find(std::string_view name) const {
 result<std::string> definitions_entry::text(std::string_view name) const {
   const auto* value = find(name);
   if (value == nullptr) return refused("the field '" + std::string{name} + "' is missing");
-  if (!value->is_string()) return refused("the field '" + std::string{name} + "' is not a text");
+  if (!value->is_string()) return refused("the field '" + std::string{name} + "' is not a string");
   return std::string{std::string_view{value->get_string()}};
 }
 

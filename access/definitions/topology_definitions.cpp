@@ -209,7 +209,7 @@ private:
     if (!out) return out;
     if (auto octets = octets_in(e, name); octets && utf8_text(*octets) == *out) out = std::move(*octets);
     if (out->size() > name_size_max) {
-      return refused("the field '" + std::string{name} + "' is longer than 255 octets");
+      return refused("the field '" + std::string{name} + "' is longer than 255 bytes");
     }
     return out;
   }
@@ -225,7 +225,7 @@ private:
       if (readable && *readable == *value) return std::move(*table);
     }
     auto table = table_of(value->get_object());
-    if (!table) return refused("the field 'arguments' has a name or a number that AMQP cannot say");
+    if (!table) return refused("the field 'arguments' has a name or a number that AMQP cannot represent");
     for (const std::string_view name : numeric_arguments) {
       const auto* argument = table->find(name);
       const auto written = argument == nullptr ? std::nullopt : as_string(*argument);

@@ -36,7 +36,7 @@ result<void> actor_homes::claim(const std::string& kind) {
   const auto claimed = answer.get();
   if (claimed) return {};
   return error{claimed.error().code,
-               "the kind '" + kind + "' has no home in the cluster yet: " + claimed.error().text};
+               "the kind '" + kind + "' has no owner node in the cluster yet: " + claimed.error().text};
 }
 
 std::optional<node_number> actor_homes::home_of(std::string_view name) const {

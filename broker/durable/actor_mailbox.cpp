@@ -138,9 +138,7 @@ private:
   template <class Request>
   void refuse_to_share(const Request& request) {
     refuse(request, refusal::kind::access_refused,
-           port_.described +
-               " handles its messages itself: bind a queue of your own to where it gets them "
-               "from");
+           port_.described + " consumes its own messages: bind a separate queue to the same exchange");
   }
   void handle(consume& request) { refuse_to_share(request); }
   void handle(fetch_message& request) { refuse_to_share(request); }

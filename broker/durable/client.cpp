@@ -72,12 +72,12 @@ struct client::state : std::enable_shared_from_this<client::state> {
   std::future<result<void>> publish(std::string_view exchange, std::string_view key, const typed_message& m,
                                     std::string_view reply_to = "", std::string_view correlation = "") {
     if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max) {
-      return at_once<void>(refused("a name has at most 255 octets"));
+      return at_once<void>(refused("a name must not exceed 255 bytes"));
     }
     if (m.body.size() > envelope::body_size_max) {
-      return at_once<void>(
-          refused("a message of " + std::to_string(m.body.size()) +
-                  " bytes is larger than a message can be: " + std::to_string(envelope::body_size_max)));
+      return at_once<void>(refused("a message of " + std::to_string(m.body.size()) +
+                                   " bytes exceeds the maximum message size of " +
+                                   std::to_string(envelope::body_size_max)));
     }
     if (const auto checked = check_tree(m.body); !checked) {
       return at_once<void>(refused("a message of type '" + m.type + "' " + checked.error().text));
@@ -145,7 +145,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   [[nodiscard]] error why_rejected(const pending& entry) const {
     if (entry.homes.empty() && !entry.is_replicated)
-      return overloaded("the mailbox is full and refused the message");
+      return overloaded("the mailbox is full and rejected the message");
     const auto& others = *node.context().others;
     for (const auto home : entry.homes) {
       if (others.is_up(home)) continue;
@@ -241,9 +241,9 @@ struct client::state : std::enable_shared_from_this<client::state> {
       const auto found = asking.find(deadlines.begin()->second);
       deadlines.erase(deadlines.begin());
       auto& late = found->second;
-      late.answered.set_value(overloaded("no answer of '" + late.to + "' came within " +
+      late.answered.set_value(overloaded("no reply from '" + late.to + "' within " +
                                          std::to_string(late.timeout.count()) +
-                                         " ms; it may still come, and is then dropped"));
+                                         " ms; a late reply will be dropped"));
       asking.erase(found);
     }
     arm();

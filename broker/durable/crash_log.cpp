@@ -128,7 +128,7 @@ void crash_log::trim(std::int64_t date) {
 bool crash_log::save() const {
   const std::lock_guard guard{save_mutex_};
   const auto written = write_crash_records(crashes_, records());
-  if (!written) log_("the records of crashes were not saved: " + written.error().text);
+  if (!written) log_("cannot save the crash records: " + written.error().text);
   return written.has_value();
 }
 

@@ -59,7 +59,7 @@ public:
     try {
       node_.on_span(out);
     } catch (...) {
-      node_.log(node_context::severity::warning, "the program's tracer threw: the span is lost");
+      node_.log(node_context::severity::warning, "the program's tracer threw an exception: the span is lost");
     }
   }
   span_teller(const span_teller&) = delete;
@@ -169,7 +169,7 @@ public:
     const auto* handle = type ? kind_->find_handler(*type) : nullptr;
     if (handle == nullptr) return without_handler(type ? *type : std::string_view{});
     const auto vhost = node_.actors_vhost.lock();
-    if (!vhost) return of(verdict::failed, "the node stops");
+    if (!vhost) return of(verdict::failed, "the node is stopping");
     const auto question = correlation_id_of(envelope.properties());
     const bool is_answer = question && question->starts_with(question_prefix(state_.mailbox));
     const auto open = std::find(state_.questions.begin(), state_.questions.end(), question.value_or(""));
@@ -202,18 +202,19 @@ public:
     } catch (const std::exception& e) {
       return ended(tell, verdict::failed, e.what());
     } catch (...) {
-      return ended(tell, verdict::failed, "a handler threw something that is no std::exception");
+      return ended(tell, verdict::failed, "a handler threw an exception that is not a std::exception");
     }
     crashes_->note_handled(handling);
     if (turn.rejected()) return ended(tell, verdict::rejected, *turn.rejected());
     if (turn.spoilt()) {
-      return ended(tell, verdict::failed,
-                   "an event of the turn was applied only in part: let the exception of turn.record pass");
+      return ended(
+          tell, verdict::failed,
+          "an event of the turn was only partly applied: do not catch the exception from turn.record");
     }
     if (direct && kind_->journal.snapshot_every == 0) {
       return ended(tell, verdict::failed,
                    "the state of the kind '" + kind_->name +
-                       "' is never written (snapshot_every is 0), so a turn must not change it but by "
+                       "' is never written (snapshot_every is 0), so a turn may change it only with "
                        "turn.record: record an event, or let the state be written");
     }
     auto event = last_event_;
@@ -340,7 +341,7 @@ private:
         return refused(which + ", cannot be migrated: " + e.what() + "; nothing was changed");
       } catch (...) {
         return refused(which +
-                       ", cannot be migrated: the function threw something that is no std::exception");
+                       ", cannot be migrated: the function threw an exception that is not a std::exception");
       }
       state_.type = step->second.to;
       state_.schema_version = step->first + 1;
@@ -349,8 +350,8 @@ private:
     if (fits(kind_->state_type)) return {};
     return refused("the state of actor '" + name_ + "' has the type " + text(state_.type) +
                    ", and the kind '" + kind_->name + "' has " + text(kind_->state_type) +
-                   ": if the struct only has another name now, say so with state_alias(" + text(state_.type) +
-                   "), else migrate it; nothing was changed");
+                   ": if the struct was only renamed, declare that with state_alias(" + text(state_.type) +
+                   "), otherwise migrate it; nothing was changed");
   }
 
   // The turn's part of the trace that its message belongs to.
@@ -404,7 +405,7 @@ private:
     } catch (const std::exception& e) {
       return refused(which + ", cannot be applied: " + e.what());
     } catch (...) {
-      return refused(which + ", cannot be applied: on_event threw something that is no std::exception");
+      return refused(which + ", cannot be applied: on_event threw an exception that is not a std::exception");
     }
     return {};
   }

@@ -45,7 +45,7 @@ result<std::vector<history_event>> history_of(const node_context& node, std::str
                                               std::uint64_t from, std::size_t count_max) {
   const auto slash = name.find('/');
   if (slash == std::string_view::npos || slash == 0 || slash + 1 == name.size()) {
-    return refused("'" + std::string{name} + "' is no name of an actor: they are called \"kind/id\"");
+    return refused("'" + std::string{name} + "' is not an actor name: the format is \"kind/id\"");
   }
   const auto stored = node.store.read_history(actor_registry::path_of(name), from, count_max);
   if (!stored) return stored.error();

@@ -15,9 +15,8 @@ kind_figures::kind_figures(caf::actor_system& system, const std::string& kind) {
                   .counter_family("posthorn", "actor-turns-failed", {"kind"},
                                   "Turns of durable actors that failed.", "1", true)
                   ->get_or_add({{"kind", kind}});
-  auto* deaths =
-      registry.counter_family("posthorn", "actor-messages-given-up", {"kind", "reason"},
-                              "Messages that durable actors gave up: they are dead letters.", "1", true);
+  auto* deaths = registry.counter_family("posthorn", "actor-messages-given-up", {"kind", "reason"},
+                                         "Messages dead-lettered by durable actors.", "1", true);
   for (const auto why :
        {death_reason::rejected, death_reason::expired, death_reason::maxlen, death_reason::delivery_limit}) {
     deaths_[static_cast<std::size_t>(why)] = deaths->get_or_add({{"kind", kind}, {"reason", to_string(why)}});

@@ -32,9 +32,9 @@ result<std::optional<sender_number>> sender_number_of(std::span<const std::byte>
   const auto name = sender == nullptr ? "" : as_string(*sender).value_or("");
   const auto count = number == nullptr ? 0 : as_integer(*number).value_or(0);
   if (!is_name_of_sender(name) || count < 1) {
-    return refused("a message that is to be taken once needs both headers: x-once-sender with 1 to " +
+    return refused("deduplication needs both headers: x-once-sender with 1 to " +
                    std::to_string(sender_number::sender_size_max) +
-                   " characters of ASCII and no space, and x-once-number with an integer from 1 on");
+                   " ASCII characters without spaces, and x-once-number with an integer of at least 1");
   }
   return std::optional{sender_number{std::string{name}, static_cast<std::uint64_t>(count)}};
 }

@@ -28,7 +28,7 @@ capnp::ReaderOptions limits_for(std::size_t words) {
 
 error too_deep(std::size_t levels_max) {
   return refused("is nested deeper than " + std::to_string(levels_max) +
-                 " levels, the most that can be read again");
+                 " levels, the maximum that can be read back");
 }
 
 // A struct or list on the way from the root to where the walk is.

@@ -59,7 +59,7 @@ public:
         [this](consumer_cancelled& message) {
           if (message.is_lost) waiting_.clear();
           if (!message.may_return || !enter_again())
-            tell_of_end(parts_.queue->described + " is gone, or took it off");
+            tell_of_end(parts_.queue->described + " was deleted or cancelled the consumer");
         },
         [](close_connection&) {},
         [](alarm_changed&) {},
@@ -97,7 +97,7 @@ private:
   }
 
   void tell_of_end(const std::string& why) const {
-    parts_.node->log(node_context::severity::warning, "a consumer gets nothing more: " + why);
+    parts_.node->log(node_context::severity::warning, "a consumer was cancelled: " + why);
   }
 
   void take(delivery d) {
@@ -123,14 +123,14 @@ private:
       tell(e.what());
       held.give_back();
     } catch (...) {
-      tell("it threw something that is no std::exception");
+      tell("it threw an exception that is not a std::exception");
       held.give_back();
     }
   }
   void tell(const std::string& why) {
     if (parts_.node->failures.take(parts_.node->now()))
       parts_.node->log(node_context::severity::warning, "a consumer of " + parts_.queue->described +
-                                                            " failed, and its message goes back: " + why);
+                                                            " failed, and its message is requeued: " + why);
   }
 
   connection_actor::pointer self_;
@@ -159,7 +159,7 @@ void held_message::answer(outcome how) {
 result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node, std::string_view queue,
                                                               std::uint32_t credit,
                                                               std::function<void(held_message&)> take) {
-  if (credit == 0) return refused("a consumer needs a credit: how many messages it may hold at a time");
+  if (credit == 0) return refused("a consumer needs a credit: the maximum number of unacknowledged messages");
   const auto id = node_context::next_id<connection_id>(node.last_connection);
   const auto found = node.actors_vhost.lock()->snapshot()->access_queue(queue, id);
   if (const auto* no = std::get_if<refusal>(&found)) return refused(no->text);

@@ -420,25 +420,25 @@ result<void> router_table::check(const std::string& router, const std::vector<ro
                    std::to_string(router_definition::members_max) + " members");
   }
   const auto vhost = node_.actors_vhost.lock();
-  if (!vhost) return overloaded("the node stops");
+  if (!vhost) return overloaded("the node is stopping");
   const auto where = vhost->snapshot();
   std::set<std::string_view> names;
   std::set<member_id> ids;
   for (const auto& m : members) {
     if (!names.insert(m.name).second || !ids.insert(member_named(m.name)).second) {
-      return wrong(m.name, "it is named twice; give it a weight of 2 instead");
+      return wrong(m.name, "it is listed twice; give it a weight of 2 instead");
     }
     if (is_name(m.name)) {
-      return wrong(m.name, "a router cannot be a member of another: name that one's members");
+      return wrong(m.name, "a router cannot be a member of another: list that router's members instead");
     }
     if (is_there(*node_.actors, *where, m.name)) continue;
     const auto slash = m.name.find('/');
     if (slash == std::string::npos) {
       return wrong(m.name, "there is no such queue in vhost '/': declare it before the router");
     }
-    return wrong(m.name, "there is no such queue, and no kind '" + m.name.substr(0, slash) +
-                             "' of actors whose id this could be: add the kind, or declare the queue, before "
-                             "the router");
+    return wrong(m.name,
+                 "there is no such queue, and no kind '" + m.name.substr(0, slash) +
+                     "' of actors with this id: add the kind, or declare the queue, before the router");
   }
   return {};
 }
@@ -451,7 +451,7 @@ result<void> router_table::add(router_definition definition) {
   if (auto checked = check(name, definition.members); !checked) return checked.error();
   const std::lock_guard guard{mutex_};
   if (routers_.contains(name)) {
-    return refused("a router named '" + name + "' is there already: resize it, or choose another name");
+    return refused("a router named '" + name + "' already exists: resize it, or choose another name");
   }
   auto made = std::make_shared<router_place>(node_, definition);
   made->begin();
@@ -493,7 +493,7 @@ error router_table::why_nowhere(std::string_view name) const {
   const std::string wanted{parse(name, prefix).router};
   if (find(wanted)) {
     return refused("router '" + wanted +
-                   "' has no members that could take a message: resize it, or declare its queues again");
+                   "' has no members that can receive a message: resize it, or declare its queues again");
   }
   return refused("there is no router '" + wanted + "': add it to the node first");
 }

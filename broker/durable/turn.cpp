@@ -22,21 +22,22 @@ constexpr std::chrono::milliseconds delay_max = std::chrono::hours{24 * 36525};
 void check_name(std::string_view name, const char* what) {
   if (name.empty()) {
     throw turn_error{std::string{what} +
-                     " needs a name, by which it is set anew and cancelled: \"\" is none"};
+                     " needs a name, which is used to reset and cancel it: it must not be empty"};
   }
   if (name.size() > timer_name_size_max) {
     throw turn_error{std::string{what} + " has a name of " + std::to_string(name.size()) +
-                     " octets: use at most " + std::to_string(timer_name_size_max)};
+                     " bytes: use at most " + std::to_string(timer_name_size_max)};
   }
 }
 
 void check_delay(std::chrono::milliseconds delay, std::string_view name, const char* what) {
   if (delay.count() < 0) {
-    throw turn_error{std::string{what} + " '" + std::string{name} + "' lies in the past: use 0 for at once"};
+    throw turn_error{std::string{what} + " '" + std::string{name} +
+                     "' is in the past: use 0 to fire immediately"};
   }
   if (delay > delay_max) {
     throw turn_error{std::string{what} + " '" + std::string{name} +
-                     "' lies more than 100 years ahead: do not set it at all"};
+                     "' is more than 100 years in the future: do not set it"};
   }
 }
 
@@ -95,11 +96,11 @@ body_format raw_turn::format() const {
 envelope_ptr raw_turn::make(std::string_view exchange, std::string_view key, const typed_message& m,
                             const extras& with) const {
   if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max) {
-    throw turn_error{"an exchange's or actor's name has more than 255 octets"};
+    throw turn_error{"the name of an exchange or actor exceeds 255 bytes"};
   }
   if (m.body.size() > envelope::body_size_max) {
     throw turn_error{"a message of " + std::to_string(m.body.size()) +
-                     " bytes is larger than a message can be: " + std::to_string(envelope::body_size_max)};
+                     " bytes exceeds the maximum message size of " + std::to_string(envelope::body_size_max)};
   }
   check_body(m, "a message");
   basic_properties properties;
@@ -133,21 +134,21 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
   for (auto port : targets) {
     if (must_exist && is_full_for(p_.writes, *port)) {
       throw turn_error{"the mailbox of '" + std::string{to} +
-                       "' is full and refuses messages: slow down, or raise its maximum length"};
+                       "' is full and rejects messages: slow down, or raise its maximum length"};
     }
     // By way of an outbox, the message would be overtaken by those that are sent when the kind is there.
     if (port->is_replicated() && port->group == p_.writes.group() && !port->path.empty() &&
         !p_.node.actors->find_led(port->origin->name)) {
       throw turn_error{port->described +
-                       " has to run on this node, whose program lacks its kind: add the kinds together that "
-                       "send to each other"};
+                       " has to run on this node, whose program lacks its kind: add kinds that send to each "
+                       "other to the same program"};
     }
     while (port && !p_.sent.add(p_.writes, *port, message, p_.when.now)) {
       if (port->is_forwarding_port()) {
-        throw turn_error{"an exchange leads to " + port->described +
+        throw turn_error{"an exchange routes to " + port->described +
                          ", whose kind this program does not have: add the kind, or unbind the actor"};
       }
-      if (p_.writes.is_over()) throw turn_error{"another node leads actor '" + p_.name + "' by now"};
+      if (p_.writes.is_over()) throw turn_error{"another node leads actor '" + p_.name + "' now"};
       // An actor fell asleep after it was found. A queue that was removed meanwhile counts as never bound.
       port = port->path.empty() ? nullptr : p_.node.actors->find(actor_registry::name_of(port->path));
     }
@@ -211,7 +212,7 @@ void raw_turn::schedule_raw(std::string_view reminder, std::string_view when, co
   const auto schedule = cron_schedule::parse(when);
   if (!schedule) throw turn_error{schedule.error().text};
   const auto first = schedule->next(now());
-  if (!first) throw turn_error{"the schedule '" + std::string{when} + "' names a day that never comes"};
+  if (!first) throw turn_error{"the schedule '" + std::string{when} + "' specifies a date that never occurs"};
   set_reminder(reminder, by_date + *first,
                to_itself(m, "the schedule '" + std::string{reminder} + "'", {.schedule = when}), {});
 }
@@ -232,10 +233,10 @@ std::string raw_turn::ask_raw(std::string_view to, const typed_message& question
                               std::chrono::milliseconds within, const typed_message& late) {
   if (p_.questions + asked_.size() >= questions_max) {
     throw turn_error{"actor '" + p_.name + "' waits for " + std::to_string(questions_max) +
-                     " answers: wait until some have come"};
+                     " replies: wait until some have arrived"};
   }
   auto id = question_prefix(p_.mailbox) + std::to_string(p_.number) + "-" + std::to_string(asked_.size());
-  check_delay(within, id, "the deadline of the question");
+  check_delay(within, id, "the deadline of the request");
   set_reminder(id, p_.when.now + within.count(), to_itself(late, "a question without an answer", {id}), {});
   send_raw(to, question, id);
   asked_.push_back(id);
@@ -258,7 +259,7 @@ void raw_turn::set_timer(std::string_view timer, std::int64_t due, std::int64_t 
   auto message = to_itself(m, "the timer '" + std::string{timer} + "'", {});
   if (!p_.when.timers->fits(timer, timers_.size())) {
     throw turn_error{"actor '" + p_.name + "' has " + std::to_string(volatile_timers::count_max) +
-                     " timers: cancel some, set those that are there anew, or use turn.remind"};
+                     " timers: cancel some, reuse existing ones, or use turn.remind"};
   }
   timers_.push_back({std::string{timer}, std::move(message), due, period});
 }
@@ -274,7 +275,7 @@ void raw_turn::every_raw(std::string_view timer, std::chrono::milliseconds perio
   check_delay(period, timer, "the period of the timer");
   if (period.count() == 0) {
     throw turn_error{"the timer '" + std::string{timer} +
-                     "' has a period of 0 ms: use 1 ms and more, or turn.after for one that comes once"};
+                     "' has a period of 0 ms: use at least 1 ms, or turn.after for a one-shot timer"};
   }
   set_timer(timer, p_.when.now + period.count(), period.count(), m);
 }
@@ -285,13 +286,13 @@ void raw_turn::cancel_timer(std::string_view timer) {
 }
 
 void raw_turn::stash() {
-  if (rejected_) throw turn_error{"a message that is rejected cannot be set aside, too: do one of them"};
+  if (rejected_) throw turn_error{"a message cannot be both rejected and stashed: choose one"};
   if (!p_.when.timer.empty()) {
     throw turn_error{"the message of the timer '" + std::string{p_.when.timer} +
-                     "' is not in the mailbox and cannot be set aside: set the timer again"};
+                     "' is not in the mailbox and cannot be stashed: set the timer again"};
   }
   if (!stashed_ && p_.when.stashed >= p_.kind.stash_max) {
-    throw turn_error{"actor '" + p_.name + "' has set aside " + std::to_string(p_.when.stashed) +
+    throw turn_error{"actor '" + p_.name + "' has stashed " + std::to_string(p_.when.stashed) +
                      " messages, and its kind's stash_max is " + std::to_string(p_.kind.stash_max) +
                      ": call turn.unstash_all(), reject messages instead, or raise stash_max"};
   }
@@ -301,7 +302,7 @@ void raw_turn::stash() {
 void raw_turn::unstash_all() { unstashes_ = true; }
 
 void raw_turn::reject(std::string why) {
-  if (stashed_) throw turn_error{"a message that is set aside cannot be rejected, too: do one of them"};
+  if (stashed_) throw turn_error{"a message cannot be both stashed and rejected: choose one"};
   rejected_ = std::move(why);
 }
 
@@ -309,7 +310,7 @@ const event_journal::applier& raw_turn::applier_of(std::string_view type, std::s
   const auto& appliers = p_.kind.journal.appliers;
   const auto found = appliers.find(type);
   if (found == appliers.end()) {
-    throw turn_error{"the kind '" + p_.kind.name + "' does not say what the event " + std::string{name} +
+    throw turn_error{"the kind '" + p_.kind.name + "' does not define what the event " + std::string{name} +
                      " (" + std::string{type} + ") does to its state: add on_event<" + std::string{name} +
                      ">(…)"};
   }

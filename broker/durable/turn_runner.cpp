@@ -206,7 +206,7 @@ bool turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
     case message_handler::verdict::done: carry_out(std::move(sent), answer, to, fx); return true;
     case message_handler::verdict::rejected:
       node_.log(node_context::severity::warning, port_.described + " rejected the message of its timer '" +
-                                                     due.timer + "', which is gone: " + answer.why);
+                                                     due.timer + "', which is discarded: " + answer.why);
       return true;
     case message_handler::verdict::stashed:
     case message_handler::verdict::unknown:
@@ -214,7 +214,7 @@ bool turn_runner::take_timer(effects& fx, outgoing& to, std::int64_t now) {
       [[fallthrough]];
     case message_handler::verdict::failed: break;
   }
-  failed_ = "the turn of the timer '" + due.timer + "' failed, and its message is gone: " + answer.why;
+  failed_ = "the turn of the timer '" + due.timer + "' failed, and its message is discarded: " + answer.why;
   wait_after_failure(now, 0);
   return false;
 }
@@ -278,13 +278,13 @@ void turn_runner::tell_of_death(const dead_letter& dead, const mailbox_rules& ru
   const auto type = dead.message ? text_property(dead.message->properties(), property::type)
                                  : std::optional<std::string_view>{};
   const auto tries = dead.failures + (dead.why == death_reason::rejected ? 1 : 0);
-  auto line = port_.described + " gave up a message of type " +
+  auto line = port_.described + " dead-lettered a message of type " +
               in_quotes(handler_->name_of_type(type.value_or(""))) + " after " + std::to_string(tries) +
               (tries == 1 ? " try (" : " tries (") + std::string{to_string(dead.why)} + ")";
   if (!dead.text.empty()) line += ": " + dead.text;
   line += rules.makes_dead_letter_queue ? "; it is kept in queue " + in_quotes(*rules.dead_letter_routing_key)
                                         : "; it goes to exchange " + in_quotes(*rules.dead_letter_exchange);
-  if (*left_out != 0) line += "; before it, " + std::to_string(*left_out) + " more were given up";
+  if (*left_out != 0) line += "; before it, " + std::to_string(*left_out) + " more were dead-lettered";
   node_.log(node_context::severity::warning, line);
 }
 

@@ -50,7 +50,7 @@ public:
     self_ = self;
     if (after_failure) {
       // Whoever waits for the batch that it was writing would wait for ever, and the store is whole.
-      node_.on_fatal("a bug ended the committer of the store");
+      node_.on_fatal("an internal error stopped the committer of the store");
     }
     erasing_ = recording_ = finishing_ = deferred_ = no_room_ = false;
     on_idle();
@@ -538,7 +538,7 @@ private:
       const auto cause = cause_of_failure();
       if (!std::exchange(has_watch_failed_, true))
         node_.log(node_context::severity::error,
-                  "the node's periodic checks have failed, and go on: " + cause);
+                  "the node's periodic checks failed and will be retried: " + cause);
     }
   }
 

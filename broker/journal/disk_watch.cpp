@@ -23,10 +23,9 @@ void disk_watch::on_no_room() {
 void disk_watch::on_removals(bool are_kept) {
   if (node_.removals_wait.exchange(!are_kept) != are_kept) return;
   node_.log(are_kept ? node_context::severity::info : node_context::severity::error,
-            are_kept
-                ? "what was acknowledged is on disk again"
-                : "the disk is full, its reserve is used up, and what was acknowledged cannot be kept: it is "
-                  "tried again; free some space before the node is stopped");
+            are_kept ? "acknowledgements are being saved again"
+                     : "the disk is full, its reserve is used up, and acknowledgements cannot be saved "
+                       "(retrying): free some space before you stop the node");
 }
 
 void disk_watch::look_at_room() { set_low(is_short_of_room() || std::exchange(lacked_room_, false)); }
@@ -37,7 +36,7 @@ void disk_watch::look_at_log() {
   if (fault.empty()) return;
   is_log_fault_told_ = true;
   node_.log(node_context::severity::warning,
-            "the store does without its log until the node is started again: " + fault +
+            "the store's write-ahead log is disabled until the node restarts: " + fault +
                 ". Nothing is lost, but small commits take longer");
 }
 

@@ -31,7 +31,7 @@ tree_event node_event_digest::add(tree_event event, const std::string& source, s
   if (of_kind.size() >= (event.kind.ends_with("_refused") ? share_of_refusals : share) &&
       !of_kind.contains(which)) {
     which = {};
-    event.reason += " (the last of various ones in this minute)";
+    event.reason += " (the last of several different ones in this minute)";
   }
   auto& same = of_kind[which];
   if (same.number == 0) same.number = ++last_number;

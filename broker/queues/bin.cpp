@@ -30,9 +30,10 @@ result<message_bin::claim> message_bin::claim_entry(bin_id id) {
   const std::lock_guard guard{mutex_};
   const auto number = std::to_string(id.value);
   if (!entries_.contains(id))
-    return error{errc::unreachable, "the bin has no entry " + number + ": it was undone or erased"};
+    return error{errc::unreachable, "the trash has no entry " + number + ": it was already undone or erased"};
   if (const auto found = claims_.find(id); found != claims_.end() && !found->second.expired())
-    return refused("entry " + number + " of the bin is in use: wait for its move, or stop that");
+    return refused("entry " + number +
+                   " of the trash is in use: wait for its move to finish, or stop the move");
   return make_claim(id);
 }
 
@@ -88,7 +89,7 @@ void erase_bin_entry(broker& node, const message_bin::claim& which, std::functio
   const auto* queue = where ? where->find_queue(entry->queue) : nullptr;
   if (queue != nullptr && (*queue)->id == entry->mailbox) {
     const working_port port{**queue};
-    if (port->is_proxy()) return done(overloaded(port->described + " gets another leader: try again"));
+    if (port->is_proxy()) return done(overloaded(port->described + " is changing its leader: try again"));
     auto answer = [which, done = std::move(done)](const result<repair_outcome>& outcome) {
       done(outcome ? result<void>{} : outcome.error());
     };
@@ -122,8 +123,8 @@ void sweep_bin(broker& node) {
     erase_bin_entry(node, *claimed, [](const result<void>&) {});  // the next sweep tries a failed one again
   }
   if (!needs_room || count == 0) return;
-  const auto why = "the disk is low, so the bin is erased: " + std::to_string(count) +
-                   (count == 1 ? " action" : " actions") + " cannot be undone any more";
+  const auto why = "disk space is low, so the trash was emptied: " + std::to_string(count) +
+                   (count == 1 ? " action" : " actions") + " can no longer be undone";
   context.log(node_context::severity::warning, why);
   keep_event(context, "bin_erased", "bin", why);
 }

@@ -68,11 +68,10 @@ bool dead_letter_sender::send(dead_letter& dead, const mailbox_rules& rules, out
   }
   box_.on_dead_letter_unroutable(dead.at, now);
   if (!is_news) return false;
-  node_.log(node_context::severity::warning, "dead letters of " + port_.described +
-                                                 " are kept and tried again every " +
-                                                 std::to_string(node_.limits.dead_letter_retry.count()) +
-                                                 " ms: exchange '" + rules.dead_letter_exchange.value_or("") +
-                                                 "' leads nowhere for them, or to a queue that is full");
+  node_.log(node_context::severity::warning,
+            "dead letters of " + port_.described + " are kept and retried every " +
+                std::to_string(node_.limits.dead_letter_retry.count()) + " ms: exchange '" +
+                rules.dead_letter_exchange.value_or("") + "' routes them to no queue, or to a full queue");
   return false;
 }
 

@@ -63,9 +63,8 @@ void mailbox_actor::salvage(failure_remains& into) {
   into.take_over_from(writer_);
   peers_.salvage(into);
   if (records_) records_->salvage(into);
-  const refusal interrupted{
-      refusal::kind::resource_error,
-      port_.described + " has failed and was restarted: its messages may still be there"};
+  const refusal interrupted{refusal::kind::resource_error,
+                            port_.described + " failed and was restarted: its messages may still be there"};
   for (const auto& p : std::exchange(purges_, {}))
     caf::anon_send(p.who.from, reply{p.who.token, interrupted});
   if (repairs_) repairs_->on_failure();

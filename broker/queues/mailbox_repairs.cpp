@@ -6,7 +6,8 @@
 namespace posthorn {
 
 mailbox_repairs::~mailbox_repairs() {
-  for (const auto& open : open_) open.order->answer(error{errc::unreachable, "the queue is gone meanwhile"});
+  for (const auto& open : open_)
+    open.order->answer(error{errc::unreachable, "the queue was deleted in the meantime"});
 }
 
 void mailbox_repairs::add(std::shared_ptr<repair_order> order) {
@@ -46,17 +47,17 @@ std::optional<repair_outcome> mailbox_repairs::carry_out(const open_order& open,
 
 void mailbox_repairs::on_lead_lost() {
   for (const auto& open : std::exchange(open_, {})) {
-    open.order->answer(error{
-        errc::overloaded,
-        of_.port.described + " got another leader meanwhile: look at what is left in it, and try again"});
+    open.order->answer(
+        error{errc::overloaded,
+              of_.port.described + " changed its leader: check its remaining messages, and try again"});
   }
 }
 
 void mailbox_repairs::on_failure() {
   for (const auto& open : std::exchange(open_, {})) {
-    open.order->answer(error{
-        errc::overloaded,
-        of_.port.described + " has failed and was restarted: look at what is left in it, and try again"});
+    open.order->answer(
+        error{errc::overloaded,
+              of_.port.described + " failed and was restarted: check its remaining messages, and try again"});
   }
 }
 

@@ -161,7 +161,7 @@ void queue_port::close_silently() {
 
 void queue_port::drop_silently(const queue_message& message) const {
   if (const auto* asked = std::get_if<repair>(&message))
-    asked->order->answer(error{errc::overloaded, described + " gets another leader: try again"});
+    asked->order->answer(error{errc::overloaded, described + " is changing its leader: try again"});
 }
 
 // The batches that `state` was about to send hold other ports, which may hold this one.

@@ -182,7 +182,7 @@ private:
       dynamic_cast<salvageable_logic&>(failed).salvage(remains);
     } catch (...) {
       node().log(node_context::severity::error,
-                 "some clients of " + port_.described + " may get no answer: " + cause_of_failure());
+                 "some clients of " + port_.described + " may get no reply: " + cause_of_failure());
     }
     drop_unfinished_effects();
     return remains;
@@ -200,7 +200,7 @@ private:
       if (failures_.allows_retry() && (publishes == nullptr || publishes->count.incarnation != 0))
         return again.push_back(std::move(message));
       if (publishes != nullptr) remains.rejected_count += publishes->messages.size();
-      reject_unhandled(port_, message, port_.described + " has failed at this request, and was restarted");
+      reject_unhandled(port_, message, port_.described + " failed during this request and was restarted");
     };
     std::for_each(remains.accepted.begin(), remains.accepted.end(), retry_or_reject);
     for (auto* failed : {in_hand, remains.failed ? &*remains.failed : nullptr}) {
@@ -245,7 +245,7 @@ private:
 
   void log_failure(const failure_remains& remains, const std::string& cause) const {
     node().log(node_context::severity::error,
-               port_.described + " has failed, and is rebuilt from the store: " + cause +
+               port_.described + " failed and is being rebuilt from the store: " + cause +
                    "; non-persistent messages lost: " + std::to_string(remains.lost_count) +
                    "; unconfirmed publishes rejected: " + std::to_string(remains.rejected_count));
   }

@@ -140,8 +140,7 @@ public:
     peers_.salvage(into);
     if (records_) records_->salvage(into);
     cancel_reservations(outgoing_);
-    const result<std::uint64_t> retry =
-        overloaded(port_.described + " has failed and was restarted: try again");
+    const result<std::uint64_t> retry = overloaded(port_.described + " failed and was restarted: try again");
     for (auto& o : orders_) o.order->answer(retry);
     for (auto& o : clearing_) o.order->answer(retry);
   }
@@ -445,7 +444,7 @@ private:
     auto messages = writer_.load({{at, at}, 1, 0});
     if (messages.empty() || messages.front().at != at) {
       node_.on_fatal("message " + std::to_string(at.value) + " of " + port_.described +
-                     " is not in the store any more");
+                     " is no longer in the store");
     }
     return std::move(messages.front().message);
   }
@@ -669,7 +668,7 @@ private:
 
   // Publishers are told nothing: their nodes send the publishes to the next leader.
   void handle(journal_lead_lost&) {
-    const result<std::uint64_t> retry = overloaded(port_.described + " gets another leader: try again");
+    const result<std::uint64_t> retry = overloaded(port_.described + " is changing its leader: try again");
     for (auto& o : orders_) o.order->answer(retry);
     for (auto& o : clearing_) o.order->answer(retry);
     forget_everything();
@@ -852,7 +851,7 @@ private:
   bool has_told_of_kind_ = false;
 };
 
-error not_there() { return {errc::unreachable, "there is no such exchange (any more)"}; }
+error not_there() { return {errc::unreachable, "there is no such exchange"}; }
 
 // Later messages come as `arrived`.
 std::vector<delayed_id> read_due_times(const queue_port& port, const recovered_mailbox& recovered) {

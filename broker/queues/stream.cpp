@@ -153,7 +153,7 @@ private:
 
   void handle(ask_exchange&) {}
   void handle(repair& message) {
-    message.order->answer(refused(port_.described + " is a stream: it keeps its messages"));
+    message.order->answer(refused(port_.described + " is a stream: its messages cannot be removed"));
   }
   void handle(share_limit& request) { self_->send(request.from, reply{request.token, done{}}); }
   void handle(change_rules&) {

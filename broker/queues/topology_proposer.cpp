@@ -48,8 +48,7 @@ std::optional<vhost_message> topology_proposer::take_interrupted() {
   if (auto* removal = std::get_if<queue_removal>(&*left)) return std::move(*removal);
   if (auto* released = std::get_if<release_owner>(&*left)) return std::move(*released);
   if (const auto* import = std::get_if<running_import>(&*left); import != nullptr && import->what.when_done)
-    import->what.when_done(
-        refused("vhost '" + port_.name() + "' has failed during the import: import again"));
+    import->what.when_done(refused("vhost '" + port_.name() + "' failed during the import: import again"));
   return std::nullopt;
 }
 

@@ -54,7 +54,7 @@ void unread_queues::run() {
   while (const auto queue = take_next()) read_slice(queue);
   if (count_ != 0) return;
   const auto took = (std::chrono::steady_clock::now() - began) / std::chrono::milliseconds{1};
-  node_.log(node_context::severity::info, "all queues are read: " + std::to_string(message_count_) +
+  node_.log(node_context::severity::info, "all queues are loaded: " + std::to_string(message_count_) +
                                               " messages in " + std::to_string(took) + " ms");
 }
 

@@ -174,7 +174,7 @@ private:
   }
 
   [[nodiscard]] std::string failure_text() const {
-    return "vhost '" + port_->name() + "' has failed at this request, and was restarted";
+    return "vhost '" + port_->name() + "' failed during this request and was restarted";
   }
 
   void reject(vhost_message& message, const std::string& text) {

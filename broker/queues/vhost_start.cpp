@@ -22,9 +22,10 @@ queue_ptr bound_actor(node_context& node, const binding_definition& binding) {
   if (node.schema != nullptr) return actor_definition(node, binding.destination);
   const auto state = node.store.read_state(actor_registry::path_of(binding.destination));
   if (state && *state) return actor_definition(node, (*state)->mailbox, binding.destination);
-  node.log(node_context::severity::warning,
-           "the binding of exchange '" + binding.source + "' to '" + binding.destination +
-               "' leads to nothing that the store knows: messages for it are unroutable; unbind it");
+  node.log(
+      node_context::severity::warning,
+      "the binding of exchange '" + binding.source + "' to '" + binding.destination +
+          "' has a destination that is not in the store: messages for it are unroutable; remove the binding");
   return nullptr;
 }
 

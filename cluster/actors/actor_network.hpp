@@ -29,7 +29,7 @@ public:
         undelivered{
             of.system.metrics().counter_singleton("posthorn", "cluster-actor-messages-refused",
                                                   "Messages between plain actors of two nodes that could not "
-                                                  "travel, found no room, or could not be read.",
+                                                  "be serialized, buffered or deserialized.",
                                                   "1", true)} {}
 
   // False: the work is dropped, because the last one has been posted.
@@ -47,7 +47,7 @@ public:
   }
   [[nodiscard]] result<actor_reference> find_own(std::string_view path) const {
     const std::lock_guard guard{own_mutex_};
-    if (own_ == nullptr) return error{errc::unreachable, "this node has no actors of a program"};
+    if (own_ == nullptr) return error{errc::unreachable, "this node runs no application actors"};
     return own_->find(path);
   }
 

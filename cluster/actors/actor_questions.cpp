@@ -12,14 +12,14 @@ namespace posthorn::cluster {
 namespace {
 
 error node_is_down(const std::string& node) {
-  return {errc::unreachable, "node '" + node + "' is down: ask again when it is back"};
+  return {errc::unreachable, "node '" + node + "' is down: try again when it is back"};
 }
 
 result<void> check_leads_kind(const node_context& node, std::string_view name) {
   const auto group = node.actors->group_of(name);
   if (group == group_id{} || node.actors->lead_of(group)) return {};
   return error{errc::unreachable,
-               "the group of '" + std::string{name} + "' has no leader that works: ask again later"};
+               "the group of '" + std::string{name} + "' currently has no leader: try again later"};
 }
 
 }  // namespace
@@ -50,10 +50,10 @@ result<actor_questions::answer> actor_questions::ask(const std::string& node,
     open_.emplace(id, asked);
     to->send(id, fill);
   });
-  if (!is_posted) return overloaded("the node stops");
+  if (!is_posted) return overloaded("the node is stopping");
   if (answered.wait_for(wait_max) == std::future_status::ready) return answered.get();
   network_->post([this, id] { open_.erase(id); });
-  return overloaded("node '" + node + "' has not answered in time: ask again later");
+  return overloaded("node '" + node + "' did not reply in time: try again later");
 }
 
 result<bool> actor_questions::has_path(const std::string& node, const std::string& path) {
@@ -129,7 +129,7 @@ void actor_questions::reply(actor_session& to, std::uint64_t id, const result<an
 
 void actor_questions::read_for(actor_session& from, std::uint64_t id, std::function<result<answer>()> read) {
   if (read_count_ >= reads_max)
-    return reply(from, id, overloaded("the actor's node has too much to read: ask again later"));
+    return reply(from, id, overloaded("the actor's node has too many pending reads: try again later"));
   ++read_count_;
   if (!reader_) reader_.emplace(1);
   boost::asio::post(*reader_, [this, to = from.shared_from_this(), id, work = std::move(read)] {

@@ -141,15 +141,15 @@ bool actor_session::take(std::uint64_t to, caf::mailbox_element& message) {
   const auto id = message.mid;
   auto packed = packed_message::of(message.payload);
   if (!message.stages.empty())
-    packed = refused("composed actors and streams do not reach another node: use requests");
+    packed = refused("composed actors and streams are not supported between nodes: use requests");
   if (packed) {
     const auto size = packed->octets.size();
     if (post_if_room(size, [to, sender, id, content = std::move(*packed)](actor_session& session) {
           session.carry(to, sender, id, content);
         }))
       return true;
-    packed = overloaded("too much waits for node '" + name_ +
-                        "': send it again later, or wait for answers before you send more");
+    packed = overloaded("too many messages are queued for node '" + name_ +
+                        "': send it again later, or wait for replies before you send more");
   }
   const auto why = count_refusal(packed.error().text);
   fail_request(sender, id, why);
@@ -170,7 +170,7 @@ void actor_session::carry(std::uint64_t to, const caf::actor& sender, caf::messa
     if (awaited.size() >= requests_max) {
       return fail_request(sender, id,
                           count_refusal("the actor has " + std::to_string(requests_max) +
-                                        " open requests: wait for answers before you ask again"));
+                                        " open requests: wait for replies before you send more"));
     }
     awaited.insert(id.response_id().integer_value());
   }
@@ -189,7 +189,7 @@ void actor_session::on_message(std::uint64_t to, wire::PlainFrame::Message::Read
   const auto found = lent_.find(to);
   if (found == lent_.end()) return fail_request(sender, id, caf::sec::request_receiver_down);
   auto content = packed_message::read(message.getContent());
-  if (id.is_stream_message()) content = refused("streams do not reach another node: use requests");
+  if (id.is_stream_message()) content = refused("streams are not supported between nodes: use requests");
   if (!content) {
     const auto why = count_refusal(content.error().text);
     if (!id.is_response() || id.is_stream_message()) return fail_request(sender, id, why);

@@ -6,7 +6,8 @@
 namespace posthorn::cluster {
 
 result<void> guest_children::offer(const std::string& name, actor_starter start) {
-  if (name.empty()) return refused("a starter needs a name, by which supervisors of other nodes ask for it");
+  if (name.empty())
+    return refused("a starter needs a name, which supervisors on other nodes use to request it");
   {
     const std::lock_guard guard{mutex_};
     if (!starters_.try_emplace(name, std::move(start)).second)
@@ -69,13 +70,13 @@ void guest_children::start_if_offered(const key& which, guest& one) {
     const auto start = std::exchange(*once, nullptr);
     if (!start) return nullptr;
     caf::actor running;
-    std::string why_not = "its starter gave no actor";
+    std::string why_not = "its starter returned no actor";
     try {
       running = start(network_->node.system);
     } catch (const std::exception& thrown) {
       why_not = thrown.what();
     } catch (...) {
-      why_not = "something that is no std::exception was thrown";
+      why_not = "an exception that is not a std::exception was thrown";
     }
     network_->post([this, which, running, why_not] { on_started(which, running, why_not); });
     return running;

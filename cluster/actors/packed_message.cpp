@@ -34,7 +34,7 @@ std::string names_of_types(const caf::message& message) {
 result<packed_message> packed_message::of(const caf::message& message) {
   packed_message out{names_of_types(message), {}};
   const auto cannot = [&out](const std::string& why) {
-    return refused("the message (" + out.types + ") cannot travel to another node: " + why);
+    return refused("the message (" + out.types + ") cannot be sent to another node: " + why);
   };
   // Without a context, CAF refuses the handles of actors, which would mean nothing on the other node.
   caf::binary_serializer sink{nullptr, out.octets};

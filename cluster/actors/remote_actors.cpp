@@ -158,7 +158,7 @@ public:
     if (is_stopped_) return;
     const auto members = group_.members();
     const auto* who = members->find(node);
-    if (who == nullptr) return network_->way.drop(node, "it is no member");
+    if (who == nullptr) return network_->way.drop(node, "it is not a member");
     // A new store may have taken over the name.
     if (const auto* before = network_->session_with(who->name)) on_down(before->peer());
     const auto session = std::make_shared<actor_session>(network_, node, who->name);

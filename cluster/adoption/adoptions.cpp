@@ -71,7 +71,7 @@ void adoptions::go_on(group_id group) {
     if (const auto listed = list_actors(one); !listed)
       return with_.node.on_fatal("cannot read from the store: " + listed.error().text);
     if (!one.kinds.empty()) return look_again({});
-    const auto news = "journal group " + std::to_string(group.value) + " has adopted " +
+    const auto news = "Raft group " + std::to_string(group.value) + " has adopted " +
                       std::to_string(one.mailboxes.size()) + " of this node's queues or actors";
     with_.store.adopt(group, std::move(one.mailboxes),
                       [this, news] { with_.node.log(node_context::severity::info, news); });

@@ -100,7 +100,7 @@ void clock_watch::compare(node_number with, clock_standing its_standing, clock_o
     matching_.clear();
     log_(severity::warning, "this node's time was " + std::to_string((std::abs(correction) + 500) / 1000) +
                                 (correction > 0 ? " s behind" : " s ahead of") + " that of '" + other->name +
-                                "' and is corrected: check the clocks of both machines");
+                                "' and was corrected: check the clocks of both machines");
   }
   // A slow response leaves too much room for a difference, so the next one decides.
   const bool matches = std::abs(offset.certain() - correction) < cluster_time_tolerance &&

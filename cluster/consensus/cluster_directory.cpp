@@ -42,7 +42,7 @@ std::string standing_copy(const store_standing& standing) {
 result<store_standing> standing_in(std::string_view file) {
   auto block = unseal(file, 0);
   if (!block && file.size() > standing_copy_size) block = unseal(file.substr(standing_copy_size), 0);
-  if (!block) return corrupted("the file identity is damaged");
+  if (!block) return corrupted("the file 'identity' is damaged");
   store_standing standing;
   std::uint16_t format = 0;
   const auto read =
@@ -72,7 +72,7 @@ result<void> check_unused(log_folder& folder, const std::vector<std::string>& na
     const auto content = folder.read(name);
     if (!content) return content.error();
     if (content->find_first_not_of('\0', log_sector_size) != std::string::npos)
-      return corrupted("the file identity is missing");
+      return corrupted("the file 'identity' is missing");
   }
   return {};
 }
@@ -104,7 +104,8 @@ result<std::shared_ptr<cluster_directory>> cluster_directory::open(std::shared_p
   if (!file) return file.error();
   auto standing = standing_in(*file);
   if (!standing) return standing.error();
-  if (standing->is_outdated) return corrupted("it has less than it once acknowledged, as an old copy does");
+  if (standing->is_outdated)
+    return corrupted("it lacks entries that it once acknowledged, so it may be an old copy");
   if (standing->cluster != cluster_id{} && standing->name != fresh.name)
     return refused("the data directory belongs to the node '" + standing->name + "' of a cluster, not to '" +
                    fresh.name + "': start it with --node-name " + standing->name);
@@ -194,7 +195,7 @@ result<std::shared_ptr<cluster_directory>> open_cluster_directory(const std::fil
   const auto path = data_directory / "cluster";
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
     const auto why = std::generic_category().message(errno);
-    return refused("cannot make " + path.string() + ": " + why);
+    return refused("cannot create " + path.string() + ": " + why);
   }
   if (const auto synced = sync_directory(data_directory); !synced) return synced.error();
   end_copy_on_write(path);

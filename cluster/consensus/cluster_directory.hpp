@@ -39,8 +39,8 @@ using directory_writer = std::function<void(directory_write, std::function<void(
 // This sentence tells an operator what to do with a store that cannot be a member any more.
 inline constexpr const char* start_empty_advice =
     "Move the data directory away and start the node with an empty one, under the same name and with "
-    "--cluster-nodes: it joins as a new member, gets its replicas back, and lacks the messages that only it "
-    "kept";
+    "--cluster-nodes: it joins as a new member, gets its replicas back, and loses the messages that were "
+    "stored only on it";
 
 class cluster_directory {
 public:

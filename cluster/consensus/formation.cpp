@@ -76,10 +76,9 @@ std::optional<error> formation::look_for_cluster() {
     if (!status_.has_content) continue;
     const auto who = "'" + other->name + "' at " + address;
     if (other->cluster != cluster_id{})
-      return refused(
-          "this node has queues, messages or users of its own, and " + who +
-          " belongs to a cluster already. Only an empty node can join: start this one with an empty data "
-          "directory, or start it first and the others with empty ones");
+      return refused("this node has queues, messages or users of its own, and " + who +
+                     " already belongs to a cluster. Only an empty node can join: start this one with an "
+                     "empty data directory, or start it first and the others with empty ones");
     if (other->status.has_content)
       return refused(
           "both this node and " + who +
@@ -137,8 +136,8 @@ void formation::set_standing(bool stands) {
 
 formation::decision formation::decide(std::chrono::milliseconds now) {
   if (is_standby_ && (list_.empty() || status_.has_content))
-    return {.failure = refused("a standby begins with an empty data directory, and --cluster-nodes names "
-                               "nodes of the main site")};
+    return {.failure = refused("a standby must start with an empty data directory, and --cluster-nodes must "
+                               "list nodes of the main site")};
   if (expected_count_ != 0) make_list();
   if (list_.empty()) return {.founds = true};
   if (auto failure = look_for_cluster()) return {.failure = std::move(failure)};
@@ -172,7 +171,7 @@ formation::decision formation::decide(std::chrono::milliseconds now) {
 std::string formation::obstacle() const {
   if (joins_ != cluster_id{})
     return std::string{"the cluster has not admitted it yet, which needs a majority of its members"} +
-           (is_standby_ ? ", and a version on all that knows standbys" : "");
+           (is_standby_ ? ", all on a version that supports standbys" : "");
   std::string absent;
   for (const auto& [address, store] : list_) {
     if (store != self_ && !peers_.contains(store)) absent += (absent.empty() ? "" : ", ") + address;
@@ -180,17 +179,15 @@ std::string formation::obstacle() const {
   if (expected_count_ != 0) {
     const bool awaits_candidate = status_.promised_to != store_id{} && !peers_.contains(status_.promised_to);
     return std::to_string(present_count()) + " of " + std::to_string(whole_count()) +
-           " nodes are here, and more than half have to be (--cluster-expected-nodes)" +
+           " nodes are present, and more than half are required (--cluster-expected-nodes)" +
            (status_.is_listed ? "" : "; discovery has not found this node itself") +
-           (awaits_candidate ? "; a node that may have founded the cluster has to come back or be replaced"
-                             : "") +
-           (absent.empty() ? "" : "; there is no answer from " + absent);
+           (awaits_candidate ? "; a node that may have founded the cluster must return or be replaced" : "") +
+           (absent.empty() ? "" : "; no response from " + absent);
   }
-  if (absent.empty())
-    return "no node of its list has founded one; see that all have the same --cluster-nodes";
+  if (absent.empty()) return "no listed node has founded one; check that all have the same --cluster-nodes";
   if (status_.promised_to != store_id{} && !peers_.contains(status_.promised_to))
-    return "a node that may have founded the cluster has to come back; there is no answer from " + absent;
-  return "there is no answer from " + absent;
+    return "a node that may have founded the cluster must return; no response from " + absent;
+  return "no response from " + absent;
 }
 
 }  // namespace posthorn::cluster

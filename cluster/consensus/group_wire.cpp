@@ -10,7 +10,7 @@ namespace {
 
 // The library asserts what is checked here.
 void check_note(const raft_note& note) {
-  require_on_wire(note.what <= raft_note::kind::fetch, "a note is of an unknown kind");
+  require_on_wire(note.what <= raft_note::kind::fetch, "a Raft message has an unknown type");
   if (note.what != raft_note::kind::append && note.what != raft_note::kind::piece) return;
   require_on_wire(note.term > 0 && note.index_term <= note.term, "a leader's term is too low");
   require_on_wire((note.index == 0) == (note.index_term == 0), "an index lacks its term");
@@ -18,7 +18,7 @@ void check_note(const raft_note& note) {
                   "a snapshot has no replicas");
   if (note.entries.empty()) return;
   require_on_wire(note.entries.front()->term >= note.index_term && note.entries.back()->term <= note.term,
-                  "the terms of entries fall");
+                  "the terms of the entries decrease");
 }
 
 }  // namespace
@@ -35,7 +35,7 @@ void tailed_message::copy_to(char* target) const {
 }
 
 std::string_view take_from(std::string_view* tail, std::size_t size) {
-  require_on_wire(tail != nullptr && size <= tail->size(), "its data is cut short");
+  require_on_wire(tail != nullptr && size <= tail->size(), "its data is truncated");
   return std::exchange(*tail, tail->substr(size)).substr(0, size);
 }
 
@@ -54,8 +54,7 @@ replica_set from_wire(capnp::List<wire::RaftReplica>::Reader from) {
   replica_set replicas;
   std::set<std::uint64_t> seen;
   for (const auto one : from) {
-    require_on_wire(one.getStore() != 0 && seen.insert(one.getStore()).second,
-                    "a replica has no id of its own");
+    require_on_wire(one.getStore() != 0 && seen.insert(one.getStore()).second, "a replica has no unique id");
     replicas.push_back({{one.getStore()}, one.getVotes()});
   }
   return replicas;
@@ -82,7 +81,7 @@ std::vector<group_entry_ptr> from_wire(capnp::List<wire::RaftEntry>::Reader from
   std::vector<group_entry_ptr> entries;
   for (const auto one : from) {
     require_on_wire(one.getTerm() >= (entries.empty() ? 1 : entries.back()->term),
-                    "the terms of entries fall");
+                    "the terms of the entries decrease");
     const auto kind = static_cast<entry_kind>(one.getKind());
     require_on_wire(kind <= entry_kind::release, "an entry is of an unknown kind");
     auto data =

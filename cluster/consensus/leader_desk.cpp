@@ -18,9 +18,9 @@ std::optional<std::string> standby_obstacle(const member_start& start, const mem
   for (const auto& one : table.rows()) {
     const auto& its = one.start;
     if (its.is_standby && start.protocol < standby_protocol)
-      return "the cluster has a standby, which this node's version does not know: upgrade this node";
+      return "the cluster has a standby, which this node's version does not support: upgrade this node";
     if (start.is_standby && its.protocol < standby_protocol)
-      return "a standby can join only when all members know standbys: upgrade the node '" + its.name + "'";
+      return "a standby can join only when all members support standbys: upgrade the node '" + its.name + "'";
     if (start.is_standby && !its.is_standby && its.name == start.name)
       return "the main site has a node with the name '" + its.name +
              "': give this standby another --node-name";
@@ -121,7 +121,7 @@ std::optional<std::string> leader_desk::on_remove(node_number who, const view& a
   if (!is_open(at) || !at.group.can_change_replicas() || leaving == nullptr) return std::nullopt;
   const auto& name = leaving->start.name;
   auto next = replicas_without(at.group.replicas(), leaving->start.store);
-  if (next.empty()) return "'" + name + "' is the only member of its cluster, and cannot be taken out of it";
+  if (next.empty()) return "'" + name + "' is the only member of its cluster, and cannot be removed";
   int surplus = 0;
   for (const auto& one : next) {
     if (one.votes) surplus += at.group.answers(one.store, at.now) ? 1 : -1;

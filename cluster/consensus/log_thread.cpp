@@ -33,10 +33,10 @@ void log_thread::write(directory_write what, std::function<void()> done) {
 result<void> log_thread::write_when_room(const directory_write& what) {
   for (bool has_waited = false;; has_waited = true) {
     auto written = directory_->write(what);
-    if (written && has_waited) log_(severity::info, "the cluster's log is written again");
+    if (written && has_waited) log_(severity::info, "the cluster's log is writable again");
     if (written || written.error().code != errc::overloaded) return written;
     if (!has_waited)
-      log_(severity::warning, "the cluster's log waits until there is room: " + written.error().text);
+      log_(severity::warning, "the cluster's log is waiting for disk space: " + written.error().text);
     std::unique_lock lock{mutex_};
     if (wake_.wait_for(lock, std::chrono::milliseconds{200}, [this] { return is_stopping_; })) return written;
   }

@@ -82,7 +82,7 @@ void member_table::on_start(member_start start, const replica_set& replicas, eve
 
 void member_table::on_promotion(member_start start, events& made) {
   auto* known = first_where(rows_, [&start](const row& one) { return one.start.store == start.store; });
-  require_on_wire(known != nullptr, "a node is promoted that is no member");
+  require_on_wire(known != nullptr, "a promoted node is not a member");
   *known = {std::move(start), known->number, true};
   made.started = known->as_member();
   made.started->is_promoted = true;

@@ -45,12 +45,12 @@ peer_message::content read_peer_content(wire::PeerFrame::Reader root, store_id s
     case wire::PeerFrame::START:
     case wire::PeerFrame::STANDBY_START: {
       const auto start = root.isStart() ? root.getStart() : root.getStandbyStart();
-      require_on_wire(start.getStore() == sender.value, "a node speaks for another");
+      require_on_wire(start.getStore() == sender.value, "the sender does not match the message");
       return from_wire(start);
     }
     case wire::PeerFrame::START_REFUSED: return start_refused{octets_from(root.getStartRefused())};
     case wire::PeerFrame::BATCH:
-      require_on_wire(root.getBatch().getStore() == sender.value, "a node speaks for another");
+      require_on_wire(root.getBatch().getStore() == sender.value, "the sender does not match the message");
       return from_wire(root.getBatch());
     case wire::PeerFrame::REMOVE: return remove_member{{root.getRemove()}};
     case wire::PeerFrame::REMOVAL_REFUSED:

@@ -192,7 +192,7 @@ void schema_replica::hear_running(consensus& raft, store_id from, peer_message m
 
 void schema_replica::on_tick() {
   with_.network.after(replica_tick, [this] { on_tick(); });
-  const error silence{errc::unreachable, "no majority of the cluster's nodes has answered for five seconds"};
+  const error silence{errc::unreachable, "no majority of the cluster's nodes has responded for five seconds"};
   for (const auto ticket : proposals_.expire(now())) with_.machine.on_unanswered(ticket, silence);
   answer_removals([this](const removal& one) { return now() >= one.give_up_at; }, silence);
   for (const auto& [store, peer] : peers_) introduce(store);
@@ -225,16 +225,16 @@ void schema_replica::report_waiting() {
   if (has_told_current_ || now() < report_at_) return;
   report_at_ = now() + next_report_after;
   if (const auto* state = std::get_if<forming>(&phase_)) {
-    auto line = "this node waits for its cluster: " + state->rules.obstacle();
+    auto line = "this node is waiting for its cluster: " + state->rules.obstacle();
     for (const auto& [address, why] : dial_failures_) line += "; " + address + ": " + why;
     with_.log(severity::warning, line);
   } else if (group() != nullptr && group()->leader() == store_id{}) {
     with_.log(
         severity::warning,
         group()->is_in_doubt()
-            ? "this node may have lost its last write, and waits for all voters of its cluster: start them, "
-              "with an empty data directory if their disk is lost, or see `posthorn cluster recover`"
-            : "this node waits for a majority of its cluster's nodes");
+            ? "this node may have lost its last write, and is waiting for all voters of its cluster: start "
+              "them, with an empty data directory if their disk is lost, or see `posthorn cluster recover`"
+            : "this node is waiting for a majority of its cluster's nodes");
   }
 }
 
@@ -366,7 +366,7 @@ void schema_replica::on_outdated() {
   write_({standing_}, [this] {
     on_broken(
         std::string{
-            "this node has less than it once acknowledged, as an old copy of its data directory does. "} +
+            "this node lacks entries that it once acknowledged, so its data directory may be an old copy. "} +
         start_empty_advice);
   });
 }

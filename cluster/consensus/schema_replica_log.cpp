@@ -13,8 +13,8 @@ std::uint64_t schema_replica::propose(std::string change) {
   const bool has_ended = std::holds_alternative<ended>(phase_);
   if (has_ended || !proposals_.add(ticket, std::move(change), now())) {
     with_.network.post([this, ticket, has_ended] {
-      with_.machine.on_unanswered(ticket, has_ended ? refused("this node is no member of a cluster any more")
-                                                    : overloaded("too many changes wait for the cluster"));
+      with_.machine.on_unanswered(ticket, has_ended ? refused("this node is no longer a member of a cluster")
+                                                    : overloaded("too many metadata changes are pending"));
     });
   }
   settle_soon();
@@ -67,7 +67,7 @@ void schema_replica::settle_running(consensus& raft) {
   if (raft.failure() == consensus::fault::is_contradicted)
     return on_broken(std::string{"the leader's log contradicts that of this node. "} + start_empty_advice);
   if (const auto applied = apply_committed(raft); !applied)
-    return on_broken("the cluster's log cannot be carried out: " + applied.error().text);
+    return on_broken("cannot apply the cluster's log: " + applied.error().text);
   if (table_.was_removed(self_.store)) return on_own_removal();
   const auto* own = table_.find(self_.store);
   if (own != nullptr && own->start.incarnation >= self_.incarnation && !has_started()) return on_outdated();
@@ -130,7 +130,7 @@ result<void> schema_replica::restore(const group_snapshot& snapshot) {
   if (auto restored = with_.machine.restore(table_.event_count(), *rest); !restored) return restored;
   for (const auto ticket : tickets_taken())
     with_.machine.on_unanswered(
-        ticket, {errc::unreachable, "this node was too far behind the cluster to see the answer"});
+        ticket, {errc::unreachable, "this node was too far behind the cluster to see the result"});
   return {};
 }
 
@@ -168,7 +168,7 @@ void schema_replica::tell_machine(const member_table::events& events) {
   for (const auto& gone : events.removed) {
     if (has_told_current_)
       with_.log(severity::info, "the node '" + gone.name +
-                                    (successor ? "' is back with a new store" : "' is no member any more"));
+                                    (successor ? "' is back with a new store" : "' is no longer a member"));
     with_.machine.on_removed(index++, gone.number, successor);
   }
   auto tickets = tickets_taken();

@@ -118,7 +118,7 @@ private:
       return;
     failure_ = why;
     failure_logged_at_ = now;
-    say(severity::warning, "fails, and is tried again each second: " + one_line(why.text));
+    say(severity::warning, "fails and is retried every second: " + one_line(why.text));
   }
 
   void on_listing(const listing& found) {
@@ -127,7 +127,8 @@ private:
     if (std::exchange(failure_, std::nullopt)) say(severity::info, "works again");
     const auto before = std::exchange(last_, found);
     if (!found.skipped.empty() && (!before || before->skipped != found.skipped))
-      say(severity::warning, "skips what names no host and port: " + with_commas(found.skipped, in_quotes));
+      say(severity::warning,
+          "skips entries without a host and port: " + with_commas(found.skipped, in_quotes));
     if (!before || before->nodes != found.nodes) {
       std::vector<std::string> addresses;
       for (const auto& one : found.nodes) addresses.push_back(one.address);
@@ -165,10 +166,9 @@ private:
       is_forgetting_ = false;
       if (!done) return refrain(done.error().text);
       reason_to_refrain_.clear();
-      with_.log(severity::warning,
-                "the node " + in_quotes(name) +
-                    " is forgotten, with the queues that only it had: it was down, and missing "
-                    "from discovery, for the time of cluster.forget_after");
+      with_.log(severity::warning, "the node " + in_quotes(name) +
+                                       " was forgotten, with the queues stored only on it: it was down and "
+                                       "missing from discovery for longer than cluster.forget_after");
     });
   }
 

@@ -110,7 +110,7 @@ private:
     // The token goes into a header.
     if (token.empty() ||
         !std::all_of(token.begin(), token.end(), [](char one) { return one > ' ' && one < 127; }))
-      return corrupted("its answer to the login has no valid token");
+      return corrupted("its login response has no valid token");
     token_ = token;
     return {};
   }
@@ -190,8 +190,8 @@ result<std::unique_ptr<source>> make_source(const etcd_prefix& where, own_entry 
   if (const auto checked = check_tls_files(settings); !checked) return checked.error();
   if (where.user.empty() != settings.password_file.empty())
     return refused(
-        "a user, as in etcd:https://USER@HOST/PREFIX, and --cluster-discovery-password-file belong together: "
-        "set both");
+        "a user, as in etcd:https://USER@HOST/PREFIX, and --cluster-discovery-password-file must be used "
+        "together: set both");
   if (!where.user.empty()) {
     if (const auto password = etcd_password_in(settings.password_file); !password) return password.error();
   }

@@ -64,7 +64,8 @@ result<std::unique_ptr<source>> make_source(const kubernetes_service& service, o
   const auto number = port != nullptr ? std::strtol(port, nullptr, 10) : 0;
   if (host == nullptr || node_address(host, number).empty())
     return refused(
-        "this is no pod of Kubernetes: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT name no server");
+        "not running in a Kubernetes pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT do not specify "
+        "a server");
   const auto space =
       service.space.empty() ? word_of_account("namespace") : result<std::string>{service.space};
   if (!space) return space.error();

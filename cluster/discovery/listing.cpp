@@ -71,7 +71,7 @@ void keep_one_family(listing& all, const own_entry& self) {
 result<listing> read_endpoint_slices(std::string_view json, const own_entry& self) {
   const auto whole = json_value(json);
   if (!whole || json_field{*whole}["kind"].text() != "EndpointSliceList")
-    return corrupted("its answer is no list of EndpointSlices");
+    return corrupted("its response is not a list of EndpointSlices");
   listing out;
   for (const auto& slice : json_field{*whole}["items"].items()) {
     const auto port = cluster_port_among(json_field{slice}["ports"], self);
@@ -90,7 +90,7 @@ result<listing> read_endpoint_slices(std::string_view json, const own_entry& sel
 result<listing> read_endpoints(std::string_view json, const own_entry& self) {
   const auto whole = json_value(json);
   if (!whole || json_field{*whole}["kind"].text() != "Endpoints")
-    return corrupted("its answer is no Endpoints");
+    return corrupted("its response is not an Endpoints object");
   listing out;
   for (const auto& subset : json_field{*whole}["subsets"].items()) {
     const auto port = cluster_port_among(json_field{subset}["ports"], self);
@@ -108,7 +108,7 @@ result<listing> read_endpoints(std::string_view json, const own_entry& self) {
 // The layout is that of RFC 1035, section 4.1, and of RFC 2782.
 result<listing> read_srv_answer(std::string_view message) {
   constexpr std::size_t header_size = 12, question_size = 4, record_size = 10, srv_size = 6;
-  const auto broken = corrupted("the name server's answer cannot be read");
+  const auto broken = corrupted("the name server's response cannot be read");
   if (message.size() < header_size) return broken;
   const auto* const octets = octets_of(message);
   const auto word_at = [octets](std::size_t at) { return std::size_t{octets[at]} << 8U | octets[at + 1]; };
@@ -138,7 +138,8 @@ result<listing> read_srv_answer(std::string_view message) {
 result<etcd_range> read_etcd_range(std::string_view json, std::string_view prefix, const own_entry& self) {
   const auto whole = json_value(json);
   etcd_range out{.revision = whole ? json_field{*whole}["header"]["revision"].number() : 0};
-  if (out.revision <= 0 || out.revision == INT64_MAX) return corrupted("its answer is none of etcd's");
+  if (out.revision <= 0 || out.revision == INT64_MAX)
+    return corrupted("its response is not an etcd response");
   for (const auto& item : json_field{*whole}["kvs"].items()) {
     const json_field one{item};
     const auto key = etcd_bytes(one["key"].text());

@@ -75,8 +75,8 @@ std::string web_address::text() const {
 
 result<web_address> parse_web_address(std::string_view text, std::uint16_t usual_port) {
   const auto scheme = url_scheme(text);
-  if (scheme != "http" && scheme != "https") return refused("it is no URL of HTTP");
-  const auto wrong = refused("it names no host and port");
+  if (scheme != "http" && scheme != "https") return refused("it is not an HTTP URL");
+  const auto wrong = refused("it has no host and port");
   const auto url = parse_url(text);
   if (!url || url->user || !url->path.empty()) return wrong;
   // Without brackets, the end of an IPv6 address would be taken for a port.

@@ -18,7 +18,8 @@ constexpr std::size_t answer_size_max = std::size_t{4} << 20U;
 
 result<asio::ssl::context> tls_context_with(const discovery_settings& files) {
   if (files.certificate.empty() != files.key.empty())
-    return refused("--cluster-discovery-certificate and --cluster-discovery-key belong together: set both");
+    return refused(
+        "--cluster-discovery-certificate and --cluster-discovery-key must be used together: set both");
   asio::ssl::context made{asio::ssl::context::tls_client};
   auto* const raw = made.native_handle();
   const auto unusable = [](const std::filesystem::path& file, const std::string& wanted) {
@@ -30,7 +31,7 @@ result<asio::ssl::context> tls_context_with(const discovery_settings& files) {
   if (files.ca.empty()) {
     SSL_CTX_set_default_verify_paths(raw);
   } else if (SSL_CTX_load_verify_locations(raw, files.ca.c_str(), nullptr) != 1) {
-    return unusable(files.ca, "the certificate of an authority");
+    return unusable(files.ca, "a CA certificate");
   }
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
   if (files.certificate.empty()) return made;
@@ -62,11 +63,12 @@ error source_error(const net::http_failure& failure) {
   if (failure.certificate_verdict != X509_V_OK) {
     return refused(std::string{"its certificate is not accepted ("} +
                    X509_verify_cert_error_string(failure.certificate_verdict) +
-                   "): --cluster-discovery-ca says who vouches for it");
+                   "): set --cluster-discovery-ca to its CA certificate");
   }
   if (failure.what == cause::closed) return {errc::unreachable, "it has closed the connection"};
-  if (failure.what == cause::too_large) return corrupted("its answer is larger than 4 MiB");
-  if (failure.what == cause::malformed) return corrupted("its answer is no HTTP: " + failure.code.message());
+  if (failure.what == cause::too_large) return corrupted("its response is larger than 4 MiB");
+  if (failure.what == cause::malformed)
+    return corrupted("its response is not HTTP: " + failure.code.message());
   return {errc::unreachable, failure.code.message()};
 }
 
@@ -103,7 +105,7 @@ std::string reason_in(const std::string& body) {
 error web_answer::refusal() const {
   constexpr std::size_t shown_max = 300;
   const auto words = reason_in(body).substr(0, shown_max);
-  return refused("it answers with status " + std::to_string(status) + (words.empty() ? "" : ": ") + words);
+  return refused("it responds with status " + std::to_string(status) + (words.empty() ? "" : ": ") + words);
 }
 
 result<web_answer> ask_server(const web_address& server, const web_request& request,

@@ -73,7 +73,7 @@ private:
   }
 
   void take(node_number from, traffic& come) {
-    if (come.lead.group == group_id{}) return way_.network.drop(from, "a frame names no journal group");
+    if (come.lead.group == group_id{}) return way_.network.drop(from, "a frame has no Raft group");
     if (come.lead.step < lead_step::claim) return proxy_of(come.lead.group).on(from, come);
     const run_here mailboxes{way_.node.system};
     if (const auto found = leads_.find(come.lead.group); found != leads_.end()) found->second->on(from, come);

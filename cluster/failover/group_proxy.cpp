@@ -294,7 +294,7 @@ void group_proxy::refuse_open() {
     next_warning_ = now + refusal_warning_pause;
     way_.node.log(
         node_context::severity::warning,
-        "publishes are refused, because " + why_refused(*publishes_.runs().begin()->second.sender.to).text);
+        "publishes are rejected because " + why_refused(*publishes_.runs().begin()->second.sender.to).text);
   }
   on_settled({{{}, 0, UINT64_MAX, true}});
   while (!requests_.empty()) {

@@ -62,7 +62,7 @@ void lead_guests::on(node_number from, traffic& come) {
   if (guest == nullptr) return;
   const bool is_claim = come.lead.step == lead_step::claim;
   if (is_claim == (seating_.since(from) != 0) || is_claim != come.lead.seated.has_value())
-    return way_.network.drop(from, "it does not keep to the order of claims and calls");
+    return way_.network.drop(from, "it sent claims and calls out of order");
   guest->note_time(come.lead.time);
   if (is_claim) return on_claim(from, *guest, come.lead);
   guest->take(come);

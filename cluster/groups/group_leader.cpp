@@ -296,12 +296,13 @@ store_id group_leader::best_successor(bool heirs_only) const {
 result<void> group_leader::hand_over(store_id to) {
   if (is_handing_over()) {
     if (to == store_id{} || to == successor_) return {};
-    return overloaded("the lead is being handed to another node: ask again in a moment");
+    return overloaded("leadership is being transferred to another node: try again in a moment");
   }
   if (to == store_id{}) to = best_successor();
-  if (to == store_id{}) return refused("no other replica that votes is running and has the group's messages");
-  if (!votes_in(raft_.replicas(), to)) return refused("that node has no replica of the group that votes");
-  if (!could_lead(to)) return overloaded("that node is down, stops, or still gets its copy: ask again later");
+  if (to == store_id{}) return refused("no other voting replica is running and has the group's messages");
+  if (!votes_in(raft_.replicas(), to)) return refused("that node has no voting replica of the group");
+  if (!could_lead(to))
+    return overloaded("that node is down, stopping, or still receiving its snapshot: try again later");
   successor_ = to;
   give_up_at_ = node_.nodes.awake_time() + catch_up_time_max;
   node_.wake(group_.id);

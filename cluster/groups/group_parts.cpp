@@ -175,14 +175,14 @@ public:
     const auto is_heir = [&all](const member& one) { return one.keeps_queues && one.number != all->self; };
     if (!is_vacant() && std::none_of(all->members.begin(), all->members.end(), is_heir))
       return node_.answer(std::move(done),
-                          refused("no other member keeps queues, so none can take this node's replicas"));
+                          refused("no other member stores queues, so none can take this node's replicas"));
     leaves_until_ = node_.nodes.awake_time() + vacancy_time;
     await([this] { return is_vacant(); }, node_.network.now() + vacate_time_max,
           [told = std::move(done)](bool is_done) {
             if (is_done) return told({});
             told(
-                overloaded("this node's replicas are still being made on other nodes: start those that are "
-                           "down, and ask again"));
+                overloaded("this node's replicas are still being created on other nodes: start those that "
+                           "are down, and try again"));
           });
     wake_all();
   }
@@ -284,7 +284,8 @@ private:
     const auto stored = node_.store.stored_index(group.id), base = state.snapshot ? state.snapshot->index : 0;
     if (!state.marks.lacks_store && (stored < base || stored > base + state.entries.size()))
       return fail(group.id,
-                  "the store and the folder 'cluster' are not of the same time, or the log's end is damaged");
+                  "the store and the folder 'cluster' are from different points in time, or the end of the "
+                  "log is damaged");
     auto& made = groups_.try_emplace(group.id, node_, group, std::move(state)).first->second;
     if (is_retired_) made.retire();
     if (auto asked = early_asks_.extract(group.id)) made.on_note(std::move(asked.mapped()));
@@ -427,7 +428,7 @@ private:
     for (const auto id : woken) {
       const auto fault = groups_.at(id).raft().failure();
       if (fault == consensus::fault::has_lost_entries)
-        fail(id, "this node has less than it once acknowledged");
+        fail(id, "this node lacks entries that it once acknowledged");
       if (fault == consensus::fault::is_contradicted)
         fail(id, "the leader's log contradicts that of this node");
     }

@@ -71,7 +71,7 @@ void group_replica::on_claims(store_id from, const std::vector<leader_claim>& cl
     const bool is_out =
         claim_.is_settled && claim_.term >= raft_.term() && !is_among(claim_.replicas, node_.nodes.self());
     if (is_out && raft_.last_index() > 0 && !raft_.leads() && !leader_)
-      give_up_store("this node is no replica any more");
+      give_up_store("this node no longer has a replica");
   }
 }
 
@@ -98,8 +98,7 @@ void group_replica::on_check(store_id from, const replica_check& check) {
   if (copy_ || raft_.last_index() == 0) return;
   const auto other_leader = raft_.leads() || leader_ ? store_id{} : leader();
   if (repair_.on_check(from, check, claim_.replicas, other_leader))
-    give_up_store("the damaged replica is erased, and refilled from node '" + node_.nodes.name_of(from) +
-                  "'");
+    give_up_store("the damaged replica is erased and rebuilt from node '" + node_.nodes.name_of(from) + "'");
 }
 
 void group_replica::on_reached() {
@@ -132,7 +131,7 @@ void group_replica::retire() {
 void group_replica::on_ended() {
   raft_.stand_no_more();
   if (raft_.last_index() > 0 && !raft_.leads() && !leader_)
-    give_up_store("it has ended, and its replica is erased");
+    give_up_store("it was removed, and its replica is erased");
 }
 
 void group_replica::hand_over(store_id to, group_context::outcome done) {
@@ -148,13 +147,13 @@ void group_replica::hand_over(store_id to, group_context::outcome done) {
 void group_replica::follow_role() {
   if (leader_ && !leader_->is_current()) {
     std::exchange(leader_, nullptr)->end();
-    node_.say(severity::info, group_.id, "this node leads no more");
+    node_.say(severity::info, group_.id, "this node is no longer the leader");
     node_.has_news = true;
   }
   if (!raft_.leads()) return;
   if (!leader_) {
     leader_ = std::make_unique<group_leader>(node_, group_, raft_);
-    node_.say(severity::info, group_.id, "this node leads, in term " + std::to_string(raft_.term()));
+    node_.say(severity::info, group_.id, "this node is the leader in term " + std::to_string(raft_.term()));
     node_.has_news = true;
   }
   needed_from_ = leader_->needed_from();
@@ -183,7 +182,7 @@ void group_replica::send() {
   }
   // A damaged leader cannot give a copy, and this replica may be the last that has what the leader has lost.
   if (effects.needs_copy && !leader_ && !node_.nodes.is_damaged(raft_.leader(), group_.id))
-    give_up_store("this node lacks more than the leader's log has, and gets a copy");
+    give_up_store("this node is too far behind the leader's log, and is receiving a snapshot");
 }
 
 void group_replica::work() {
@@ -211,7 +210,7 @@ void group_replica::work_on_copy() {
   joined_ = carried_ = copy_->reached().index;
   raft_.gain_store(copy_->reached(), copy_->source(), node_.nodes.awake_time());
   copy_.reset();
-  node_.say(severity::info, group_.id, "this node has its copy");
+  node_.say(severity::info, group_.id, "this node has installed the snapshot");
   node_.store.check(group_.id, false);
 }
 
@@ -249,7 +248,7 @@ void group_replica::answer_hand_overs() {
       node_.answer(std::move(one.done), {});
     } else {
       node_.answer(std::move(one.done),
-                   overloaded("the other node has not taken the lead in time: ask again"));
+                   overloaded("the other node did not take over leadership in time: try again"));
     }
   }
 }

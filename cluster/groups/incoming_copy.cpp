@@ -65,8 +65,7 @@ void incoming_copy::on_piece(store_id from, std::uint64_t serial, copy_piece pie
       group_, std::exchange(slice_, {}), [this, last = std::move(piece)](bool is_written) {
         if (is_written) return on_written(last);
         if (!std::exchange(has_complained_, true))
-          node_.say(severity::warning, group_,
-                    "the store cannot take the copy, and it is tried again: is the disk full?");
+          node_.say(severity::warning, group_, "cannot store the snapshot, retrying: is the disk full?");
         ask_again(std::chrono::seconds{1});
       });
 }

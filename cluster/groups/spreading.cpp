@@ -139,7 +139,7 @@ void spreading::take(const spread_step& step) {
   ++watches_[step.group].step_count;
   const auto to = node_.nodes.name_of(step.to);
   if (step.what == spread_step::kind::lead) {
-    node_.say(severity::info, step.group, "the lead goes to '" + to + "', which has less to do");
+    node_.say(severity::info, step.group, "leadership is transferred to '" + to + "', which has less load");
     return group.hand_over(step.to, nullptr);
   }
   node_.say(severity::info, step.group,

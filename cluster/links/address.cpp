@@ -23,7 +23,7 @@ std::optional<tcp::endpoint> host_and_port::as_endpoint() const {
 result<host_and_port> parse_address(std::string_view text) {
   constexpr std::size_t size_max = 262;
   const auto wrong = refused(one_line(in_quotes(text.substr(0, size_max))) +
-                             " is no address of a node: write HOST:PORT, as in mq1:25672");
+                             " is not a node address: write HOST:PORT, as in mq1:25672");
   const auto colon = text.rfind(':');
   if (colon == std::string_view::npos || text.size() > size_max) return wrong;
   auto host = text.substr(0, colon);

@@ -8,8 +8,9 @@ void complaints::add(const std::string& text, std::chrono::microseconds now) {
     forget_at_ = now + std::chrono::hours{1};
   }
   if (written_.size() == count_max || !written_.insert(text).second) return;
-  log_(severity::warning,
-       written_.size() < count_max ? text : text + " (more of these are left out for up to an hour)");
+  log_(severity::warning, written_.size() < count_max
+                              ? text
+                              : text + " (further warnings like this are suppressed for up to an hour)");
 }
 
 }  // namespace posthorn::cluster::linking

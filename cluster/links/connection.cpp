@@ -88,7 +88,7 @@ void connection::receive() {
   if (failure) {
     return fail(
         {errc::unreachable, handshake_size_ == 0
-                                ? "it closes the connection without an answer: is that a port of --cluster?"
+                                ? "it closed the connection without a response: is that its --cluster port?"
                                 : "the connection was closed"});
   }
   silence_ = {};
@@ -98,8 +98,7 @@ void connection::receive() {
   } else {
     handshake_size_ += size;
     if (handshake_size_ == size && turns_stranger_away(wire)) return;
-    if (handshake_size_ > handshake_size_max)
-      return fail(refused("its handshake is longer than that of any node"));
+    if (handshake_size_ > handshake_size_max) return fail(refused("its handshake is too long"));
   }
   const auto decoded = decode(wire);
   // The lane has counted these frames, so they are delivered even if the connection has failed behind them.
@@ -116,8 +115,8 @@ bool connection::turns_stranger_away(std::span<const std::byte> first) {
   linger(refused(
       "it speaks " + who->speaks +
       (lane_wanted_
-           ? ": name the port that the node has for --cluster"
-           : ", but this port is for the nodes of the cluster: clients use those of --amqp and --http")));
+           ? ": use that node's --cluster port"
+           : ", but this port is for the nodes of the cluster: clients use the --amqp and --http ports")));
   return true;
 }
 
@@ -207,7 +206,7 @@ void connection::pass_time(std::chrono::microseconds passed, std::chrono::micros
   // The other side is not judged by what this side has not read yet.
   if (silence_ > silence_max && has_begun_) guarded([this] { receive(); });
   if (silence_ > silence_max || (is_shaking_hands() && age_ > handshake_time_max))
-    fail({errc::unreachable, "it does not answer"});
+    fail({errc::unreachable, "it does not respond"});
 }
 
 void connection::tell(const result<store_id>& outcome) {

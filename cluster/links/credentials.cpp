@@ -18,7 +18,7 @@ constexpr std::size_t secret_size_min = 16, secret_size_max = 65536;
 result<std::string> read_secret(const std::filesystem::path& file, const logger& log) {
   const auto named = "the cluster's secret file " + file.string();
   const std::string advice =
-      "; make one with `(umask 077; openssl rand -hex 32 > FILE)`, and copy it to all nodes";
+      "; create one with `(umask 077; openssl rand -hex 32 > FILE)`, and copy it to all nodes";
   std::string secret(secret_size_max + 1, '\0');
   std::ifstream in{file, std::ios::binary};
   in.read(secret.data(), static_cast<std::streamsize>(secret.size()));
@@ -37,8 +37,7 @@ result<std::string> read_secret(const std::filesystem::path& file, const logger&
   secret.erase(secret.find_last_not_of(space) + 1);
   secret.erase(0, secret.find_first_not_of(space));
   if (secret.empty()) return refused(named + " is empty" + advice);
-  if (secret.size() < secret_size_min)
-    log(severity::warning, named + " is so short that it can be guessed" + advice);
+  if (secret.size() < secret_size_min) log(severity::warning, named + " is too short to be secure" + advice);
   using std::filesystem::perms;
   std::error_code failure;
   const auto allowed = std::filesystem::status(file, failure).permissions();
@@ -62,7 +61,8 @@ result<credentials::key> derive_key(const std::string& secret) {
 
 result<void> use_certificates(SSL_CTX* context, const cluster_settings& settings) {
   if (settings.certificate.empty() || settings.key.empty() || settings.ca.empty())
-    return refused("--cluster-certificate, --cluster-key and --cluster-ca belong together: set all three");
+    return refused(
+        "--cluster-certificate, --cluster-key and --cluster-ca must be used together: set all three");
   const auto wrong = [](const std::string& flag, const std::filesystem::path& file, const char* wanted) {
     return refused("cannot use " + file.string() + " (" + openssl_reason() + "): " + flag + " takes " +
                    wanted + ", in PEM");
@@ -75,7 +75,7 @@ result<void> use_certificates(SSL_CTX* context, const cluster_settings& settings
     return wrong("--cluster-key", settings.key, "the key of this node's certificate, without a passphrase");
   }
   if (SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr) != 1)
-    return wrong("--cluster-ca", settings.ca, "the certificate that has signed those of all nodes");
+    return wrong("--cluster-ca", settings.ca, "the CA certificate that signed the certificates of all nodes");
   // The cluster's authority may stand below another, which then need not be trusted.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
   return {};
@@ -114,8 +114,8 @@ result<credentials> credentials::load(const cluster_settings& settings, const lo
   const bool has_certificate = !settings.certificate.empty() || !settings.key.empty() || !settings.ca.empty();
   if (has_certificate != settings.secret_file.empty()) {
     return refused(
-        std::string{"the nodes of a cluster have to know each other: set either --cluster-secret-file, or "
-                    "--cluster-certificate, --cluster-key and --cluster-ca"} +
+        std::string{"the nodes of a cluster must authenticate each other: set either --cluster-secret-file, "
+                    "or --cluster-certificate, --cluster-key and --cluster-ca"} +
         (has_certificate ? ", but not both" : ""));
   }
   ERR_clear_error();

@@ -92,7 +92,7 @@ void dialer::look_up(const target_ptr& at) {
       if (back->thread != nullptr) back->thread->post([on_found, found] { on_found(found); });
     }}.detach();
   } catch (const std::system_error& failure) {
-    on_found(error{errc::unreachable, std::string{"its name cannot be looked up: "} + failure.what()});
+    on_found(error{errc::unreachable, std::string{"cannot resolve its name: "} + failure.what()});
   }
 }
 

@@ -38,7 +38,8 @@ void door::accept() {
   acceptor_.async_accept([this](boost::system::error_code failure, tcp::socket socket) {
     if (!acceptor_.is_open()) return;
     if (failure) {
-      complaints_.add("cannot take a connection of another node: " + failure.message(), time_since_boot());
+      complaints_.add("cannot accept a connection from another node: " + failure.message(),
+                      time_since_boot());
       return loop_.after(std::chrono::milliseconds{100}, [this] { accept(); });
     }
     admit(std::move(socket));

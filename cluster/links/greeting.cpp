@@ -111,8 +111,7 @@ result<void> check_match(const hello& ours, const hello& theirs) {
                    " of the protocol between nodes, and this node " + versions_of(ours) + ": upgrade " +
                    (theirs.version_min > ours.version_max ? "this" : "that") + " node");
   }
-  if (theirs.lane_index >= lane_count)
-    return refused("it asks for a kind of connection that is unknown here");
+  if (theirs.lane_index >= lane_count) return refused("it requests an unknown connection type");
   if (ours.node.cluster != cluster_id{} && theirs.node.cluster != cluster_id{} &&
       ours.node.cluster != theirs.node.cluster) {
     return refused(described(theirs.node) +

@@ -44,11 +44,12 @@ void peers::on_hello(connection& from) {
   auto& known = peers_[store];
   if (known.who.process != theirs.process) {
     if (turns_rival_away(known, from)) return;
-    end(known, severity::info, "it has started anew");
+    end(known, severity::info, "it has restarted");
     known = peer{};
     known.who = theirs;
   }
-  if (is_closing_ && !known.shared.is_open()) return from.linger(error{errc::unreachable, "this node stops"});
+  if (is_closing_ && !known.shared.is_open())
+    return from.linger(error{errc::unreachable, "this node is stopping"});
   if (self_.node.store > store) from.say(known.shared.offer_for(from.lane_index()));
 }
 
@@ -78,7 +79,7 @@ void peers::on_greeting(connection& from, const greeting& message) {
   const auto store = from.other().node.store;
   auto& known = peers_.at(store);
   if (known.who.process != from.other().process)
-    return from.linger(error{errc::unreachable, "it has started anew"});
+    return from.linger(error{errc::unreachable, "it has restarted"});
   // This node may have joined a cluster since the hello.
   if (const auto matched = check_match(self_, from.other()); !matched) return from.linger(matched.error());
   const auto* offered = std::get_if<offer>(&message);
@@ -88,7 +89,7 @@ void peers::on_greeting(connection& from, const greeting& message) {
   if (offered != nullptr) chosen = known.shared.choose(from.lane_index(), *offered);
   if (const auto* theirs = std::get_if<choice>(&message)) chosen = *theirs;
   if (chosen && is_closing_ && known.shared.begins_anew(*chosen)) {
-    end(known, severity::debug, "this node stops");
+    end(known, severity::debug, "this node is stopping");
     chosen.reset();
   }
   if (offered != nullptr) from.say(chosen ? greeting{*chosen} : greeting{spare{}});
@@ -99,7 +100,7 @@ void peers::on_greeting(connection& from, const greeting& message) {
 void peers::follow(peer& with, connection& from, const choice& chosen) {
   const auto index = from.lane_index();
   const bool is_new = with.shared.begins_anew(chosen);
-  if (is_new) end_for_fault(with, "it has given the link up, and its log says why");
+  if (is_new) end_for_fault(with, "it has closed the link; see its log for the reason");
   if (const auto old = std::exchange(with.now.connections.at(index), from.shared_from_this())) old->close();
   if (chosen.connection > 1) ++with.reconnects;
   with.shared.follow(index, chosen);
@@ -130,7 +131,7 @@ void peers::on_frames(connection& from, std::vector<addressed_frame>& arrived) {
 void peers::on_cut(connection& from, const error& why) {
   auto& with = peers_.at(from.other().node.store);
   if (why.code == errc::corrupted) return end_for_fault(with, why.text);
-  log_(severity::debug, "a connection to " + described(with.who.node) + " is cut: " + why.text);
+  log_(severity::debug, "a connection to " + described(with.who.node) + " was lost: " + why.text);
   with.shared.cut(from.lane_index());
   with.now.connections.at(from.lane_index()).reset();
   told_.on_connections_changed(with);
@@ -155,7 +156,7 @@ void peers::pass_time(std::chrono::microseconds passed) {
 void peers::end_for_fault(peer& with, const std::string& reason) {
   if (!with.shared.is_open()) return;
   with.has_failed = true;
-  complaints_.add("the link to " + described(with.who.node) + " begins anew: " + one_line(reason),
+  complaints_.add("the link to " + described(with.who.node) + " was reset: " + one_line(reason),
                   time_since_boot());
   end(with, severity::debug, reason);
 }

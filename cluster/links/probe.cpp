@@ -15,7 +15,7 @@ public:
   result<node_identity> ask(const credentials& proof, const tcp::endpoint& at) {
     connection_context context{proof, *this};
     boost::asio::io_context io{1};
-    result<store_id> outcome = error{errc::unreachable, "it does not answer"};
+    result<store_id> outcome = error{errc::unreachable, "it does not respond"};
     const auto line = std::make_shared<connection>(
         context, tcp::socket{io}, small_lane, [&outcome](const result<store_id>& told) { outcome = told; });
     line->dial(at);

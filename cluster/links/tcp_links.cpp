@@ -225,7 +225,7 @@ private:
       notify(with, small_lane);
     }
     if (state.ours == service::withdrawn && number)
-      return peers_.end(with, severity::info, "it is a member anew");
+      return peers_.end(with, severity::info, "it has rejoined the cluster");
     const bool is_served = state.ours == service::given && state.theirs == service::given;
     if (std::exchange(state.is_up, is_served) == is_served) return;
     if (!is_served) return tell_down(*state.number);
@@ -307,7 +307,7 @@ private:
 
   // The other node closes its connections when it has read the farewell on both.
   void on_connections_changed(peer& with) {
-    if (is_stopping_ && !with.has_connection()) peers_.end(with, severity::debug, "this node stops");
+    if (is_stopping_ && !with.has_connection()) peers_.end(with, severity::debug, "this node is stopping");
     dialer_.look_soon();
   }
 
@@ -322,7 +322,7 @@ private:
     loop_.after(stop_bulk_time,
                 [this] { for_each_session([this](peer& with) { notify(with, small_lane, all_lanes); }); });
     loop_.after(stop_time_max, [this] {
-      for_each_session([this](peer& with) { peers_.end(with, severity::debug, "this node stops"); });
+      for_each_session([this](peer& with) { peers_.end(with, severity::debug, "this node is stopping"); });
     });
     quit_if_alone();
   }
@@ -357,7 +357,7 @@ private:
 result<std::unique_ptr<tcp_links>> tcp_links::open(const cluster_settings& settings, node_identity self,
                                                    logger log) {
   if (!log) log = [](severity, const std::string&) {};
-  if (settings.down_after.count() <= 0) return refused("--cluster-down-after has to be more than 0");
+  if (settings.down_after.count() <= 0) return refused("--cluster-down-after must be greater than 0");
   for (const auto& address : settings.nodes) {
     if (const auto parsed = linking::parse_address(address); !parsed)
       return refused("--cluster-nodes: " + parsed.error().text);

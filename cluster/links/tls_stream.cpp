@@ -179,7 +179,7 @@ error tls_stream::failure() {
   if (proof_.shared_key) {
     if (code == SSL_R_BINDER_DOES_NOT_VERIFY || alert == SSL_AD_ILLEGAL_PARAMETER ||
         alert == SSL_AD_DECRYPT_ERROR)
-      return refused("it has another secret: copy the same --cluster-secret-file to all nodes");
+      return refused("it has a different secret: copy the same --cluster-secret-file to all nodes");
   } else {
     const std::string advice =
         "): each node needs a valid one for both server and client use, signed by the --cluster-ca of all";
@@ -191,7 +191,7 @@ error tls_stream::failure() {
   }
   if (is_secure_) return {errc::unreachable, "TLS has failed: " + reason};
   return refused("it does not speak TLS as a node does" + (alert_ != 0 ? "" : " (" + reason + ')') +
-                 ": nodes, and only they, use the port of --cluster");
+                 ": only nodes may use the --cluster port");
 }
 
 }  // namespace posthorn::cluster::linking

@@ -171,7 +171,7 @@ private:
         if (auto queue = address_on(std::exchange(letter->to, {}))) {
           next.to = std::move(*queue);
         } else {
-          letter = corrupted("a message does not say which queue it is for");
+          letter = corrupted("a message has no destination queue");
         }
       }
       if (!letter)

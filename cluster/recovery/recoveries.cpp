@@ -101,12 +101,12 @@ bool recoveries::hears_schema_majority() const {
 
 result<void> recoveries::may_recover(group_id group) const {
   if (with_.members.members()->is_standby(with_.node.number))
-    return refused("this node is a standby, which serves only after `posthorn cluster promote`");
+    return refused("this node is a standby, which serves clients only after `posthorn cluster promote`");
   if (with_.groups.leader_of(group) || with_.groups.hears_majority(group))
-    return refused("a majority of its replicas runs, so it needs no recovery");
+    return refused("a majority of its replicas is running, so it needs no recovery");
   if (with_.groups.end_of(group).has != replica_end::content::whole)
-    return refused("this node has no whole replica of it");
-  if (!hears_schema_majority()) return overloaded("this node reaches no majority of the cluster's nodes");
+    return refused("this node has no complete replica of it");
+  if (!hears_schema_majority()) return overloaded("this node can reach no majority of the cluster's nodes");
   return {};
 }
 
@@ -135,7 +135,7 @@ void recoveries::recover(const std::string& vhost, const std::string& name,
   const auto on_decided = [this, vhost, name, cannot, done](const result<bool>& has_changed) {
     if (!has_changed) return done(error{has_changed.error().code, cannot + has_changed.error().text});
     const auto made = recoverable_mailbox(vhost, name);
-    if (!*has_changed || !made) return done(refused(cannot + "it was deleted or recovered meanwhile"));
+    if (!*has_changed || !made) return done(refused(cannot + "it was deleted or recovered in the meantime"));
     with_.network.post([this] { go_on(); });
     await_lead(made->group, made->id, with_.network.now() + order_wait_max, done);
   };
@@ -180,13 +180,13 @@ void recoveries::bring_in(const std::string& vhost, const std::string& name,
   const auto queue = replicated_queue(vhost, name);
   if (!queue) return done(refused("there is no replicated " + described(vhost, name)));
   if (node.disk_low)
-    return done(overloaded("this node's disk is nearly full: free some space, and ask again"));
+    return done(overloaded("this node's disk is nearly full: free some space, and try again"));
   auto sent = std::make_shared<outgoing>();
   const bool takes_all = std::all_of(messages.begin(), messages.end(), [&](const envelope_ptr& one) {
     return sent->add(*node.journal, port_of(*queue), one, node.now());
   });
   const auto how =
-      takes_all ? result<void>{} : refused("the " + described(vhost, name) + " was deleted meanwhile");
+      takes_all ? result<void>{} : refused("the " + described(vhost, name) + " was deleted in the meantime");
   send(std::move(sent), [done, how] { done(how); });
 }
 
@@ -358,7 +358,7 @@ void recoveries::promote(group_id group, mailboxes due) {
   if (const auto allowed = may_recover(group); !allowed) {
     if (allowed.error().code == errc::overloaded)
       complain("ha-promote-on does not recover " + first + ", because " + allowed.error().text +
-               ": if they are gone for good, see `posthorn cluster recover --help`");
+               ": if they are permanently lost, see `posthorn cluster recover --help`");
     return;
   }
   const auto news = "group " + std::to_string(group.value) + " has no majority, so ha-promote-on recovers " +

@@ -48,7 +48,7 @@ schema_effects schema::apply(std::uint64_t index, const schema_change& change, n
   if (is_founded() || std::holds_alternative<schema_image>(change)) {
     std::visit([&](const auto& one) { this->change(one, from, out); }, change);
   } else {
-    out.outcomes = overloaded("the cluster has no schema yet");
+    out.outcomes = overloaded("the cluster has no metadata yet");
   }
   return out;
 }

@@ -352,7 +352,8 @@ recovery_change recovery_in(wire::SharedChange::Recovery::Reader from) {
                                                                         one.getTakenIndex()});
     const auto ends = one.getTaken();
     for (unsigned i = 0; i + 1 < ends.size(); i += 2) {
-      KJ_REQUIRE(ends[i] <= ends[i + 1] && ends[i + 1] <= sequence_end.value, "a range of sequences is none");
+      KJ_REQUIRE(ends[i] <= ends[i + 1] && ends[i + 1] <= sequence_end.value,
+                 "a range of sequence numbers is invalid");
       mailbox.taken.add({{ends[i]}, {ends[i + 1]}});
     }
   }
@@ -400,7 +401,7 @@ schema_change change_in(wire::SharedChange::Reader root) {
 template <class Root, class Value>
 result<Value> read_as(std::string_view bytes, Value (*read)(typename Root::Reader)) {
   if (bytes.empty() || bytes.size() % sizeof(capnp::word) != 0)
-    return corrupted("a part of the schema is cut short");
+    return corrupted("a part of the cluster metadata is truncated");
   frame copy{kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word))};
   std::copy(bytes.begin(), bytes.end(), copy.head.asChars().begin());
   Value out;

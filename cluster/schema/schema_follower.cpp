@@ -160,8 +160,8 @@ void schema_follower::go_on() {
   if (handed_at_) {
     if (now - *handed_at_ < slow_step || std::exchange(has_warned_, true)) return;
     return with_.log(severity::warning,
-                     "a change of the cluster's schema waits to be written, and all later ones wait for it: "
-                     "see whether the disk is full");
+                     "a change of the cluster metadata cannot be written yet and blocks all later changes: "
+                     "check whether the disk is full");
   }
   if (std::exchange(has_to_compare_, false)) compare();
   if (steps_.empty()) return;

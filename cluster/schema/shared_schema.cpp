@@ -190,9 +190,9 @@ public:
     const auto all = group_->members();
     for (const auto& one : all->members) {
       if (one.protocol < recovering_protocol)
-        return done(refused(
-            "node " + quoted_name(one.name) +
-            " has an older version, which knows no recovery: upgrade it, or forget it if it is gone"));
+        return done(refused("node " + quoted_name(one.name) +
+                            " has an older version, which does not support recovery: upgrade it, or forget "
+                            "it if it is gone"));
     }
     enter({open_change::held{std::move(step)}, {}, [done = std::move(done)](const auto& outcomes) {
              if (!outcomes) return done(outcomes.error());
@@ -207,7 +207,7 @@ public:
     for (const auto& one : all->members) {
       if (one.protocol < choosing_protocol)
         return done(
-            refused("replicas are chosen by hand only when all members run this version: upgrade node " +
+            refused("replicas can be placed manually only when all members run this version: upgrade node " +
                     quoted_name(one.name)));
     }
     propose_choice(chosen, done, choice_attempts_max);
@@ -222,11 +222,11 @@ public:
   void apply(std::uint64_t index, std::string_view bytes, node_number from, std::uint64_t ticket) override {
     const auto change = decode_change(bytes);
     if (!change)
-      return give_up("entry " + std::to_string(index) + " of the cluster's schema cannot be read",
+      return give_up("entry " + std::to_string(index) + " of the cluster metadata cannot be read",
                      change.error());
     auto effects = truth_.apply(index, *change, from);
     if (std::holds_alternative<schema_image>(*change) && !effects.outcomes)
-      return give_up("the cluster's schema cannot be founded", effects.outcomes.error());
+      return give_up("cannot initialize the cluster metadata", effects.outcomes.error());
     on_decided(ticket, {effects.outcomes, index, may_add_routes(*change) ? index : 0});
     if (may_add_routes(*change) && !effects.topologies.empty()) on_declared();
     protocol_ = truth_.image().protocol;
@@ -261,9 +261,9 @@ public:
     auto effects = truth_.on_removed(index, who, successor);
     if (const auto count = count_before - truth_.queue_count(who); count != 0 && follower_ && !has_left_) {
       log_(severity::warning, "node number " + std::to_string(who.value) +
-                                  " is no member any more, and the messages of its " + std::to_string(count) +
+                                  " is no longer a member, and the messages of its " + std::to_string(count) +
                                   (count == 1 ? " queue" : " queues") + " are lost: " +
-                                  (successor ? "durable queues begin empty on the node that has its name now"
+                                  (successor ? "durable queues start empty on the node that now has its name"
                                              : "the queues are deleted"));
     }
     follow(std::move(effects), role_without_asker());
@@ -280,7 +280,7 @@ public:
     protocol_ = truth_.image().protocol;
     may_replicate_more_ = true;
     if (follower_) {
-      log_(severity::info, "this node was far behind, and takes the cluster's schema from a snapshot");
+      log_(severity::info, "this node was far behind, and is loading the cluster metadata from a snapshot");
       has_left_ = has_left_ || !truth_.image().members.contains(group_->members()->self);
       follower_->compare_anew();
       on_declared();
@@ -317,13 +317,13 @@ public:
       });
     }
     if (ticket == founding_ticket_) {
-      log_(severity::warning, "the cluster's schema is not founded yet: " + why.text);
+      log_(severity::warning, "the cluster metadata is not initialized yet: " + why.text);
       return network_.after(error_delay, [this] {
         founding_ticket_ = 0;
         go_on();
       });
     }
-    on_decided(ticket, {overloaded("the cluster has not confirmed the change, which may still be made: " +
+    on_decided(ticket, {overloaded("the cluster has not confirmed the change, which may still be applied: " +
                                    why.text)});
     go_on_soon();
   }
@@ -538,7 +538,8 @@ private:
            [this, chosen, done, attempts](const auto& outcomes) {
              if (!outcomes) return done(outcomes.error());
              if (outcomes->front().has_changed) return done({});
-             if (attempts == 1) return done(overloaded("other changes have come between: ask again"));
+             if (attempts == 1)
+               return done(overloaded("the change conflicted with concurrent changes: try again"));
              propose_choice(chosen, done, attempts - 1);
            }});
   }
@@ -598,9 +599,9 @@ private:
         tickets_[group_->propose(encode_change(change))] = &one;
         one.phase = open_change::proposed{};
       } else if (network_.now() - one.since >= start_wait_max) {
-        one.phase =
-            open_change::decided{overloaded("nothing was changed: this node has reached no majority of the "
-                                            "cluster since it started; try again when more nodes run")};
+        one.phase = open_change::decided{
+            overloaded("nothing was changed: this node has reached no majority of the cluster since it "
+                       "started; try again when more nodes are running")};
       } else {
         return;
       }

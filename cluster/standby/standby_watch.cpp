@@ -265,20 +265,20 @@ void standby_watch::judge(bool is_forced, time ordered_at, const verdict_taker& 
                                  [this, is_forced, ordered_at, done] { judge(is_forced, ordered_at, done); });
     if (is_planned)
       return done(
-          overloaded("the main site runs, and this standby has not caught up with it in ten seconds: "
-                     "ask again when `posthorn cluster status` shows little lag, or stop the main site"));
+          overloaded("the main site is running, and this standby has not caught up with it in ten seconds: "
+                     "try again when `posthorn cluster status` shows little lag, or stop the main site"));
     return done(refused(
-        follows ? "the main site runs and has its majority, so there would be two clusters. For a "
+        follows ? "the main site is running and has its majority, so there would be two clusters. For a "
                   "planned switch, stop its clients and promote with --force (?force=true)"
-                : "this node is no standby, and its cluster has a majority: there is nothing to promote"));
+                : "this node is not a standby, and its cluster has a majority: there is nothing to promote"));
   }
   if (!is_forced && !follows)
     return done(
-        refused("this node is no standby. If the majority of its cluster is gone for good, --force "
+        refused("this node is not a standby. If the majority of its cluster is permanently lost, --force "
                 "(?force=true) makes it a new cluster with what it has"));
   if (!is_forced && !point)
     return done(
-        refused("this standby has no whole copy, so some replicated queues would be empty: promote "
+        refused("this standby has no complete copy, so some replicated queues would be empty: promote "
                 "another one, or this one with --force (?force=true)"));
   for (const auto& one : with_.groups.positions()) {
     if (one.is_empty) verdict.empty_groups.push_back(one.id);

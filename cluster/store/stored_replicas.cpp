@@ -37,9 +37,10 @@ public:
     crowded_size_ = planned / 8 * 7;
     margin_ = node.simulated != nullptr ? 0 : 2 * planned;
     if (const auto& why = writer_.scrub().rebuilt_because; !why.empty()) {
-      node.log(
-          node_context::severity::error,
-          "the store was rebuilt from its sound pages, and its damaged replicas are refilled next: " + why);
+      node.log(node_context::severity::error,
+               "the store was rebuilt from its intact pages, and its damaged replicas will be restored from "
+               "other nodes: " +
+                   why);
     }
     network_.post([this] { on_tick(); });
   }
@@ -57,7 +58,7 @@ public:
     if (change) passed_size_ += change->size();
     const auto serial = writer_.carry_out(group, index, std::move(change), node_.clock.cluster_ahead());
     if (!serial) {
-      return node_.on_fatal("entry " + std::to_string(index) + " of journal group " +
+      return node_.on_fatal("entry " + std::to_string(index) + " of Raft group " +
                             std::to_string(group.value) + ": " + serial.error().text);
     }
     last_ = *serial;

@@ -74,7 +74,7 @@ void connection::begin(std::string_view first, std::chrono::steady_clock::time_p
       [to_session](const alarm_changed& message) { to_session(message); },
       [this](const close_connection& message) {
         const auto* last = in<closing>();
-        if (last != nullptr && last->by_client) return end("the node stops");
+        if (last != nullptr && last->by_client) return end("the node is stopping");
         close(reply_code::connection_forced, message.reason, {});
       },
   });
@@ -100,7 +100,7 @@ void connection::begin(std::string_view first, std::chrono::steady_clock::time_p
 }
 
 void connection::abandon() {
-  end("the node stops");
+  end("the node is stopping");
   // The exit message of its actor is there.
   do {
     guarded([this] { drain_inbox(); });
@@ -140,7 +140,7 @@ void connection::fail(const std::string& what) {
   phase_ = closing{};
   if (expects_frames) {
     drop_incomplete_frame(socket_.out());
-    const auto text = reply_text(reply_code::internal_error, "the node's log has the reason");
+    const auto text = reply_text(reply_code::internal_error, "see the node's log for the reason");
     send(0, method::connection_close{reply_code::internal_error, text, 0, 0});
   }
   end("an internal error", expects_frames);
@@ -192,7 +192,7 @@ void connection::enter_session(admission who) {
 void connection::close(reply_code code, std::string_view text, method_id about) {
   if (is_gone() || in<closing>() != nullptr) return;
   const auto* opening = in<handshake>();
-  if (opening != nullptr && opening->awaits_header()) return end("the node stops");
+  if (opening != nullptr && opening->awaits_header()) return end("the node is stopping");
   closing how;
   // As with a close by the client, its exclusive queues are gone before it hears of it [amqp 6].
   if (auto* open = in<session>())
@@ -324,7 +324,7 @@ std::size_t connection::decode(bytes input) {
     if (status == frame_status::incomplete) break;
     if (status != frame_status::complete) {
       if (in<closing>() != nullptr) {
-        end("what follows its last frame is not AMQP", true);
+        end("the data after its last frame is not AMQP", true);
       } else {
         refuse(reply_code::frame_error, to_string(status));
         change_phase();
@@ -351,7 +351,7 @@ bool connection::decode_header(bytes input) {
   if (status == protocol_header_status::refused) {
     socket_.out().append(protocol_header.data(), protocol_header.size());  // [amqp 68]
     write_out();
-    end("its protocol header is not that of AMQP 0-9-1", true);
+    end("its protocol header is not AMQP 0-9-1", true);
     return false;
   }
   in<handshake>()->on_header();
@@ -499,14 +499,14 @@ void connection::on_timer() {
   if (in<handshake>() != nullptr) return end("the handshake was not finished in time");
   if (auto* last = in<closing>()) {
     if (last->withheld.empty()) {
-      return end(last->by_client ? "the client left the socket open behind its close"
-                                 : "it did not answer our close in time");
+      return end(last->by_client ? "the client left the socket open after connection.close"
+                                 : "it did not reply to connection.close in time");
     }
     socket_.out().append(last->withheld);
-    return end("its exclusive queues did not go in time", true);
+    return end("its exclusive queues were not deleted in time", true);
   }
   if (heartbeat_.count() == 0) return;
-  if (socket_.is_client_silent(may_read())) return end("no heartbeat came for two intervals");
+  if (socket_.is_client_silent(may_read())) return end("no heartbeat was received for two intervals");
   if (socket_.add_heartbeat()) {
     write_out();
     if (is_gone()) return;

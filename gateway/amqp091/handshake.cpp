@@ -25,9 +25,9 @@ reply reply_of(broker::login verdict) {
   switch (verdict) {
     case broker::login::accepted: return {no_request, done{}};
     case broker::login::loopback_only:
-      return {no_request, refusal{refusal::kind::access_refused, ", who may come in from this machine only"}};
+      return {no_request, refusal{refusal::kind::access_refused, ", who may log in only from localhost"}};
     case broker::login::overloaded:
-      return {no_request, refusal{refusal::kind::access_refused, ": too many passwords wait to be checked"}};
+      return {no_request, refusal{refusal::kind::access_refused, ": too many password checks are pending"}};
     case broker::login::refused: break;
   }
   return {no_request, refusal{refusal::kind::access_refused, ""}};

@@ -45,7 +45,7 @@ std::string reply_text(reply_code code, std::string_view explanation) {
 }
 
 void throw_exception_from_error(const protocol_error& failure, const boost::source_location& where) {
-  throw std::logic_error{"a result was used without looking at its error: " +
+  throw std::logic_error{"a result was used without checking its error: " +
                          reply_text(failure.code, failure.explanation) + " at " + where.to_string()};
 }
 

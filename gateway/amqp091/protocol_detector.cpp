@@ -101,9 +101,8 @@ void protocol_detector::look() {
     if (what == spoken::proxy && !is_proxied_) return on_proxy_header();
     if (what == spoken::tls) return begin_tls();
     if (tls_only_) {
-      return refuse(
-          node_context::severity::info,
-          "it does not speak TLS, and this port is for nothing else: send it to the port of amqp.listen");
+      return refuse(node_context::severity::info,
+                    "the client does not use TLS, which this port requires: use the amqp.listen port");
     }
   }
   const auto& settings = server_.settings;
@@ -117,7 +116,7 @@ void protocol_detector::look() {
 void protocol_detector::on_proxy_header() {
   if (!contains(server_.settings.proxy_trusted, neighbour_)) {
     return refuse(node_context::severity::warning,
-                  "it begins with a header of the PROXY protocol, which " + to_string(neighbour_) +
+                  "it begins with a PROXY protocol header, which " + to_string(neighbour_) +
                       " is not trusted to send: if it is a proxy of yours, add it to amqp.proxy_trusted");
   }
   proxy_header header;
@@ -126,7 +125,7 @@ void protocol_detector::on_proxy_header() {
   if (status == proxy_status::incomplete) return wait_to_read();
   if (status == proxy_status::malformed) {
     return refuse(node_context::severity::warning,
-                  "its header of the PROXY protocol is malformed: " + std::string{why});
+                  "its PROXY protocol header is malformed: " + std::string{why});
   }
   is_proxied_ = true;
   octets_.erase(0, header.size);
@@ -153,7 +152,7 @@ void protocol_detector::begin_tls() {
   if (!context) {
     bytes_.refuse_tls();
     return refuse(node_context::severity::info,
-                  "it speaks TLS, for which this node has no certificate: set tls.certificate and tls.key");
+                  "the client uses TLS, but this node has no certificate: set tls.certificate and tls.key");
   }
   bytes_.begin_tls(std::move(context), std::exchange(octets_, {}));
   bytes_.greet(

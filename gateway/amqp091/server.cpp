@@ -140,9 +140,9 @@ struct server::impl {
           if (failed == boost::asio::error::operation_aborted || !listener) return;
           if (failed) {
             if (!std::exchange(from.is_failing, true)) {
-              context.node.context().log(node_context::severity::warning,
-                                         "cannot accept connections on port " + port_of(from) +
-                                             ", and tries again until it can: " + failed.message());
+              context.node.context().log(
+                  node_context::severity::warning,
+                  "cannot accept connections on port " + port_of(from) + ", retrying: " + failed.message());
             }
             from.retry.expires_after(accept_retry_delay);
             from.retry.async_wait([this, &from](const auto& cancelled) {
@@ -246,11 +246,11 @@ struct server::impl {
     if (!loaded) return loaded.error();
     const auto days = (*loaded)->days_left();
     if (days < certificate_days_few) {
-      context.node.context().log(
-          node_context::severity::warning,
-          "the certificate " + settings.certificate + " (" + (*loaded)->description() + ") " +
-              (days < 0 ? "is no longer valid: clients will refuse it"
-                        : "will soon be no longer valid: replace it, then send SIGHUP"));
+      context.node.context().log(node_context::severity::warning,
+                                 "the certificate " + settings.certificate + " (" + (*loaded)->description() +
+                                     ") " +
+                                     (days < 0 ? "has expired: clients will reject it"
+                                               : "expires soon: replace it, then send SIGHUP"));
     }
     if (!(*loaded)->gap().empty()) {
       context.node.context().log(node_context::severity::warning,
@@ -303,9 +303,8 @@ result<std::unique_ptr<server>> server::listen(broker& node, const server_settin
   if (settings.tls_port) {
     if (!has_tls) {
       return refused(
-          "there is a port for AMQP with TLS, but no certificate: set tls.certificate and tls.key to their "
-          "files, or "
-          "leave out amqp.tls_listen");
+          "a TLS port for AMQP is configured, but no certificate: set tls.certificate and tls.key to their "
+          "files, or leave out amqp.tls_listen");
     }
     if (const auto failed = made->open(settings.tls_host, *settings.tls_port, true)) {
       return cannot_listen(settings.tls_host, *settings.tls_port, "--amqps", failed);

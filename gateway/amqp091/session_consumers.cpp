@@ -309,9 +309,8 @@ void session::look_at_headers(const channel_holder& holder, const delivery& d, s
                       "' has properties of " + std::to_string(size) +
                       " bytes, which do not fit the frames of " + peer_ + " (frame_max " +
                       std::to_string(terms_.frame_max) +
-                      "): most clients end their connection over it, each time that "
-                      "they get it. Let the client accept larger "
-                      "frames, or take the message out with one that does");
+                      "): most clients close their connection every time they receive it. Raise the client's "
+                      "frame_max, or remove the message with a client that accepts larger frames");
 }
 
 void session::on(deliver& message) {
@@ -458,7 +457,7 @@ void session::end_consumer(channel& c, std::uint32_t index) {
   if (!holder.consuming) return;
   return_withheld(holder.id);
   holder.consuming = false;
-  if (!holder.cancels) tell_departure(c, holder, "it answered too late, or lost its permission");
+  if (!holder.cancels) tell_departure(c, holder, "it acknowledged too late, or lost its permission");
   c.consumers.erase(holder.tag);
   if (terms_.wants_cancel_notify && !holder.cancels) send(c.number, method::basic_cancel{holder.tag, true});
   traffic_.remove_if_idle(c, index);

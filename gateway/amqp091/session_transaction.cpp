@@ -51,7 +51,7 @@ void session::hold(channel& c, const envelope_ptr& message, const std::vector<qu
   if (transactions_size_ > transactions_share && all + size > node.publishes.max() * transactions_factor) {
     refuse_channel(c.number, reply_code::precondition_failed,
                    "the transactions of all connections hold " + std::to_string(all) +
-                       " bytes, of them this one's " + std::to_string(transactions_size_) +
+                       " bytes, and this connection's hold " + std::to_string(transactions_size_) +
                        ": commit more often, or set memory.publishes_max higher",
                    id_of<method::basic_publish>);
     return;

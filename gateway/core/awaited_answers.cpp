@@ -12,9 +12,9 @@ namespace posthorn {
 
 result<std::string> awaited_answers::add(node_context& node, std::chrono::milliseconds within, taker take) {
   const std::lock_guard guard{mutex_};
-  if (is_closed_) return overloaded("the node stops");
+  if (is_closed_) return overloaded("the node is stopping");
   if (open_.size() >= count_max)
-    return overloaded(std::to_string(count_max) + " questions wait for their answers: ask again later");
+    return overloaded(std::to_string(count_max) + " requests are waiting for replies: try again later");
   // An answer to a question of an earlier run must not be taken for this one.
   std::random_device entropy;
   // In a cluster, the number in front says on which node the mailbox is.

@@ -35,7 +35,7 @@ result<addressed_message> take_address(const envelope& addressed) {
     size = big_endian::load<std::uint16_t>(&all[at]);
     at = long_address_at;
   }
-  if (size == 0 || all.size() < at + size) return corrupted("a message does not say whom it is for");
+  if (size == 0 || all.size() < at + size) return corrupted("a message has no destination");
   return addressed_message{{reinterpret_cast<const char*>(all.data()) + at, size},
                            same_but_for(all.subspan(at + size), addressed)};
 }

@@ -47,7 +47,7 @@ error damaged(std::span<const std::byte> properties) {
   const auto flags = big_endian::load<std::uint16_t>(properties.data());
   if ((flags & 3U) != 0) {
     return corrupted("message properties: the flags " + std::to_string(flags) +
-                     " name a property that there is not");
+                     " refer to an unknown property");
   }
   return corrupted("message properties: the " + std::to_string(properties.size()) +
                    " octets are not what the flags " + std::to_string(flags) + " announce");

@@ -164,7 +164,7 @@ result<question> question_of(actor_call call, std::string_view query) {
       if (!time) return time.error();
       (name == "from" ? out.events.from : out.events.to) = static_cast<std::int64_t>(*time);
     } else if (call == actor_call::events) {
-      return refused("unknown parameter " + as_utf8(name) + ": there are count, from and to");
+      return refused("unknown parameter " + as_utf8(name) + ": expected count, from or to");
     } else if (name == "path") {
       out.path = value;
     } else if (call == actor_call::list && name == "depth") {
@@ -178,11 +178,11 @@ result<question> question_of(actor_call call, std::string_view query) {
     } else {
       return refused(
           "unknown parameter " + as_utf8(name) +
-          (call == actor_call::list ? ": there are path, depth and children_max" : ": there is only path"));
+          (call == actor_call::list ? ": expected path, depth or children_max" : ": expected path"));
     }
   }
   if (!out.path && call != actor_call::list && call != actor_call::events) {
-    return refused("which actor? Give its path in the query, such as ?path=/vhosts");
+    return refused("the query parameter 'path' is missing, for example ?path=/vhosts");
   }
   return out;
 }

@@ -19,7 +19,8 @@ namespace {
 void pass_backup_step(backup_step::action what, const call& asked, const responder& answer) {
   auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr)
-    return answer(error_response(409, "this node is alone: copy it with `posthorn backup DATA_DIR TARGET`"));
+    return answer(
+        error_response(409, "this is a standalone node: back it up with `posthorn backup DATA_DIR TARGET`"));
   const auto now = cluster->summary();
   const auto* const who = now.find(asked["node"]);
   if (who == nullptr) return answer(error_response(404, no_such_node(asked, asked["node"])));

@@ -164,8 +164,8 @@ void add_binding(const call& asked, const responder& answer) {
   if (!names_a_kind(asked)) return answer(nothing_here(asked));
   const ends between{asked};
   if (between.source.empty())
-    return answer(
-        error_response(401, "every queue is bound to the default exchange, and to nothing else there"));
+    return answer(error_response(
+        401, "bindings of the default exchange cannot be changed: every queue is bound to it by its name"));
   auto command =
       declaration(asked, "bindings",
                   {{"source", text_of(between.source)},
@@ -183,7 +183,7 @@ void erase_binding(const call& asked, const responder& answer) {
   const auto found = names_a_kind(asked) ? binding_in_path(asked) : nullptr;
   if (!found) return answer(no_binding());
   if (found->source.empty())
-    return answer(error_response(401, "a queue stays bound to the default exchange"));
+    return answer(error_response(401, "a queue cannot be unbound from the default exchange"));
   carry_out(asked,
             unbind{found->kind, found->source, found->destination, found->routing_key, found->arguments, {}},
             done(), answer);

@@ -10,7 +10,7 @@ namespace posthorn::http {
 namespace {
 
 response not_allowed(std::string_view needed) {
-  return error_response(401, "not allowed: the user has not " + std::string{needed});
+  return error_response(401, "not allowed: the user has not been given " + std::string{needed});
 }
 
 }  // namespace
@@ -43,7 +43,7 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
   if (who == who_may::operators || who == who_may::known_operators) {
     return is_read ? only(user.may_monitor(), "the tag monitoring") : only_administrators();
   }
-  if (!user.may_manage()) return not_allowed("a tag of the management interface");
+  if (!user.may_manage()) return not_allowed("a management tag");
   switch (who) {
     case who_may::any_tag:
     case who_may::any_tag_openly: return std::nullopt;

@@ -68,7 +68,8 @@ void rebalance_queues(const call& asked, const responder& answer) {
   auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr) return answer(done());
   if (cluster->summary().spare_voters() < 0)
-    return answer(error_response(503, "this node reaches no majority: start more of the voting nodes first"));
+    return answer(
+        error_response(503, "this node can reach no majority: start more of the voting nodes first"));
   replica_choices freed;
   for (const auto& group : asked.access->groups()) {
     if (!group->chosen.empty() && has_flag(asked, "reset")) freed[group->id] = {};
@@ -86,7 +87,7 @@ response check_in_service(const call& asked) {
   const auto now = asked.node.cluster->own_service();
   if (!now.fenced_because.empty()) return out_of_service(now.fenced_because);
   if (now.is_drained) return out_of_service("the node is being drained");
-  if (!now.has_majority) return out_of_service("the node reaches no majority of its cluster");
+  if (!now.has_majority) return out_of_service("the node can reach no majority of its cluster");
   return check_service(asked);
 }
 

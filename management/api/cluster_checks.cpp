@@ -86,8 +86,8 @@ response check_quorum(const call& asked) {
 // Anybody may ask, so the answer names no node.
 response check_cluster_size(const call& asked) {
   if (do_all_members_run(asked)) return check_service(asked);
-  return json_response(json::object{{"status", "failed"}, {"reason", "not all members of the cluster run"}},
-                       503);
+  return json_response(
+      json::object{{"status", "failed"}, {"reason", "not all members of the cluster are running"}}, 503);
 }
 
 response check_leaders(const call& asked) {

@@ -95,7 +95,7 @@ private:
       if (in_file.contains(name) || now.find_vhost(name)) return false;
       report_.left_out.push_back("there is no virtual host '" + shortened(name) + "', which " +
                                  std::to_string(commands.size()) +
-                                 " exchanges, queues and bindings of the file are in: add it first");
+                                 " exchanges, queues and bindings of the file belong to: add it first");
       return true;
     });
   }
@@ -182,7 +182,7 @@ private:
     }
     if (count > logged_max) {
       node_.warn("import of definitions: " + std::to_string(count - logged_max) +
-                 " more, which the answer names");
+                 " more, which are listed in the response");
     }
     answer_(std::move(report_));
   }
@@ -204,7 +204,7 @@ void import_file(administration& node, std::string_view octets, std::optional<st
                  std::function<void(const result<import_report>&)> answer,
                  std::shared_ptr<import_progress> progress) {
   const auto now = node.access();
-  if (!now) return answer(overloaded("the node is starting: ask again when /healthz says ok"));
+  if (!now) return answer(overloaded("the node is starting: try again when /healthz says ok"));
   auto file = definitions_of(octets, vhost);
   if (!file) return answer(file.error());
   std::make_shared<file_import>(node, std::move(*file), std::move(vhost), std::move(answer),

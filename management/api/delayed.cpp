@@ -28,7 +28,7 @@ constexpr std::size_t limit_default = 100, limit_max = 500;
 
 error no_id(std::string_view text) {
   return refused("'" + std::string{text} +
-                 "' is no id of a delayed message: take one from the list, such as 1700000000000-42");
+                 "' is not the id of a delayed message: take one from the list, such as 1700000000000-42");
 }
 
 struct range {
@@ -50,7 +50,7 @@ result<range> range_of(std::string_view query) {
       if (!id) return no_id(value);
       out.from = *id;
     } else {
-      return refused("'" + name + "' is not known here: only limit and from are");
+      return refused("'" + name + "' is not a valid parameter: expected limit or from");
     }
   }
   return out;
@@ -95,7 +95,7 @@ void cancel_delayed(const call& asked, const responder& answer) {
       [answer, is_one = which.has_value()](result<std::uint64_t> count) {
         if (!count) return answer(error_response(count.error()));
         if (is_one && *count == 0) {
-          return answer(error_response(404, "no message with this id waits there (any more)"));
+          return answer(error_response(404, "the exchange has no delayed message with this id"));
         }
         answer(json_response(json::object{{"cancelled", *count}}));
       });
@@ -105,7 +105,7 @@ void cancel_delayed(const call& asked, const responder& answer) {
 response refuse_delayed(const call&) { return wrong_method("DELETE", "DELETE"); }
 
 response explain_delayed(const call&) {
-  return error_response(404, "nothing is here: ask for /api/delayed/VHOST/EXCHANGE");
+  return error_response(404, "not found: use /api/delayed/VHOST/EXCHANGE");
 }
 
 }  // namespace posthorn::http

@@ -134,7 +134,7 @@ response list_durable_actors(const call& asked) {
   which.count_max = given.number("count", 1, 1000).value_or(which.count_max);
   const auto first = std::find(figures.begin(), figures.end(), given.text("first").value_or(""));
   if (const auto wrong = given.fault()) return error_response(*wrong);
-  if (first == figures.end()) return error_response(400, "first is waiting, failures or last_turn_at");
+  if (first == figures.end()) return error_response(400, "'first' must be waiting, failures or last_turn_at");
   which.first = static_cast<durable_range::figure>(first - figures.begin());
   const auto found = asked.node.durable->list_actors(which);
   if (!found) return error_response(found.error());
@@ -152,7 +152,7 @@ response show_actor_inside(const call& asked) {
   const auto name = given.text("name");
   const auto before = given.number("events_before", 1, SIZE_MAX).value_or(SIZE_MAX);
   if (const auto wrong = given.fault()) return error_response(*wrong);
-  if (!name) return error_response(400, "which actor? Give its name in the query, such as ?name=order/7");
+  if (!name) return error_response(400, "the query parameter 'name' is missing, for example ?name=order/7");
   if (auto no = refusal_to_see(asked, "/", *name)) return *no;
   const auto found = asked.node.durable->look_inside(*name, before);
   if (!found) return error_response(found.error());

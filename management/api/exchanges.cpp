@@ -93,7 +93,7 @@ response show_exchange(const call& asked) {
 void set_exchange(const call& asked, const responder& answer) {
   const auto name = exchange_in_path(asked["exchange"]);
   if (name.empty() || name.starts_with("amq."))
-    return answer(error_response(401, "names that begin with amq. are the node's own"));
+    return answer(error_response(401, "names that begin with amq. are reserved"));
   json::object given{{"name", text_of(name)}};
   if (const auto fields = json_body(asked.request); fields && !fields->contains("type"))
     given["type"] = "direct";
@@ -108,7 +108,7 @@ void set_exchange(const call& asked, const responder& answer) {
 void erase_exchange(const call& asked, const responder& answer) {
   const auto name = exchange_in_path(asked["exchange"]);
   if (name.empty() || name.starts_with("amq."))
-    return answer(error_response(401, "the exchange '" + name + "' is the node's own"));
+    return answer(error_response(401, "the exchange '" + name + "' is reserved"));
   const auto where = find_topology(asked, asked["vhost"]);
   // To AMQP it is a success to delete what is not there.
   if (where == nullptr || where->find_exchange(name) == nullptr)

@@ -41,7 +41,7 @@ std::optional<std::string> given_values::text(std::string_view name) {
   const auto* const found = find(name);
   if (found == nullptr) return std::nullopt;
   if (found->is_string() && found->get_string().size() <= size_max) return text_in(all_, name);
-  if (!fault_) fault_ = refused(std::string{name} + " has to be a text of at most 255 octets");
+  if (!fault_) fault_ = refused(std::string{name} + " must be a string of at most 255 bytes");
   return std::nullopt;
 }
 
@@ -61,7 +61,7 @@ std::optional<error> given_values::fault() const {
     if (std::find(known_.begin(), known_.end(), name) != known_.end()) continue;
     std::string names;
     for (const auto& one : known_) names += (names.empty() ? "" : ", ") + one;
-    return refused(in_quotes(name.substr(0, 64)) + " means nothing here: there are " + names);
+    return refused(in_quotes(name.substr(0, 64)) + " is not a valid parameter: expected one of " + names);
   }
   return std::nullopt;
 }

@@ -24,7 +24,7 @@ result<group_id> group_in(const json::object& fields, const call& asked) {
         R"(name either a queue or a group: {"queue": "orders", "to": "mq2"} or {"group": 3, "to": "mq2"})");
   if (!name) {
     if (!number->is_int64() || number->get_int64() <= 0)
-      return refused("the field 'group' is a number that `posthorn cluster status` shows");
+      return refused("the field 'group' must be a group number from `posthorn cluster status`");
     return group_id{static_cast<std::uint64_t>(number->get_int64())};
   }
   const auto vhost = text_in(fields, "vhost").value_or("/");
@@ -116,15 +116,16 @@ std::vector<problem_summary> problems_of_groups(const cluster_summary& cluster) 
   std::vector<problem_summary> out;
   if (leaderless != 0) {
     out.push_back({"no_leader", "cluster",
-                   groups_have(leaderless) + " no leader: the queues and actors there cannot be used",
-                   remedy + "; if they are gone for good, see `posthorn cluster recover --help`", 0,
+                   groups_have(leaderless) + " no leader: the affected queues and actors are unavailable",
+                   remedy + "; if they are permanently lost, see `posthorn cluster recover --help`", 0,
                    leaderless});
   }
   if (lacking != 0) {
-    out.push_back({"few_replicas", "cluster",
-                   groups_have(lacking) +
-                       " a replica that does not answer: the queues and actors there go on with the others",
-                   remedy, 0, lacking});
+    out.push_back(
+        {"few_replicas", "cluster",
+         groups_have(lacking) +
+             " an unreachable replica: the affected queues and actors continue on the other replicas",
+         remedy, 0, lacking});
   }
   return out;
 }
@@ -151,12 +152,11 @@ bool can_hand_over_soon(const group_summary& group, const call& asked) {
 void transfer_lead(const call& asked, const responder& answer) {
   auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr)
-    return answer(error_response(409, "this node is alone: no other can lead its queues"));
+    return answer(error_response(409, "this is a standalone node: no other node can lead its queues"));
   const auto group = group_named_by(asked);
   if (!group) return answer(error_response(group.error()));
   const auto name = text_in(*json_body(asked.request), "to");
-  if (!name)
-    return answer(error_response(400, "the field 'to' is missing: the name of the node that is to lead"));
+  if (!name) return answer(error_response(400, "the field 'to' is missing: the name of the new leader"));
   const auto now = cluster->summary();
   const auto* const to = now.find(*name);
   if (to == nullptr) return answer(error_response(400, no_such_node(asked, *name)));
@@ -167,10 +167,10 @@ void transfer_lead(const call& asked, const responder& answer) {
     return answer(
         error_response(409, in_quotes(*name) + " is being drained: `posthorn cluster resume` ends that"));
   if (group->leader != cluster->self())
-    return answer(error_response(503, which + " has no leader just now: ask again in a moment"));
+    return answer(error_response(503, which + " currently has no leader: try again in a moment"));
   if (!group->has_voter(to->number)) {
     return answer(error_response(409, in_quotes(*name) + " has no voting replica of " + which +
-                                          "; these have one: " + voters_in_words(*group)));
+                                          "; nodes with one: " + voters_in_words(*group)));
   }
   cluster->hand_over(group->id, to->number, [answer](const result<void>& outcome) {
     if (outcome) return answer(done());

@@ -50,7 +50,7 @@ response show_health(const call& asked) {
   // An alarm does not make the node unhealthy: consumers can still be served, and they are what ends it.
   std::string text = "ok\n";
   for (const auto& alarm : asked.node.alarms.list_alarms()) {
-    if (alarm.is_low || alarm.is_by_hand) text += "publishers wait: low on " + alarm.resource + '\n';
+    if (alarm.is_low || alarm.is_by_hand) text += "publishers are blocked: low on " + alarm.resource + '\n';
   }
   // Anybody may read this, so that it has neither names nor reasons.
   std::map<std::string, std::uint64_t> counts;
@@ -58,11 +58,11 @@ response show_health(const call& asked) {
     if (one.code != "memory" && one.code != "disk") {
       counts[one.code] += one.count;
     } else if (!one.node.empty()) {
-      text += "publishers wait: another node is low on " + one.code + '\n';
+      text += "publishers are blocked: another node is low on " + one.code + '\n';
     }
   }
   for (const auto& [code, count] : counts)
-    text += "problem: " + code + ' ' + std::to_string(count) + " (`posthorn status` says more)\n";
+    text += "problem: " + code + ' ' + std::to_string(count) + " (see `posthorn status` for details)\n";
   return {200, "text/plain; charset=utf-8", std::move(text), {}};
 }
 
@@ -222,12 +222,12 @@ response check_certificate(const call& asked) {
   });
   if (!count) return error_response(count.error());
   if (unit == std::end(units))
-    return error_response(400, "the unit is days, weeks, months or years, not '" + asked["unit"] + "'");
+    return error_response(400, "the unit must be days, weeks, months or years, not '" + asked["unit"] + "'");
   const auto left = asked.node.broker.overview(nullptr).certificate_days;
   if (!left || *left > static_cast<int>(*count) * unit->second)
     return json_response(json::object{{"status", "ok"}});
-  const auto reason =
-      "the node's certificate " + (*left < 0 ? "has ended" : "ends in " + std::to_string(*left) + " days");
+  const auto reason = "the node's certificate " +
+                      (*left < 0 ? "has expired" : "expires in " + std::to_string(*left) + " days");
   return json_response(
       json::object{{"status", "failed"},
                    {"reason", text_of(reason)},

@@ -111,8 +111,8 @@ std::optional<std::string_view> json_text_at(std::string_view text, std::string_
 }
 
 result<void> edit_json(std::string& text, std::string_view pointer, const std::optional<std::string>& value) {
-  if (!pointer.starts_with('/')) return refused("a field is named by a pointer, such as /customer/city");
-  if (!is_valid_json(text)) return refused("its body is no JSON");
+  if (!pointer.starts_with('/')) return refused("a field must be a JSON pointer, such as /customer/city");
+  if (!is_valid_json(text)) return refused("its body is not JSON");
   const json_walk walk{text};
   const auto found = walk.find(pointer);
   if (!value) {
@@ -125,7 +125,7 @@ result<void> edit_json(std::string& text, std::string_view pointer, const std::o
     const auto name = boost::json::serialize(boost::json::string{last_name_in(pointer)});
     text.insert(found->before, (found->is_first ? "" : ",") + name + ':' + *value);
   } else {
-    return refused("its body has no object that could get the field " + std::string{pointer});
+    return refused("its body has no parent object for the field " + std::string{pointer});
   }
   return {};
 }

@@ -34,7 +34,7 @@ result<std::int64_t> limit_in(const request& asked) {
   if (!fields) return fields.error();
   const auto* const value = fields->if_contains("value");
   if (value == nullptr || !value->is_int64())
-    return refused("the field 'value' is missing or no whole number");
+    return refused("the field 'value' is missing or not an integer");
   return value->get_int64();
 }
 

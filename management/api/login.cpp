@@ -12,8 +12,8 @@ std::optional<response> refusal_of(login verdict, const std::string& name) {
     case login::accepted: return std::nullopt;
     // Without the header that makes a browser open its own dialogue over a page for logging in.
     case login::loopback_only:
-      return error_response(401, "the user " + name + " may log in from the node's own machine only");
-    case login::overloaded: return error_response(503, "too many passwords wait to be checked: try again");
+      return error_response(401, "the user " + name + " may log in only from localhost");
+    case login::overloaded: return error_response(503, "too many password checks are pending: try again");
     case login::refused: break;
   }
   return error_response(401, "wrong user or password", "not_authorized");

@@ -75,7 +75,8 @@ result<std::optional<std::uint64_t>> number_in(const json::object& from, std::st
   if (value == nullptr || value->is_null()) return std::optional<std::uint64_t>{};
   const auto number = number_of(*value);
   if (!number || *number < 0 || static_cast<std::uint64_t>(*number) > most)
-    return refused("the field '" + std::string{name} + "' is no number from 0 to " + std::to_string(most));
+    return refused("the field '" + std::string{name} + "' must be a number from 0 to " +
+                   std::to_string(most));
   return std::optional{static_cast<std::uint64_t>(*number)};
 }
 
@@ -86,10 +87,10 @@ result<basic_properties> properties_of(const json::object& from) {
         text_fields.begin(), text_fields.end(),
         [&, asked = std::string_view{name}](const text_field& each) { return each.name == asked; });
     if (known == text_fields.end() || value.is_null()) continue;
-    if (!value.is_string()) return refused("the property '" + std::string{name} + "' is no text");
+    if (!value.is_string()) return refused("the property '" + std::string{name} + "' is not a string");
     const std::string_view text = value.get_string();
     if (text.size() > short_text_max)
-      return refused("the property '" + std::string{name} + "' has more than 255 octets");
+      return refused("the property '" + std::string{name} + "' exceeds 255 bytes");
     out.*(known->where) = std::string{text};
   }
   const auto mode = number_in(from, "delivery_mode", UINT8_MAX);
@@ -104,7 +105,7 @@ result<basic_properties> properties_of(const json::object& from) {
   const auto* const headers = from.if_contains("headers");
   if (headers == nullptr || headers->is_null()) return out;
   auto table = headers->is_object() ? table_of(headers->get_object()) : std::nullopt;
-  if (!table) return refused("the property 'headers' is no object, or a name in it is too long");
+  if (!table) return refused("the property 'headers' is not an object, or a name in it is too long");
   out.headers = std::move(*table);
   return out;
 }
@@ -134,7 +135,7 @@ result<fetch_order::fate> fate_of(std::string_view mode) {
   if (mode == "reject_requeue_true") return returned_failed;
   if (mode == "reject_requeue_false") return rejected;
   return refused(
-      "the field 'ackmode' is one of ack_requeue_true, ack_requeue_false, reject_requeue_true and "
+      "the field 'ackmode' must be one of ack_requeue_true, ack_requeue_false, reject_requeue_true and "
       "reject_requeue_false");
 }
 
@@ -155,7 +156,7 @@ result<publish_order> publish_order_of(const call& asked) {
   if (given == nullptr) return refused("the field 'properties' is missing");
   // Some clients have one kind of list for both.
   const bool is_empty_list = given->is_array() && given->get_array().empty();
-  if (!given->is_object() && !is_empty_list) return refused("the field 'properties' is no object");
+  if (!given->is_object() && !is_empty_list) return refused("the field 'properties' is not an object");
   auto properties = is_empty_list ? basic_properties{} : properties_of(given->get_object());
   if (!properties) return properties.error();
   std::string encoded;
@@ -166,7 +167,7 @@ result<publish_order> publish_order_of(const call& asked) {
                    " bytes, but an AMQP frame holds only " + std::to_string(size_max) +
                    ": move large headers into the payload, or raise amqp.frame_max");
   }
-  if ((*texts)[0].size() > short_text_max) return refused("the field 'routing_key' has more than 255 octets");
+  if ((*texts)[0].size() > short_text_max) return refused("the field 'routing_key' exceeds 255 bytes");
   auto payload = payload_of((*texts)[1], (*texts)[2]);
   if (!payload) return payload.error();
   return publish_order{asked["vhost"],         asked.who->name,        exchange_in_path(asked["exchange"]),
@@ -241,7 +242,7 @@ void fetch_messages(const call& asked, const responder& answer) {
   if (*truncate) how.size_max = **truncate;
   const auto* const wanted = body->if_contains("count");
   const auto count = wanted == nullptr ? std::nullopt : number_of(*wanted);
-  if (!count) return answer(error_response(400, "the field 'count' is missing or no number"));
+  if (!count) return answer(error_response(400, "the field 'count' is missing or not a number"));
   if (*count == 0) return answer(json_response(json::array{}));
   if (asked.node.mail == nullptr) return answer(error_response(503, "there are no queues here"));
   // As in RabbitMQ, a number below 0 means all.

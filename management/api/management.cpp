@@ -60,17 +60,17 @@ std::optional<response> refusal_of(const route_match& found, const request& aske
     return wrong_method(found.allowed, is_only_read ? "GET and HEAD" : found.allowed);
   }
   if (found.line->body == body_rule::none && !asked.body.empty()) {
-    return error_response(400, "no body is expected here: the path stands in the query");
+    return error_response(400, "this request takes no body: put the path in the query");
   }
   return std::nullopt;
 }
 
 response refusal_without_login(const management& m, const route_match& found, const request& asked) {
-  constexpr std::string_view needed = "a user and a password are needed";
+  constexpr std::string_view needed = "a user name and a password are required";
   if (!tells_all(found.who)) return unauthorized(needed);
   if (found.line != nullptr && m.is_refused(asked)) return refusal_from_elsewhere(asked);
   if (auto refused = refusal_of(found, asked)) return std::move(*refused);
-  return unauthorized(asked.authorization.empty() ? needed : "the authorization is not of the kind Basic");
+  return unauthorized(asked.authorization.empty() ? needed : "only Basic authentication is supported");
 }
 
 // Leaves nothing in the request but the file that a form brings, and does not copy it: it may be large.
@@ -156,7 +156,7 @@ void run_passed(const management& m, passed_call& passed, const responder& answe
   const auto path = path_segments(passed.asked.path).value_or(std::vector<std::string>{});
   auto found = find_route(all_routes(), passed.asked.method, path);
   if (found.line == nullptr || found.line->where == answered::here)
-    return answer(error_response(501, "the node that has to answer this is of another version"));
+    return answer(error_response(501, "the node that must handle this request runs a different version"));
   run(m, passed.user, found, passed.asked, answer, asked_at::another_node);
 }
 
@@ -309,7 +309,7 @@ admission admission_of(const node_parts& node, const std::string& name, const ro
   if (!who) return {.refusal = unauthorized("wrong user or password")};
   if (found.line->body == body_rule::file) {
     if (who->may_administer()) return {.may_be_large = true};
-    return {.refusal = error_response(401, "not allowed: the user has not the tag administrator")};
+    return {.refusal = error_response(401, "not allowed: the user has not been given the tag administrator")};
   }
   const call one{node, head, found.values, std::move(who), std::move(access)};
   auto refused = refusal_of(found.who, one);
@@ -345,7 +345,7 @@ deferring_handler make_management(const node_parts& node, run_later later, allow
 deferring_handler metrics_of(deferring_handler management) {
   return [management = std::move(management)](const request& asked, const responder& answer) {
     if (asked.path == "/metrics" || asked.path.starts_with("/metrics/")) return management(asked, answer);
-    answer(error_response(404, "only /metrics is here: everything else is on the port of http.listen"));
+    answer(error_response(404, "this port serves only /metrics: everything else is on the http.listen port"));
   };
 }
 
@@ -360,14 +360,14 @@ body_gate make_body_gate(const node_parts& node, run_later later, allowed_origin
     const bool takes_file = rule == body_rule::file;
     const auto by_post = find_route(all_routes(), "POST", *path);
     if (!takes_file && by_post.line != nullptr && by_post.line->body == body_rule::file) {
-      auto refused = error_response(405, "definitions are sent with POST: curl -X POST -T FILE");
+      auto refused = error_response(405, "definitions must be sent with POST: curl -X POST -T FILE");
       refused.headers.emplace_back("Allow", "GET, HEAD, POST");
       return answer({.refusal = std::move(refused)});
     }
     const auto access = node.administration.access();
     const auto pass = head.authorization.empty() ? pass_of(access.get(), head) : std::nullopt;
     const auto who = pass ? claim{pass->user} : claim_of(head);
-    if (!who) return answer({.refusal = unauthorized("a user and a password are needed")});
+    if (!who) return answer({.refusal = unauthorized("a user name and a password are required")});
     const auto refuse = audited(node.administration, who->user, head,
                                 [answer](response why) { answer({.refusal = std::move(why)}); });
     if (is_from_elsewhere(head, origins)) return refuse(refusal_from_elsewhere(head));

@@ -133,7 +133,7 @@ std::optional<response> refusal_to_lose_queues(const call& asked, const cluster_
            (delaying.size() == 1 ? "this exchange" : "these exchanges") + " would be lost with " +
            in_quotes(who.name) + ": " + queues_in_words(delaying) + ". ";
   }
-  if (has_survivor) why += "`posthorn cluster recover` lets those go on that have another replica. ";
+  if (has_survivor) why += "`posthorn cluster recover` can recover those that have another replica. ";
   if (const auto awaited = recoveries_awaiting(asked, who.number); !awaited.empty()) {
     why += in_quotes(who.name) +
            " may have confirmed messages that these recovered queues lack, and they would be dropped: " +
@@ -182,22 +182,23 @@ std::vector<problem_summary> problems_of(const cluster_summary& cluster) {
   std::vector<problem_summary> out;
   if (const auto spare = cluster.spare_voters(); spare < 0) {
     out.push_back({"no_majority", "cluster",
-                   "this node reaches no majority: nothing can be declared, bound or deleted",
+                   "this node can reach no majority: nothing can be declared, bound or deleted",
                    "start " + std::to_string(-spare) +
-                       " more of the voting nodes, or fix the network; if they are gone for good, see "
+                       " more of the voting nodes, or fix the network; if they are permanently lost, see "
                        "`posthorn cluster recover --help`"});
   }
   for (const auto& one : cluster.members) {
     if (one.is_self) continue;
     if (!one.is_running) {
-      out.push_back(
-          {"node_down", one.name, "it has stopped or is cut off, and queues that only it has cannot be used",
-           "start it again; if it is gone for good, see `posthorn cluster forget --help`", one.down_since});
+      out.push_back({"node_down", one.name,
+                     "the node is stopped or unreachable, and queues stored only on it are unavailable",
+                     "start it again; if it is permanently lost, see `posthorn cluster forget --help`",
+                     one.down_since});
     }
     for (const auto& alarm : one.alarms) {
       out.push_back({alarm,
                      "/",
-                     "publishers wait: " + one.name + " is low on " + alarm,
+                     "publishers are blocked: " + one.name + " is low on " + alarm,
                      "posthorn cluster status",
                      0,
                      1,
@@ -256,15 +257,16 @@ response show_cluster(const call& asked) {
 
 void forget_node(const call& asked, const responder& answer) {
   auto* const cluster = if_member(asked.node.cluster);
-  if (cluster == nullptr) return answer(error_response(409, "this node is alone: it has no other to forget"));
+  if (cluster == nullptr)
+    return answer(error_response(409, "this is a standalone node: there is no other node to forget"));
   const auto now = with_other_standbys(cluster->summary());
   const auto* const who = now.find(asked["node"]);
   if (who == nullptr) return answer(error_response(404, no_such_node(asked, asked["node"])));
   if (who->is_running) {
-    return answer(error_response(
-        409, "the node " + in_quotes(who->name) +
-                 " runs: stop it first, or run `posthorn cluster leave` against it. One that has "
-                 "just died counts as down after cluster.down_after"));
+    return answer(
+        error_response(409, "the node " + in_quotes(who->name) +
+                                " is running: stop it first, or run `posthorn cluster leave` against it. A "
+                                "node that has just crashed counts as down after cluster.down_after"));
   }
   if (now.spare_voters() < 0)
     return answer(

@@ -12,8 +12,7 @@ namespace posthorn::http {
 namespace {
 
 response no_change_of_cluster() {
-  return error_response(409,
-                        "this node runs within a program, whose settings say to which cluster it belongs");
+  return error_response(409, "this node is embedded in a program, whose settings determine its cluster");
 }
 
 membership_view::outcome change_of_cluster_to(const responder& answer) {
@@ -49,7 +48,7 @@ response show_app(const call& asked) {
 
 void stop_app(const call& asked, const responder& answer) {
   if (asked.node.membership == nullptr)
-    return answer(error_response(409, "this node runs within a program, and stops with it"));
+    return answer(error_response(409, "this node is embedded in a program, and stops with it"));
   asked.node.membership->stop_app([answer](const result<void>& taken) {
     answer(taken ? json_response(boost::json::object{}, 202) : error_response(503, taken.error().text));
   });
@@ -58,7 +57,7 @@ void stop_app(const call& asked, const responder& answer) {
 response start_app(const call&) { return done(); }
 
 response reset_app(const call&) {
-  return error_response(409, "the node runs, and only one that is stopped can be reset: give stop_app first");
+  return error_response(409, "only a stopped node can be reset: give stop_app first");
 }
 
 }  // namespace posthorn::http

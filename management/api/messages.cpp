@@ -53,7 +53,7 @@ result<page> page_of(const call& asked, std::initializer_list<std::string_view> 
     if (std::find(known.begin(), known.end(), name) == known.end()) {
       std::string all;
       for (const auto one : known) all += (all.empty() ? "" : ", ") + std::string{one};
-      return refused("unknown parameter " + utf8_text(name) + ": there are " + all);
+      return refused("unknown parameter " + utf8_text(name) + ": expected one of " + all);
     }
     if (name == "count" || name == "from") {
       const auto number = name == "count"
@@ -122,7 +122,8 @@ void with_one_message(const call& asked, const responder& answer, std::size_t bo
   answer_by_errand(asked, answer, [which, body_max, show](repair_view& repairs) {
     const auto found = repairs.look(which, body_max);
     if (!found) return error_response(found.error());
-    return found->single ? show(*found) : error_response(404, "no message is at this place any more");
+    return found->single ? show(*found)
+                         : error_response(404, "there is no longer a message at this position");
   });
 }
 
@@ -202,7 +203,7 @@ response show_actor_state(const call& asked) {
   const auto wanted = page_of(asked, {"name"}, 1);
   if (!wanted) return error_response(wanted.error());
   if (wanted->name.empty())
-    return error_response(400, "which actor? Give its name in the query, such as ?name=order/7");
+    return error_response(400, "the query parameter 'name' is missing, for example ?name=order/7");
   if (auto no = refusal_to_look(asked, "/", wanted->name)) return *no;
   const auto found = asked.node.messages->show_state(wanted->name);
   if (!found) return error_response(found.error());

@@ -52,12 +52,12 @@ std::string_view missed_type(const json::value& value, move_field_type type) {
   switch (type) {
     case move_field_type::flag: return value.is_bool() ? "" : "true or false";
     case move_field_type::number:
-      return value.is_int64() && value.get_int64() >= 0 ? "" : "a whole number from 0 on";
+      return value.is_int64() && value.get_int64() >= 0 ? "" : "a non-negative integer";
     case move_field_type::text: return value.is_string() ? "" : "a text";
     case move_field_type::name:
       return value.is_string() && value.get_string().size() <= envelope::name_size_max
                  ? ""
-                 : "a text of up to 255 octets";
+                 : "a string of up to 255 bytes";
     case move_field_type::object:
       return value.is_object() && value.get_object().size() <= changes_max ? ""
                                                                            : "an object of up to 100 fields";
@@ -67,7 +67,7 @@ std::string_view missed_type(const json::value& value, move_field_type type) {
   const bool fits =
       all != nullptr && all->size() <= changes_max &&
       std::all_of(all->begin(), all->end(), [](const json::value& each) { return each.is_string(); });
-  return fits ? "" : "a list of up to 100 texts";
+  return fits ? "" : "a list of up to 100 strings";
 }
 
 result<void> check_move_fields(const json::object& body, move_kind kind) {
@@ -79,10 +79,10 @@ result<void> check_move_fields(const json::object& body, move_kind kind) {
     if (found == known.end()) {
       std::string all;
       for (const auto& f : known) all += (all.empty() ? "" : ", ") + std::string{f.name};
-      return refused("unknown field '" + name + "': there are " + (all.empty() ? "none" : all));
+      return refused("unknown field '" + name + "': expected one of " + (all.empty() ? "none" : all));
     }
     if (const auto wanted = missed_type(given.value(), found->type); !wanted.empty())
-      return refused("the field '" + name + "' has to be " + std::string{wanted});
+      return refused("the field '" + name + "' must be " + std::string{wanted});
   }
   return {};
 }
@@ -92,7 +92,7 @@ result<message_changes> message_changes_in(const json::object& body, std::string
   out.body = text_in(body, "body");
   if (const auto* set = body.if_contains("set_headers")) {
     auto table = table_of(set->get_object());
-    if (!table) return refused("a name in 'set_headers' has more than 255 octets");
+    if (!table) return refused("a name in 'set_headers' exceeds 255 bytes");
     out.set_headers = std::move(*table);
   }
   if (const auto* names = body.if_contains("remove_headers")) {
@@ -110,7 +110,7 @@ result<message_changes> message_changes_in(const json::object& body, std::string
     }
   }
   for (const auto& [pointer, value] : out.fields) {
-    if (!pointer.starts_with('/')) return refused("a field is named by its pointer: write /" + pointer);
+    if (!pointer.starts_with('/')) return refused("a field must be a JSON pointer: write /" + pointer);
   }
   return out;
 }
@@ -119,7 +119,7 @@ result<void> read_move_target(const json::object& body, move_order& order) {
   const auto queue = text_in(body, "queue").value_or(""), exchange = text_in(body, "exchange").value_or("");
   order.routing_key = text_in(body, "routing_key");
   if (queue.empty() == exchange.empty() || (!queue.empty() && order.routing_key))
-    return refused("a move needs one target: a 'queue', or an 'exchange' and perhaps a 'routing_key'");
+    return refused("a move needs one target: a 'queue', or an 'exchange' and optionally a 'routing_key'");
   if (!queue.empty()) order.routing_key = queue;
   order.exchange = exchange == "amq.default" ? "" : exchange;
   return {};
@@ -142,7 +142,7 @@ result<void> read_move_query(std::string_view query, move_request& out) {
       out.wait = std::chrono::milliseconds{*wait};
     } else {
       return refused("unknown parameter " + utf8_text(name) +
-                     (chooses ? ": there are plan, count, wait_ms" : ": there is wait_ms"));
+                     (chooses ? ": expected plan, count or wait_ms" : ": expected wait_ms"));
     }
   }
   return {};
@@ -175,7 +175,7 @@ result<move_request> move_request_of(const request& asked, move_kind kind) {
   if (!changes) return changes.error();
   order.changes = std::move(*changes);
   if (order.changes.body && order.which.from != order.which.up_to)
-    return refused("a new 'body' is for a single message: give its place as 'from' and 'up_to'");
+    return refused("a new 'body' applies to a single message: give its position as 'from' and 'up_to'");
   if (kind != move_kind::move) return out;
   if (const auto read = read_move_target(*body, order); !read) return read.error();
   return out;

@@ -123,7 +123,7 @@ std::vector<bin_summary> bin_asked_for(const call& asked) {
 
 response not_in_bin(const call& asked) {
   return error_response(
-      404, "the bin has no entry " + asked["id"] + " for you: `posthorn bin list` shows what it has");
+      404, "the trash has no entry " + asked["id"] + " that you may access: see `posthorn bin list`");
 }
 
 response steer_move(const call& asked, move_state wanted) {
@@ -154,7 +154,8 @@ response list_moves(const call& asked) {
 response show_move(const call& asked) {
   const auto found = moves_asked_for(asked);
   if (found.empty())
-    return error_response(404, "there is no move " + asked["id"] + ": a start of the node ends all");
+    return error_response(404,
+                          "there is no move " + asked["id"] + ": moves do not survive a restart of the node");
   return json_response(to_json(found.front()));
 }
 

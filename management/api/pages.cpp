@@ -98,7 +98,7 @@ bool dashboard_pages::is_page(std::string_view path) {
 
 response dashboard_pages::show(const request& asked) const {
   if (!asked.is_read()) {
-    auto out = page_text(405, "Pages are only read: GET and HEAD are possible here.");
+    auto out = page_text(405, "Pages are read-only: only GET and HEAD are allowed.");
     out.headers.emplace_back("Allow", "GET, HEAD");
     return out;
   }
@@ -108,10 +108,9 @@ response dashboard_pages::show(const request& asked) const {
 
 response dashboard_pages::asset_answer(const request& asked) const {
   if (assets_.empty()) {
-    return page_text(
-        asked.path == "/" ? 200 : 404,
-        "This node was built without its dashboard (-Ddashboard=enabled brings it in). The management "
-        "API is at /api, the health at /healthz, the metrics at /metrics.");
+    return page_text(asked.path == "/" ? 200 : 404,
+                     "This node was built without its dashboard (build it with -Ddashboard=enabled). The "
+                     "management API is at /api, the health at /healthz, the metrics at /metrics.");
   }
   const auto find = [this](std::string_view path) {
     return std::find_if(assets_.begin(), assets_.end(), [&](const auto& one) { return one.path == path; });
@@ -139,7 +138,7 @@ response dashboard_pages::asset_answer(const request& asked) const {
 // Links are followed before it is looked where the file is, so that none leads out of the folder.
 response dashboard_pages::file_answer(const request& asked) const {
   const auto path = percent_decoded(asked.path);
-  if (!path || path->find('\0') != std::string::npos) return page_text(400, "The path is none.");
+  if (!path || path->find('\0') != std::string::npos) return page_text(400, "The path is invalid.");
   const auto open = [this](std::string_view wanted) -> std::optional<std::filesystem::path> {
     std::error_code failed;
     const auto real = std::filesystem::canonical(*folder_ / wanted.substr(1), failed);

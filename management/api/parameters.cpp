@@ -72,7 +72,7 @@ void change_limits(administration& node, std::vector<put_vhost_limit> left, acce
 // The given limits replace all that the virtual host has. Nothing changes if one of them is invalid.
 void set_limits_parameter(const call& asked, const json::object& wanted, const responder& answer) {
   if (asked["name"] != "limits")
-    return answer(error_response(400, "the parameter of vhost-limits is called 'limits'"));
+    return answer(error_response(400, "the parameter of vhost-limits must be named 'limits'"));
   const auto& vhost = asked["vhost"];
   const auto before = to_json(asked.access->find_vhost(vhost)->what.limits);
   std::vector<put_vhost_limit> commands;
@@ -85,7 +85,7 @@ void set_limits_parameter(const call& asked, const json::object& wanted, const r
   for (const auto& each : wanted) {
     const std::string name{std::string_view{each.key()}};
     if (!each.value().is_int64())
-      return answer(error_response(400, "the limit '" + name + "' is not a whole number"));
+      return answer(error_response(400, "the limit '" + name + "' is not an integer"));
     commands.push_back({vhost, name, each.value().get_int64()});
     if (const auto valid = trial.on(commands.back(), unused); !valid) return answer(response_to(valid));
   }
@@ -192,7 +192,7 @@ void set_cluster_name(const call& asked, const responder& answer) {
   if (!fields) return answer(error_response(fields.error()));
   const auto name = text_in(*fields, "name");
   if (!name || name->empty())
-    return answer(error_response(400, "the field 'name' is missing, empty or no text"));
+    return answer(error_response(400, "the field 'name' is missing, empty or not a string"));
   asked.node.administration.change(
       put_parameter{std::nullopt, {}, std::string{cluster_name_parameter}, text_of(*name)},
       [answer](const result<access_answer>& set) { answer(set ? done() : response_to(set)); });

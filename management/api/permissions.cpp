@@ -78,18 +78,20 @@ response planned_permission(const call& asked) {
   if (!asked.access->find_vhost(vhost))
     return error_response(404, "there is no virtual host " + in_quotes(vhost));
   const auto name = parameter_in(query, "name");
-  if (!name) return error_response(400, "say which queue or exchange is meant: name=orders");
+  if (!name)
+    return error_response(
+        400, "the parameter 'name' is missing: give a queue or exchange, for example name=orders");
   for (const auto which : {permission::configure, permission::write, permission::read}) {
     if (parameter_in(query, "permission") != posthorn::to_string(which)) continue;
     return json_response(verdict_on(*asked.access->users().permissions(user, vhost), which,
                                     name->empty() ? "amq.default" : *name,
                                     parameter_in(query, "routing_key")));
   }
-  return error_response(400, "the permission is configure, write or read");
+  return error_response(400, "the permission must be configure, write or read");
 }
 
 response no_plan_of_change() {
-  return error_response(400, "nothing was changed: a plan of permissions is asked for with GET");
+  return error_response(400, "nothing was changed: use GET to preview permissions");
 }
 
 }  // namespace
@@ -116,7 +118,8 @@ response show_permissions(const call& asked) {
   if (parameter_in(asked.request.query, "plan")) return planned_permission(asked);
   const auto& name = asked["user"];
   const auto found = asked.access->users().permissions(name, asked["vhost"]);
-  if (!found->may_open()) return error_response(404, "the user '" + name + "' has no permissions there");
+  if (!found->may_open())
+    return error_response(404, "the user '" + name + "' has no permissions in this virtual host");
   return json_response(shown(*found));
 }
 
@@ -165,7 +168,7 @@ response list_topic_permissions(const call& asked) {
     });
   });
   if (out.empty() && vhost != nullptr && user != nullptr)
-    return error_response(404, "the user '" + *user + "' has no topic permissions there");
+    return error_response(404, "the user '" + *user + "' has no topic permissions in this virtual host");
   return json_response(out);
 }
 

@@ -65,7 +65,7 @@ response show(const call& asked, policy_kind kind) {
   const auto &vhost = asked["vhost"], &name = asked["policy"];
   const auto entry = asked.access->find_vhost(vhost);
   const auto* const found = entry && asked.may_see(vhost) ? set_of(*entry, kind).find(name) : nullptr;
-  if (found == nullptr) return error_response(404, "there is no policy '" + name + "' there");
+  if (found == nullptr) return error_response(404, "there is no policy '" + name + "' in this virtual host");
   return json_response(shown(vhost, *found));
 }
 
@@ -78,7 +78,7 @@ response planned_policy(const call& asked, policy_kind kind, const checked_polic
   if (next != nullptr) {
     after.of(kind).set(next->value);
   } else if (!after.of(kind).erase(asked["policy"])) {
-    return error_response(404, "there is no policy '" + asked["policy"] + "' there");
+    return error_response(404, "there is no policy '" + asked["policy"] + "' in this virtual host");
   }
   auto out = plan_of_policies(*within, entry->policies, after);
   out["warnings"] = next == nullptr ? json::array{} : list_of(next->warnings);

@@ -184,14 +184,11 @@ void show_queue(const call& asked, const responder& answer) {
 }
 
 // Mirrored queues had one, and no broker has them today.
-response refuse_action(const call&) {
-  return error_response(400, "there are no actions for queues any more");
-}
+response refuse_action(const call&) { return error_response(400, "queue actions are no longer supported"); }
 
 void set_queue(const call& asked, const responder& answer) {
   const auto& name = asked["queue"];
-  if (name.starts_with("amq."))
-    return answer(error_response(401, "names that begin with amq. are the node's own"));
+  if (name.starts_with("amq.")) return answer(error_response(401, "names that begin with amq. are reserved"));
   auto command = declaration(asked, "queues", {{"name", text_of(name)}});
   if (!command) return answer(error_response(command.error()));
   const auto where = find_topology(asked, asked["vhost"]);

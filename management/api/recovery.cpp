@@ -32,20 +32,19 @@ std::vector<std::string> survivors_of(const group_summary& group) {
 std::string survivors_in_words(const group_summary& group) {
   std::string out;
   for (const auto& name : survivors_of(group)) out += (out.empty() ? "" : ", ") + in_quotes(name);
-  return out.empty() ? "no node that runs has one" : "one runs on " + out;
+  return out.empty() ? "no running node has one" : "one runs on " + out;
 }
 
 response no_majority_of_nodes(const std::string& node) {
-  return error_response(503,
-                        "the cluster itself has no majority, so no single queue can be recovered: start more "
-                        "nodes. If they are gone "
-                        "for good, the same command with --force and the --url of " +
-                            in_quotes(node) +
-                            " makes a new cluster of that node alone, as `posthorn cluster promote --force` "
-                            "does. All its replicas go on "
-                            "then, its clients are closed once, queues of which it has no replica begin "
-                            "empty, and the other nodes can "
-                            "never come back: `posthorn cluster recover --from-dir` brings in what they had");
+  return error_response(
+      503,
+      "the cluster itself has no majority, so no single queue can be recovered: start more nodes. If they "
+      "are permanently lost, the same command with --force and the --url of " +
+          in_quotes(node) +
+          " creates a new cluster of only that node, as `posthorn cluster promote --force` does. All its "
+          "replicas then continue, its clients are disconnected once, queues without a replica on it start "
+          "empty, and the other nodes can never rejoin: `posthorn cluster recover --from-dir` imports their "
+          "messages");
 }
 
 response failed_recovery(const error& why) {
@@ -53,7 +52,7 @@ response failed_recovery(const error& why) {
 }
 
 response nothing_to_recover() {
-  return error_response(409, "this node is alone: its queues have no replicas to recover from");
+  return error_response(409, "this is a standalone node: its queues have no replicas to recover from");
 }
 
 json::object held_as_json(const cluster::held_messages& held) {
@@ -152,7 +151,7 @@ void recover_queue(const call& asked, const responder& answer) {
   const auto survivors = survivors_of(*group);
   if (!from || std::find(survivors.begin(), survivors.end(), *from) == survivors.end()) {
     const auto wrong = from ? in_quotes(*from) + " has no replica of the queue " + in_quotes(*name)
-                            : "name the node whose replica is to count, with --from (the field 'node')";
+                            : "choose the node whose replica to use, with --from (the field 'node')";
     return answer(error_response(from ? 409 : 400, wrong + "; " + survivors_in_words(*group)));
   }
   if (cluster->summary().spare_voters() < 0) return answer(no_majority_of_nodes(*from));

@@ -25,7 +25,7 @@ namespace json = boost::json;
 namespace {
 
 response no_member(const call& asked, const std::string& node) {
-  return error_response(400, "the node '" + node + "' is no member of this cluster, which is '" +
+  return error_response(400, "the node '" + node + "' is not a member of this cluster, which consists of '" +
                                  asked.node.broker.node_name() + "' alone");
 }
 
@@ -44,9 +44,9 @@ result<named_groups> group_of_queue(const call& asked) {
 
 result<named_groups> groups_that_fit(const call& asked, const json::object& fields) {
   const auto vhosts = pattern::compile(text_in(fields, "vhost_pattern").value_or(""));
-  if (!vhosts) return refused("the vhost_pattern is wrong: " + vhosts.error().text);
+  if (!vhosts) return refused("the vhost_pattern is invalid: " + vhosts.error().text);
   const auto queues = pattern::compile(text_in(fields, "queue_pattern").value_or(""));
-  if (!queues) return refused("the queue_pattern is wrong: " + queues.error().text);
+  if (!queues) return refused("the queue_pattern is invalid: " + queues.error().text);
   named_groups out;
   for (const auto& where : topologies_of(asked)) {
     if (!vhosts->matches(where->vhost())) continue;
@@ -86,7 +86,7 @@ result<std::vector<std::string>> holders_after(const replica_order& order, const
   const auto which = "group " + std::to_string(id.value);
   const auto* const group = cluster.find(id);
   if (group == nullptr || !group->leader)
-    return overloaded(which + " has no leader just now: ask again later");
+    return overloaded(which + " currently has no leader: try again later");
   auto holders = holders_of(asked, cluster, *group);
   const bool has = std::count(holders.begin(), holders.end(), order.node.name) != 0;
   if (has == order.adds || (order.only_even && holders.size() % 2 != 0)) return std::vector<std::string>{};
@@ -100,7 +100,7 @@ result<std::vector<std::string>> holders_after(const replica_order& order, const
   const auto running = std::count_if(holders.begin(), holders.end(),
                                      [&cluster](const auto& name) { return cluster.find(name)->is_running; });
   if (2 * static_cast<std::size_t>(running) <= holders.size())
-    return refused(which + " would have no majority that runs: start its other nodes first");
+    return refused(which + " would have no majority running: start its other nodes first");
   std::sort(holders.begin(), holders.end());
   return holders;
 }
@@ -112,13 +112,13 @@ void change_replicas_in(cluster_view& cluster, const call& asked, const json::ob
   if (node == nullptr) return answer(error_response(400, no_such_node(asked, name)));
   const auto strategy = text_in(fields, "strategy").value_or("all");
   if (strategy != "all" && strategy != "even")
-    return answer(error_response(400, "the strategy is all or even, not " + in_quotes(strategy)));
+    return answer(error_response(400, "the strategy must be all or even, not " + in_quotes(strategy)));
   const bool is_of_one = asked.find("queue") != nullptr, adds = asked.request.method == "POST";
   const auto named = is_of_one ? group_of_queue(asked) : groups_that_fit(asked, fields);
   if (!named) return answer(error_response(named.error()));
   if (adds && (!node->is_running || !node->keeps_queues))
     return answer(
-        error_response(409, in_quotes(name) + (node->is_running ? " keeps no queues" : " is down")));
+        error_response(409, in_quotes(name) + (node->is_running ? " stores no queues" : " is down")));
   replica_choices chosen;
   std::vector<std::string> notes;
   for (const auto& [id, count] : *named) {
@@ -171,7 +171,7 @@ response show_replicas(const call& asked) {
   }
   if (queue->type != "quorum") {
     const auto reason = "the queue '" + queue->name + "' is of the type " + queue->type +
-                        ", which has no replicas: quorum has";
+                        ", which has no replicas: only quorum queues do";
     return json_response(json::object{{"status", "failed"}, {"reason", text_of(reason)}}, 503);
   }
   const auto written = static_cast<std::uint64_t>(queue->passed.front().value);
@@ -191,7 +191,7 @@ void change_replicas(const call& asked, const responder& answer) {
     return change_replicas_in(*cluster, asked, *fields, *name, answer);
   if (*name != asked.node.broker.node_name()) return answer(no_member(asked, *name));
   if (asked.request.method == "DELETE")
-    return answer(error_response(400, "this node has the only replica, which stays"));
+    return answer(error_response(400, "this node has the only replica, which cannot be removed"));
   answer(done());  // it is there
 }
 

@@ -72,7 +72,7 @@ response answer_about(const user& who, const browser_pass& pass) {
 response nobody_is_signed_in(const request& asked) {
   json::object out;
   out["error"] = "Unauthorized";
-  out["reason"] = "nobody is signed in here";
+  out["reason"] = "not signed in";
   out["is_local"] = is_loopback(asked.remote);
   return json_response(out, 401);
 }
@@ -83,8 +83,8 @@ void answer_sign_in(administration& node, const request& asked, const std::strin
   const auto who = access ? access->users().find(name) : nullptr;
   if (!who) return answer(error_response(401, "wrong user or password"));
   if (!who->may_manage()) {
-    return answer(error_response(403, "the user " + one_line(name) +
-                                          " has no tag of the management interface: management lets it in"));
+    return answer(error_response(
+        403, "the user " + one_line(name) + " has no management tag: give it at least the tag management"));
   }
   const auto now = date_now();
   browser_pass pass{name, now, now, access->passes().epoch(), is_https(asked)};
@@ -116,14 +116,15 @@ std::optional<response> refusal_of_other_site(const request& asked) {
   if (asked.origin.empty()) return std::nullopt;
   const auto scheme = asked.origin.find("://");
   if (scheme != std::string::npos && asked.origin.substr(scheme + 3) == asked.host) return std::nullopt;
-  return error_response(403, "a page of " + asked.origin + " may not do this here");
+  return error_response(403, "a page from " + asked.origin + " may not do this here");
 }
 
 std::optional<response> refusal_of_page(const request& asked) {
   if (asked.is_read()) return std::nullopt;
   if (auto refused = refusal_of_other_site(asked)) return refused;
   if (asked.is_from_page && !asked.origin.empty()) return std::nullopt;
-  return error_response(403, "orders of a page need the headers X-Posthorn: 1 and Origin");
+  return error_response(
+      403, "requests from a browser that make changes need the headers X-Posthorn: 1 and Origin");
 }
 
 responder renewing(const access_registry* access, const browser_pass& pass, const request& asked,
@@ -155,7 +156,7 @@ void sign_in(const call& asked, const responder& answer) {
   const auto user = text_in(*fields, "user");
   const auto name = user ? user : text_in(*fields, "username"), password = text_in(*fields, "password");
   if (!name || !password)
-    return answer(error_response(400, "user and password are needed, and both are texts"));
+    return answer(error_response(400, "'user' and 'password' are required and must be strings"));
   auto* const node = &asked.node.administration;
   const http::request head{.remote = request.remote,
                            .host = request.host,

@@ -54,18 +54,18 @@ std::vector<problem_summary> problems_of_standbys(const cluster_summary& cluster
     };
     if (one.lag.is_promoted) {
       add("standby_promoted",
-          "this standby was promoted to a cluster of its own, so the main site refuses clients",
+          "this standby was promoted to a cluster of its own, so the main site rejects clients",
           "send clients there and reset the main site's nodes; or, if that was a trial, `posthorn cluster "
           "forget` the standby");
     } else if (!one.is_running) {
-      add("standby_behind", "this standby has stopped or is cut off, and does not follow",
-          "start it again, or mend the network");
+      add("standby_behind", "this standby is stopped or unreachable, and is not replicating",
+          "start it again, or fix the network");
     } else if (one.lag.entries && !one.lag.age) {
-      add("standby_behind", "this standby has no whole copy yet",
+      add("standby_behind", "this standby has no complete copy yet",
           "wait: `posthorn cluster status` shows its lag");
     } else if (one.lag.age > standby_lag_max) {
       add("standby_behind", "this standby lags by more than a minute",
-          "see whether its disk is full, the network too slow, or a group without a leader");
+          "check for a full disk, a slow network, or a Raft group without a leader");
     }
   }
   return out;
@@ -74,10 +74,11 @@ std::vector<problem_summary> problems_of_standbys(const cluster_summary& cluster
 void promote_node(const call& asked, const responder& answer) {
   const auto* const cluster = if_member(asked.node.cluster);
   if (cluster == nullptr)
-    return answer(error_response(409, "this node is alone, and no standby: there is nothing to promote"));
+    return answer(
+        error_response(409, "this is a standalone node, not a standby: there is nothing to promote"));
   if (asked.node.membership == nullptr)
     return answer(error_response(409,
-                                 "this node runs within a program: stop that, and promote its data "
+                                 "this node is embedded in a program: stop the program, and promote its data "
                                  "directory under posthornd"));
   asked.node.membership->promote(has_flag(asked, "force"), [answer, former = cluster->summary().id,
                                                             queues = queues_at_stake(asked, cluster->self())](

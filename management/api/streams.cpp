@@ -94,7 +94,7 @@ result<std::pair<queue_ptr, stream_report>> stream_in_path(const call& asked, st
           report ? std::nullopt : asked.node.broker.show_queue(asked["vhost"], asked["stream"]);
       shown && shown->stream)
     return overloaded("the stream " + in_quotes(asked["stream"]) +
-                      " has no leader just now: ask again in a moment");
+                      " currently has no leader: try again in a moment");
   if (!report) return error{errc::unreachable, "there is no stream " + in_quotes(asked["stream"])};
   return std::pair{*queue, std::move(*report)};
 }

@@ -46,7 +46,8 @@ result<topology_command> declaration(const call& asked, std::string_view section
   auto read = topology_of(file, asked["vhost"]);
   auto& commands = read.commands[asked["vhost"]];
   if (!commands.empty()) return std::move(commands.front());
-  if (read.report.left_out.empty()) return refused("what every virtual host has by itself cannot be changed");
+  if (read.report.left_out.empty())
+    return refused("the built-in exchanges and bindings of a virtual host cannot be changed");
   // "queues[0] 'orders': the field …": there is only one.
   const auto& why = read.report.left_out.front();
   const auto begin = why.find(": ");

@@ -118,7 +118,7 @@ response show_trace(const call& asked) {
   wanted_stations which{.of_all = wanted == "all"};
   if (wanted != "all" && wanted != "none") {
     const auto number = whole_number("stations", wanted, 1, trace_watch::messages_max);
-    if (!number) return error_response(400, "stations is all, none, or the number of one message");
+    if (!number) return error_response(400, "'stations' must be all, none, or the number of one message");
     which.of_one = static_cast<trace_number>(*number);
   }
   return json_response(trace_as_json(*asked.node.trace, which));

@@ -76,7 +76,7 @@ void delete_users(const call& asked, const responder& answer) {
   if (names == nullptr || !names->is_array() ||
       !std::all_of(names->get_array().begin(), names->get_array().end(),
                    [](const auto& each) { return each.is_string(); })) {
-    return answer(error_response(400, "the field 'users' is missing or no list of names"));
+    return answer(error_response(400, "the field 'users' is missing or not a list of names"));
   }
   // The last who has this answers.
   const std::shared_ptr<void> when_all{nullptr, [answer](void*) { answer(done()); }};

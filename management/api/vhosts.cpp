@@ -79,7 +79,7 @@ void delete_vhost(const call& asked, const responder& answer) {
   const auto found = asked.access->find_vhost(asked["vhost"]);
   if (found && found->what.is_protected) {
     return answer(error_response(412, "the virtual host '" + asked["vhost"] +
-                                          "' is protected: DELETE …/deletion/protection comes first"));
+                                          "' is protected: first send DELETE …/deletion/protection"));
   }
   change(asked, close_vhost{asked["vhost"]}, answer);
 }
@@ -113,7 +113,7 @@ void set_vhost(const call& asked, const responder& answer) {
     if (given->is_bool()) tracing = given->get_bool();
     if (given->is_string() && (given->get_string() == "true" || given->get_string() == "false"))
       tracing = given->get_string() == "true";
-    if (!tracing) return answer(error_response(400, "the field 'tracing' is true or false"));
+    if (!tracing) return answer(error_response(400, "the field 'tracing' must be true or false"));
   }
   auto tags = tags_in(*fields);
   if (!tags) return answer(error_response(tags.error()));

@@ -13,7 +13,7 @@ std::optional<live_fault> live_client::follow(const live_want& want) {
   const auto known = wants_.find(want.id);
   if (known == wants_.end() && wants_.size() >= wants_max) {
     return live_fault{want.id, 429,
-                      "there are " + std::to_string(wants_max) + " pictures already: drop one first"};
+                      "there are " + std::to_string(wants_max) + " subscriptions already: drop one first"};
   }
   if (known == wants_.end()) {
     wants_.emplace(want.id, wanted{want, live_answer{want.id}});

@@ -326,19 +326,20 @@ void live_door::stop() {
 response live_door::admit(const call& asked) {
   const auto& request = asked.request;
   if (request.web_socket_key.empty()) {
-    auto out = error_response(426, "this is a WebSocket: see docs/http.md");
+    auto out = error_response(426, "this endpoint requires a WebSocket: see docs/http.md");
     out.headers.emplace_back("Upgrade", "websocket");
     return out;
   }
   if (auto refused = refusal_of_other_site(request)) return std::move(*refused);
   auto pass = request.authorization.empty() ? pass_of(asked.access.get(), request) : std::nullopt;
   // A browser says where its page is from; without that, its cookie proves nothing.
-  if (pass && request.origin.empty()) return error_response(403, "a page has to say its Origin");
+  if (pass && request.origin.empty()) return error_response(403, "the Origin header is required");
   if (!speaks_live(request.web_socket_protocols))
-    return error_response(400, "the subprotocol " + std::string{protocol} + " is spoken here");
+    return error_response(400, "the subprotocol " + std::string{protocol} + " is required");
   if (state_->count.fetch_add(1) >= sockets_max) {
     --state_->count;
-    return error_response(503, std::to_string(sockets_max) + " pages look at this node already: close one");
+    return error_response(
+        503, std::to_string(sockets_max) + " dashboard pages are already connected to this node: close one");
   }
   auto who = std::make_shared<live_door_state::visitor>();
   who->user = asked.who->name;

@@ -192,7 +192,7 @@ live_pictures::outcome live_pictures::make(const live_want& want, const live_vie
                                want.what == live_subject::failures || want.what == live_subject::actor ||
                                want.what == live_subject::kinds;
   if (is_of_operators && !viewer.who->may_monitor())
-    return live_fault{want.id, 403, "not allowed: the user has not the tag monitoring"};
+    return live_fault{want.id, 403, "not allowed: the user has not been given the tag monitoring"};
   if (want.vhost && (!viewer.access->find_vhost(*want.vhost) || !sees_vhost(viewer, *want.vhost)))
     return live_fault{want.id, 404, "no virtual host " + *want.vhost};
   const bool is_of_queues = want.what == live_subject::queues || want.what == live_subject::streams;
@@ -211,7 +211,7 @@ live_pictures::outcome live_pictures::make(const live_want& want, const live_vie
     case live_subject::kinds: return kinds(want, viewer);
     case live_subject::cluster: break;
   }
-  return live_fault{want.id, 501, "this node has no such picture yet"};
+  return live_fault{want.id, 501, "this node does not have this view yet"};
 }
 
 // --- the tree -----------------------------------------------------------------------------------------------------
@@ -296,7 +296,7 @@ result<std::string> live_pictures::path_on_slot(const std::string& group, std::u
     if (child.slot == slot) name = child.name;
   });
   if (!looked) return looked.error();
-  if (name.empty()) return error{errc::unreachable, "nobody is on this slot any more"};
+  if (name.empty()) return error{errc::unreachable, "this slot no longer has an actor"};
   return (looked->path == "/" ? looked->path : looked->path + '/') + name;
 }
 
@@ -365,7 +365,7 @@ live_pictures::outcome live_pictures::queues(const live_want& want, const live_v
   range.is_reverse = want.is_reverse;
   if (range.sort.empty()) {
     return live_fault{want.id, 400,
-                      "queues are sorted by name, ready, unacknowledged, messages, in, out, acknowledged, "
+                      "queues can be sorted by name, ready, unacknowledged, messages, in, out, acknowledged, "
                       "consumers or bytes"};
   }
   const auto found = node_.broker.list_queues(want.vhost, std::move(range));

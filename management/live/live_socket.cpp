@@ -217,7 +217,7 @@ private:
     const bool is_text = stream_.got_text();
     in_.consume(in_.size());
     if (!is_text)
-      close(websocket::close_code::unknown_data, "texts are taken here, and no binary messages");
+      close(websocket::close_code::unknown_data, "only text messages are accepted, not binary ones");
     else if (!goodbye_)
       ears_.on_text(std::move(text));
     read();

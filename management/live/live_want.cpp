@@ -55,7 +55,7 @@ public:
     if (found == nullptr) return std::nullopt;
     const bool is_one =
         found->is_int64() && found->get_int64() >= 0 && static_cast<std::uint64_t>(found->get_int64()) <= max;
-    if (!is_one) return fail(name, "a whole number up to " + std::to_string(max)), std::nullopt;
+    if (!is_one) return fail(name, "an integer up to " + std::to_string(max)), std::nullopt;
     return static_cast<std::uint64_t>(found->get_int64());
   }
   [[nodiscard]] const json::value* present(std::string_view name) const {
@@ -77,7 +77,7 @@ live_request live_want_of(live_reader& in, std::uint32_t id) {
   out.id = id;
   const auto subject = find_named(live_subjects, in.text("what"));
   if (!subject) {
-    return live_fault{id, 404, "there is no picture " + in_quotes(in.text("what").substr(0, 64))};
+    return live_fault{id, 404, "there is no view " + in_quotes(in.text("what").substr(0, 64))};
   }
   out.what = *subject;
   if (in.present("path") != nullptr) out.path = in.text("path");
@@ -101,7 +101,7 @@ live_request live_want_of(live_reader& in, std::uint32_t id) {
   out.from = in.number("from", any).value_or(out.from);
   out.count = std::min(in.number("count", any).value_or(out.count), std::uint64_t{live_want::rows_max});
   if (in.present("node") != nullptr)
-    return live_fault{id, 501, "this node shows itself alone: leave out node"};
+    return live_fault{id, 501, "this node can show only itself: omit 'node'"};
   if (!in.fault().empty()) return live_fault{id, 400, in.fault()};
   return out;
 }
@@ -138,18 +138,18 @@ std::string live_want::key() const {
 live_request live_request_of(std::string_view text) {
   const auto parsed = json_value(text);
   if (!parsed) return live_fault{{}, 400, parsed.error().text};
-  if (!parsed->is_object()) return live_fault{{}, 400, "this is no JSON object"};
+  if (!parsed->is_object()) return live_fault{{}, 400, "the request is not a JSON object"};
   live_reader in{parsed->get_object()};
   const auto op = in.text("op");
   if (op == "pause") return live_pause{};
   const auto id = in.number("id", std::numeric_limits<std::uint32_t>::max());
-  if (!id) return live_fault{{}, 400, in.fault().empty() ? "an id is needed" : in.fault()};
+  if (!id) return live_fault{{}, 400, in.fault().empty() ? "the field 'id' is required" : in.fault()};
   const auto which = static_cast<std::uint32_t>(*id);
   if (op == "want") return live_want_of(in, which);
   if (op == "drop") return live_drop{which};
-  if (op != "got") return live_fault{which, 400, "op is want, got, drop or pause"};
+  if (op != "got") return live_fault{which, 400, "'op' must be want, got, drop or pause"};
   const auto seq = in.number("seq", std::numeric_limits<std::uint32_t>::max());
-  if (!seq) return live_fault{which, 400, "got needs the seq of a picture"};
+  if (!seq) return live_fault{which, 400, "'got' requires the 'seq' of an update"};
   return live_got{which, static_cast<std::uint32_t>(*seq)};
 }
 

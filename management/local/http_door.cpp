@@ -122,7 +122,7 @@ result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_do
     made->server->use_tls(std::move(*loaded));
   }
   if (settings.tls_port) {
-    if (!has_tls) return refused("there is a port for HTTPS, but no certificate");
+    if (!has_tls) return refused("an HTTPS port is configured, but no certificate");
     if (auto listening = made->server->listen_for_tls(settings.tls_host, *settings.tls_port); !listening) {
       return listening.error();
     }

@@ -69,7 +69,7 @@ std::size_t level_of(std::string_view path) {
 result<std::string> canonical_actor_path(std::string_view path) {
   if (path.empty()) return refused("the path is empty: / is the whole tree, /vhosts a part of it");
   if (path.front() != '/') {
-    return refused("a path starts with '/': did you mean /" + std::string{path} + '?');
+    return refused("a path must start with '/': did you mean /" + std::string{path} + '?');
   }
   std::string out;
   std::string_view rest = path.substr(1);
@@ -78,7 +78,7 @@ result<std::string> canonical_actor_path(std::string_view path) {
     const auto part = http::percent_decoded(rest.substr(0, end));
     if (!part) {
       return refused("the path " + std::string{path} +
-                     " has a '%' that is no escape: %25 is a '%', %2F is a '/' in a name");
+                     " has a '%' that is not a valid escape: %25 is a '%', %2F is a '/' in a name");
     }
     if (part->empty()) {
       return refused("the path " + std::string{path} +

@@ -110,7 +110,7 @@ void node_administration::import_topology(
     const auto vhost = running->find_vhost(name);
     if (!vhost) {
       const std::lock_guard lock{all->mutex};
-      all->refused.push_back({name, "exchanges, queues and bindings", "it was deleted meanwhile"});
+      all->refused.push_back({name, "exchanges, queues and bindings", "it was deleted in the meantime"});
       continue;
     }
     vhost->post(::posthorn::import_topology{
@@ -142,10 +142,11 @@ result<std::shared_ptr<queue_port>> node_administration::exchange_port_of(const 
   const auto described = "exchange '" + exchange + "' in virtual host '" + vhost + "'";
   if (found == nullptr) return error{errc::unreachable, "there is no " + described};
   if (!found->delays || !found->own_mailbox) {
-    return refused("the " + described + " delays no messages: name one of the type x-delayed-message");
+    return refused("the " + described +
+                   " does not delay messages: use an exchange of the type x-delayed-message");
   }
   const working_port working{*found->own_mailbox};
-  if (working->is_proxy()) return overloaded("the " + described + " has no leader just now: ask again");
+  if (working->is_proxy()) return overloaded("the " + described + " currently has no leader: try again");
   return working->shared_from_this();
 }
 

@@ -84,7 +84,7 @@ void node_cluster::state::listen() {
     at->post([this, who] {
       surveys.on_down(who);
       members.on_down(who);
-      questions.end_all(who, "went down before it answered");
+      questions.end_all(who, "went down before it replied");
     });
   };
   of_management.on_frame = [this, at = desk](node_number from, cluster::frame what) {
@@ -141,7 +141,7 @@ void node_cluster::state::on_question(wire::Management::Reader asked, const peer
       reply([told = std::move(told)](auto root) { peers::put(root.initResponse(), told); });
     });
   }
-  if (!asked.isListClients()) return fail("is of an older version, which does not know this question");
+  if (!asked.isListClients()) return fail("runs an older version, which does not support this request");
   const auto tell = [reply](std::vector<client_report> all) {
     reply(
         [all = std::move(all)](auto root) { peers::put_all(root.initClients(peers::length_of(all)), all); });
@@ -174,12 +174,13 @@ void node_cluster::state::on_doors_changed() {
 }
 
 void node_cluster::state::end_questions() {
-  questions.end_all(std::nullopt, "is not waited for, because this door closes");
-  for (const auto& [who, done] : std::exchange(forgetting, {})) done(overloaded("this door closes"));
+  questions.end_all(std::nullopt, "did not reply before this listener closed");
+  for (const auto& [who, done] : std::exchange(forgetting, {})) done(overloaded("this listener is closing"));
   for (const auto& [number, answer] : std::exchange(recovering, {}))
-    answer(http::error_response(503, "this door closes"));
-  for (const auto& [group, done] : std::exchange(handing_over, {})) done(overloaded("this door closes"));
-  for (const auto& [number, done] : std::exchange(orders, {})) done(overloaded("this door closes"));
+    answer(http::error_response(503, "this listener is closing"));
+  for (const auto& [group, done] : std::exchange(handing_over, {}))
+    done(overloaded("this listener is closing"));
+  for (const auto& [number, done] : std::exchange(orders, {})) done(overloaded("this listener is closing"));
 }
 
 void node_cluster::state::order(std::function<void(outcome)> work, outcome done) {
@@ -380,7 +381,7 @@ void node_cluster::hand_over(group_id group, node_number to, std::function<void(
   };
   state_->desk->post([its = state_.get(), group, to, done = std::move(done), on_outcome] {
     if (!its->handing_over.emplace(group, done).second)
-      return done(overloaded("the lead is being handed over already: ask again in a moment"));
+      return done(overloaded("a leadership transfer is already in progress: try again in a moment"));
     its->part.network().post([&groups = its->part.groups(), group, to, on_outcome] {
       groups.place(group, to);
       groups.hand_over(group, to, on_outcome);

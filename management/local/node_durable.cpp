@@ -186,7 +186,7 @@ result<http::durable_inside> node_durable::look_inside(const std::string& actor,
   if (!stored) return stored.error();
   if (!*stored)
     return error{errc::unreachable,
-                 "there is no actor " + in_quotes(actor) + ": its first message makes one"};
+                 "there is no actor " + in_quotes(actor) + ": an actor is created by its first message"};
   const auto kind = node->actors->find_kind(kind_in(actor));
   const auto state = kind ? with_later_events(*node, *kind, std::move(**stored)) : std::move(**stored);
   http::durable_inside out;
@@ -208,21 +208,21 @@ result<void> node_durable::check_message(std::string_view actor, const http::typ
   const auto kind = node->actors->find_kind(kind_in(actor));
   if (!kind) {
     return refused(in_quotes(actor) +
-                   " is no name of a durable actor: they are called KIND/ID, and "
-                   "`posthorn actors kinds` lists the kinds");
+                   " is not the name of a durable actor: the format is KIND/ID, and `posthorn actors kinds` "
+                   "lists the kinds");
   }
   if (!knows(actor)) return node->actors->why_nowhere(actor);
   const auto form = kind->forms.find(message.type);
   if (form == kind->forms.end()) {
     std::string names;
     for (const auto& [name, other] : kind->forms) names += (names.empty() ? "" : ", ") + name;
-    return refused("the kind " + in_quotes(kind->name) + " handles no message " + in_quotes(message.type) +
-                   ": there are " + names);
+    return refused("the kind " + in_quotes(kind->name) + " does not handle the message type " +
+                   in_quotes(message.type) + ": it handles " + names);
   }
   try {
     form->second.check(std::as_bytes(std::span{message.json}));
   } catch (const std::exception& failure) {
-    return refused("the fields do not fit " + in_quotes(message.type) + ": " +
+    return refused("the fields do not match " + in_quotes(message.type) + ": " +
                    plain_complaint(failure.what()) + "; `posthorn actors kinds` lists them");
   }
   return {};

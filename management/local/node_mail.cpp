@@ -126,7 +126,7 @@ void hand_over(node_context& node, const envelope_ptr& message,
         }
         if (now.left != 0) return false;
         if (now.is_refused) {
-          answer(refusal{precondition_failed, "a queue is full and has refused the message"});
+          answer(refusal{precondition_failed, "a queue is full and rejected the message"});
         } else {
           answer(true);
         }
@@ -164,7 +164,7 @@ void publish_on(broker* running, http::publish_order order,
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(no_vhost(order.vhost));
   if (const auto why = running->alarms().reason(); !why.empty())
-    return answer(refusal{resource_error, "publishers have to wait: " + why});
+    return answer(refusal{resource_error, "publishers are blocked: " + why});
   const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
   if (auto no = may->publish(order.exchange)) return answer(std::move(*no));
   const auto now = vhost->snapshot();
@@ -189,7 +189,7 @@ void publish_on(broker* running, http::publish_order order,
   auto& node = running->context();
   if (const auto wait =
           node.quotas->admit(*vhost->account, nullptr, 0, quota_book::time{actor_status::now()}))
-    return answer(refusal{resource_error, "publishers have to wait: " + std::string{wait->text()}});
+    return answer(refusal{resource_error, "publishers are blocked: " + std::string{wait->text()}});
   std::vector<std::string_view> histories;
   const auto queues =
       node.actors->route(*now, *message, {.chance = node.next_chance(), .histories = &histories});
@@ -237,8 +237,8 @@ void node_mail::fetch(http::fetch_order order, fetching::answer_function answer)
   if (auto* no = std::get_if<refusal>(&found)) return answer(std::move(*no));
   const auto& queue = std::get<queue_ptr>(found);
   if (queue->of_actor)
-    return answer(refusal{access_refused,
-                          "'" + order.queue + "' is a durable actor, whose messages nobody else takes"});
+    return answer(refusal{
+        access_refused, "'" + order.queue + "' is a durable actor: only the actor can consume its messages"});
   std::make_shared<fetching>(node, port_of(*queue).shared_from_this(), by, std::move(order),
                              std::move(answer))
       ->start(node);

@@ -75,13 +75,16 @@ void add_ways_out(metrics_text& out, const node_figures& figures) {
     queue_event what;
   };
   constexpr way all[] = {
-      {"delivered_consume_manual_ack_total", "Messages delivered to consumers that acknowledge.", delivered},
-      {"delivered_consume_auto_ack_total", "Messages delivered to consumers that do not acknowledge.",
+      {"delivered_consume_manual_ack_total", "Messages delivered to consumers with manual acknowledgement.",
+       delivered},
+      {"delivered_consume_auto_ack_total", "Messages delivered to consumers with automatic acknowledgement.",
        delivered_no_ack},
-      {"delivered_get_manual_ack_total", "Messages fetched, to be acknowledged.", fetched},
-      {"delivered_get_auto_ack_total", "Messages fetched, without an acknowledgement.", fetched_no_ack},
-      {"get_empty_total", "Fetches that found no message.", found_empty},
-      {"redelivered_total", "Messages that went out again.", redelivered},
+      {"delivered_get_manual_ack_total", "Messages fetched by basic.get with manual acknowledgement.",
+       fetched},
+      {"delivered_get_auto_ack_total", "Messages fetched by basic.get with automatic acknowledgement.",
+       fetched_no_ack},
+      {"get_empty_total", "Calls of basic.get on an empty queue.", found_empty},
+      {"redelivered_total", "Messages redelivered.", redelivered},
       {"acknowledged_total", "Messages that consumers acknowledged.", acknowledged}};
   const auto add = [&](const char* name, const char* help, const auto& count_of) {
     out.begin(std::string{"rabbitmq_global_messages_"} + name, "counter", help);
@@ -91,7 +94,7 @@ void add_ways_out(metrics_text& out, const node_figures& figures) {
   };
   for (const auto& each : all)
     add(each.name, each.help, [&](const type_figures& of) { return of.count(each.what); });
-  add("delivered_total", "Messages that went out in any way.", [](const type_figures& of) {
+  add("delivered_total", "Messages delivered or fetched.", [](const type_figures& of) {
     return of.count(delivered) + of.count(delivered_no_ack) + of.count(fetched) + of.count(fetched_no_ack);
   });
 }
@@ -106,7 +109,7 @@ void add_logins(metrics_text& out, const node_figures& figures) {
   add("total", "Logins.", [](const login_figures& its) { return its.accepted + its.refused; });
   add("succeeded_total", "Logins that were accepted.",
       [](const login_figures& its) { return its.accepted.load(); });
-  add("failed_total", "Logins that were refused.",
+  add("failed_total", "Logins that were rejected.",
       [](const login_figures& its) { return its.refused.load(); });
 }
 
@@ -143,17 +146,17 @@ void add_resources_used(metrics_text& out, const std::string& prefix, const http
   add_gauges(out, prefix,
              {{"process_resident_memory_bytes", "Memory of the process.", signed_of(node.memory_used)},
               {"disk_space_available_bytes", "Free disk space.", signed_of(node.disk_free)},
-              {"process_open_fds", "Files and sockets that are open.", signed_of(node.files_open)}});
+              {"process_open_fds", "Open file descriptors.", signed_of(node.files_open)}});
 }
 
 void add_resource_limits(metrics_text& out, const std::string& prefix, const http::node_summary& node) {
-  add_gauges(
-      out, prefix,
-      {{"erlang_uptime_seconds", "Time since the node's start.", signed_of(node.uptime_ms / 1000)},
-       {"resident_memory_limit_bytes", "Memory beyond which publishers wait.", signed_of(node.memory_limit)},
-       {"disk_space_available_limit_bytes", "Free disk space below which publishers wait.",
-        signed_of(node.disk_free_min)},
-       {"process_max_fds", "Files and sockets that may be open.", signed_of(node.files_max)}});
+  add_gauges(out, prefix,
+             {{"erlang_uptime_seconds", "Time since the node's start.", signed_of(node.uptime_ms / 1000)},
+              {"resident_memory_limit_bytes", "Memory use above which publishers are blocked.",
+               signed_of(node.memory_limit)},
+              {"disk_space_available_limit_bytes", "Free disk space below which publishers are blocked.",
+               signed_of(node.disk_free_min)},
+              {"process_max_fds", "Maximum number of open file descriptors.", signed_of(node.files_max)}});
 }
 
 // Adds the metrics that /metrics and /metrics/per-object have in common.
@@ -164,17 +167,17 @@ void add_whole_node(metrics_text& out, const node_context& context, const http::
   add_churn(out, prefix, context);
   add_resources_used(out, prefix, node);
   add_resource_limits(out, prefix, node);
-  add_gauges(
-      out, prefix,
-      {{"connections", "Connections that are open.", signed_of(node.connections)},
-       {"channels", "Channels that are open.", signed_of(node.channels)},
-       {"consumers", "Consumers.", signed_of(node.consumers)},
-       {"queues", "Queues.", signed_of(node.queues)},
-       {"alarms_memory_used_watermark", "1 while publishers wait for memory.", node.memory_alarm ? 1 : 0},
-       {"alarms_free_disk_space_watermark", "1 while publishers wait for disk space.",
-        node.disk_alarm ? 1 : 0},
-       {"unreachable_cluster_peers_count", "Nodes of the cluster that do not answer.",
-        signed_of(node.nodes_down)}});
+  add_gauges(out, prefix,
+             {{"connections", "Connections that are open.", signed_of(node.connections)},
+              {"channels", "Channels that are open.", signed_of(node.channels)},
+              {"consumers", "Consumers.", signed_of(node.consumers)},
+              {"queues", "Queues.", signed_of(node.queues)},
+              {"alarms_memory_used_watermark", "1 while the memory alarm blocks publishers.",
+               node.memory_alarm ? 1 : 0},
+              {"alarms_free_disk_space_watermark", "1 while the disk alarm blocks publishers.",
+               node.disk_alarm ? 1 : 0},
+              {"unreachable_cluster_peers_count", "Nodes of the cluster that are unreachable.",
+               signed_of(node.nodes_down)}});
   out.begin("rabbitmq_global_publishers", "gauge", "Channels that are open and have published.");
   out.add(value_of(figures.publishers.load(std::memory_order_relaxed)), {{"protocol", protocol}});
   out.begin("rabbitmq_global_consumers", "gauge", "Consumers.");
@@ -182,13 +185,14 @@ void add_whole_node(metrics_text& out, const node_context& context, const http::
   add_counters(
       out, prefix,
       {{"global_messages_received_total", "Messages published by clients.", events(node_event::received)},
-       {"global_messages_received_confirm_total", "Of those, the ones that are to be confirmed.",
+       {"global_messages_received_confirm_total", "Messages published on channels in confirm mode.",
         events(node_event::received_with_confirm)},
        {"global_messages_confirmed_total", "Messages confirmed.", context.counters.confirmed->value()},
-       {"global_messages_routed_total", "Copies that went into queues.", events(node_event::routed)},
-       {"global_messages_unroutable_returned_total", "Messages that no queue wanted, sent back.",
+       {"global_messages_routed_total", "Messages routed to queues, once for each queue.",
+        events(node_event::routed)},
+       {"global_messages_unroutable_returned_total", "Unroutable messages returned to the publisher.",
         events(node_event::returned)},
-       {"global_messages_unroutable_dropped_total", "Messages that no queue wanted, forgotten.",
+       {"global_messages_unroutable_dropped_total", "Unroutable messages dropped.",
         events(node_event::dropped)}},
       true);
   add_logins(out, figures);
@@ -211,40 +215,44 @@ void add_each_queue(metrics_text& out, const std::string& prefix,
   };
   // `passed` is in the order of http::queue_figure_names.
   constexpr series all[] = {
-      {"queue_coarse_metrics", "queue_messages_ready", "gauge", "Messages that wait for a consumer.",
+      {"queue_coarse_metrics", "queue_messages_ready", "gauge", "Messages ready for delivery.",
        [](const queue& q) { return static_cast<std::int64_t>(q.messages_ready); }},
-      {"queue_coarse_metrics", "queue_messages_unacked", "gauge", "Messages that consumers hold.",
+      {"queue_coarse_metrics", "queue_messages_unacked", "gauge",
+       "Messages delivered but not yet acknowledged.",
        [](const queue& q) { return static_cast<std::int64_t>(q.messages_unacknowledged); }},
-      {"queue_coarse_metrics", "queue_messages", "gauge", "Both.",
+      {"queue_coarse_metrics", "queue_messages", "gauge", "Ready and unacknowledged messages.",
        [](const queue& q) {
          return static_cast<std::int64_t>(q.messages_ready + q.messages_unacknowledged);
        }},
       {"queue_consumer_count", "queue_consumers", "gauge", "Consumers.",
        [](const queue& q) { return static_cast<std::int64_t>(q.consumers); }},
-      {"queue_metrics", "queue_messages_ready_bytes", "gauge", "Bytes of the bodies of messages that wait.",
+      {"queue_metrics", "queue_messages_ready_bytes", "gauge", "Total body size of ready messages.",
        [](const queue& q) { return static_cast<std::int64_t>(q.message_bytes); }},
-      {"queue_metrics", "queue_process_memory_bytes", "gauge", "Memory that its messages take.",
+      {"queue_metrics", "queue_process_memory_bytes", "gauge", "Memory used by the queue's messages.",
        [](const queue& q) { return static_cast<std::int64_t>(q.memory); }},
       {"queue_metrics", "queue_head_message_arrival_seconds", "gauge",
-       "When the message came whose turn is next, in seconds since 1970; 0: there is none.",
+       "Arrival time of the message at the head of the queue, in Unix seconds; 0 if there is none.",
        [](const queue& q) { return q.head_since / 1000; }},
-      {"queue_delivery_metrics", "queue_messages_published_total", "counter", "Messages that went in.",
-       [](const queue& q) { return q.passed[0].value; }},
+      {"queue_delivery_metrics", "queue_messages_published_total", "counter",
+       "Messages published to the queue.", [](const queue& q) { return q.passed[0].value; }},
       {"queue_delivery_metrics", "queue_messages_delivered_ack_total", "counter",
-       "Messages delivered to consumers that acknowledge.", [](const queue& q) { return q.passed[1].value; }},
+       "Messages delivered to consumers with manual acknowledgement.",
+       [](const queue& q) { return q.passed[1].value; }},
       {"queue_delivery_metrics", "queue_messages_delivered_total", "counter",
-       "Messages delivered to consumers that do not acknowledge.",
+       "Messages delivered to consumers with automatic acknowledgement.",
        [](const queue& q) { return q.passed[2].value; }},
-      {"queue_delivery_metrics", "queue_get_ack_total", "counter", "Messages fetched, to be acknowledged.",
+      {"queue_delivery_metrics", "queue_get_ack_total", "counter",
+       "Messages fetched by basic.get with manual acknowledgement.",
        [](const queue& q) { return q.passed[3].value; }},
       {"queue_delivery_metrics", "queue_get_total", "counter",
-       "Messages fetched, without an acknowledgement.", [](const queue& q) { return q.passed[4].value; }},
-      {"queue_delivery_metrics", "queue_get_empty_total", "counter", "Fetches that found no message.",
+       "Messages fetched by basic.get with automatic acknowledgement.",
+       [](const queue& q) { return q.passed[4].value; }},
+      {"queue_delivery_metrics", "queue_get_empty_total", "counter", "Calls of basic.get on an empty queue.",
        [](const queue& q) { return q.passed[5].value; }},
       {"queue_delivery_metrics", "queue_messages_acked_total", "counter", "Messages acknowledged.",
        [](const queue& q) { return q.passed[6].value; }},
-      {"queue_delivery_metrics", "queue_messages_redelivered_total", "counter",
-       "Messages that went out again.", [](const queue& q) { return q.passed[7].value; }}};
+      {"queue_delivery_metrics", "queue_messages_redelivered_total", "counter", "Messages redelivered.",
+       [](const queue& q) { return q.passed[7].value; }}};
   for (const auto& each : all) {
     // RabbitMQ has the count of consumers in both families.
     const bool is_included = each.family == "queue_consumer_count" && wants_family(chosen, "queue_metrics");
@@ -272,14 +280,13 @@ void add_types_and_ages(metrics_text& out, const std::string& prefix,
       if (q.head_timestamp != 0) out.add(value_of(q.head_timestamp), {{"vhost", q.vhost}, {"queue", q.name}});
     }
     out.begin("posthorn_queue_oldest_message_seconds", "gauge",
-              "How long the message has waited whose turn is next.");
+              "Age of the message at the head of the queue.");
     for (const auto& q : queues)
       out.add(q.head_since == 0 ? 0 : value_of(now - q.head_since) / 1000,
               {{"vhost", q.vhost}, {"queue", q.name}});
   }
   if (wants_family(chosen, "stream_consumer_metrics")) {
-    out.begin(prefix + "stream_consumer_max_offset_lag", "gauge",
-              "Messages that the slowest reader has still to read.");
+    out.begin(prefix + "stream_consumer_max_offset_lag", "gauge", "Offset lag of the slowest consumer.");
     for (const auto& q : queues) {
       if (q.stream) out.add(q.stream->lag_max, {{"vhost", q.vhost}, {"queue", q.name}});
     }
@@ -306,12 +313,13 @@ std::string rabbitmq_metrics(const broker& running, const http::node_summary& no
   add_identity(out, node, cluster, "aggregated");
   add_build(out);
   add_whole_node(out, running.context(), node);
-  add_gauges(
-      out, "rabbitmq_",
-      {{"queue_messages_ready", "Messages that wait for a consumer.", signed_of(node.messages_ready)},
-       {"queue_messages_unacked", "Messages that consumers hold.", signed_of(node.messages_unacknowledged)},
-       {"queue_messages", "Both.", signed_of(node.messages_ready + node.messages_unacknowledged)},
-       {"queue_consumers", "Consumers of queues.", signed_of(node.consumers)}});
+  add_gauges(out, "rabbitmq_",
+             {{"queue_messages_ready", "Messages ready for delivery.", signed_of(node.messages_ready)},
+              {"queue_messages_unacked", "Messages delivered but not yet acknowledged.",
+               signed_of(node.messages_unacknowledged)},
+              {"queue_messages", "Ready and unacknowledged messages.",
+               signed_of(node.messages_ready + node.messages_unacknowledged)},
+              {"queue_consumers", "Consumers of queues.", signed_of(node.consumers)}});
   return out.text();
 }
 

@@ -90,11 +90,12 @@ result<http::move_status> node_repairs::start(http::move_order order, std::chron
 
 result<void> node_repairs::add(const std::shared_ptr<move_progress>& move) {
   const std::lock_guard guard{mutex_};
-  if (is_stopping_) return overloaded("the node stops");
+  if (is_stopping_) return overloaded("the node is stopping");
   const auto is_over = [](const auto& each) { return each->is_over(); };
   if (moves_.size() - static_cast<std::size_t>(std::count_if(moves_.begin(), moves_.end(), is_over)) >=
       running_max)
-    return overloaded(std::to_string(running_max) + " moves run already: `posthorn moves list` shows them");
+    return overloaded(std::to_string(running_max) +
+                      " moves are already running: `posthorn moves list` shows them");
   if (moves_.size() == moves_max) moves_.erase(std::find_if(moves_.begin(), moves_.end(), is_over));
   moves_.push_back(move);
   return {};
@@ -110,7 +111,7 @@ result<void> node_repairs::carry_out(const http::move_order& order, move_progres
     const auto queue = open(order.which);
     return queue ? carry_out_move(*queue, order, progress) : queue.error();
   } catch (const std::exception& bug) {
-    return corrupted(std::string{"a bug ended the move: "} + bug.what());
+    return corrupted(std::string{"an internal error stopped the move: "} + bug.what());
   }
 }
 

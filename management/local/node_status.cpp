@@ -71,7 +71,7 @@ void add_certificate_metrics(const node_context& node, metrics_text& out) {
   const std::int64_t of_clients = node.certificate_ends_at, of_cluster = node.cluster_certificate_ends_at;
   if (of_clients == 0 && of_cluster == 0) return;
   out.begin("posthorn_certificate_expiry_timestamp_seconds", "gauge",
-            "When the certificate expires, since 1970.");
+            "When the certificate expires, in Unix seconds.");
   if (of_clients > 0) out.add(static_cast<std::uint64_t>(of_clients / 1000), {{"listener", "clients"}});
   if (of_cluster > 0) out.add(static_cast<std::uint64_t>(of_cluster / 1000), {{"listener", "cluster"}});
 }
@@ -87,7 +87,7 @@ std::uint64_t anonymous_memory() {
 
 }  // namespace
 
-error not_yet() { return overloaded("the node is starting: ask again when /healthz says ok"); }
+error not_yet() { return overloaded("the node is starting: try again when /healthz says ok"); }
 
 std::optional<http::broker_view::listed_queues> node_status::list_queues(
     std::optional<std::string_view> vhost, range which) const {
@@ -231,13 +231,13 @@ void node_status::forget_login_attempts() const {
 }
 
 std::optional<std::string> node_status::unhealthy_reason() const {
-  if (stage_ == stage::changing_cluster) return "the node starts anew, to join or leave a cluster";
-  if (stage_ == stage::stopping_app) return "the node stops, as stop_app has told it";
+  if (stage_ == stage::changing_cluster) return "the node is restarting to join or leave a cluster";
+  if (stage_ == stage::stopping_app) return "the node is stopping because of stop_app";
   if (broker_ != nullptr) return std::nullopt;
   if (stage_ == stage::waiting_for_cluster)
-    return "the node is starting: it waits for its cluster, and its log says for whom";
+    return "the node is starting: it is waiting for its cluster; see its log for details";
   const std::uint64_t read = read_, total = to_read_;
-  std::string reason = "the node is starting: it reads its store";
+  std::string reason = "the node is starting: it is loading its store";
   if (total != 0) reason += " (" + std::to_string(read) + " of " + std::to_string(total) + " records)";
   return reason;
 }
@@ -246,15 +246,15 @@ std::optional<std::string> node_status::unkept_reason() const {
   broker* const running = broker_;
   const bool lacks_room = lock_file_lacks_room() || (running != nullptr && running->context().removals_wait);
   if (!lacks_room) return std::nullopt;
-  return "the disk is full, and acknowledgements are not kept: free some space";
+  return "the disk is full, and acknowledgements cannot be saved: free some space";
 }
 
 void node_status::add_problem_if_forgotten(std::vector<http::problem_summary>& to) const {
   if (cluster_ != nullptr || service_ == nullptr || service_->own_service().fenced_because.empty()) return;
   to.insert(to.begin(),
-            {"forgotten", "cluster", "this node was removed from its cluster, and refuses clients",
-             "`posthorn cluster join HOST:PORT` makes it a member again, and `posthorn cluster leave` "
-             "lets it serve alone"});
+            {"forgotten", "cluster", "this node was removed from its cluster, and rejects clients",
+             "`posthorn cluster join HOST:PORT` makes it a member again, and `posthorn cluster leave` makes "
+             "it a standalone node"});
 }
 
 std::vector<http::problem_summary> node_status::list_problems() const {
@@ -350,12 +350,12 @@ std::string node_status::metrics() const {
   broker* const running = broker_;
   metrics_text out;
   out.gauge("posthorn_up", "1 when the node can be used, 0 while it starts.", running == nullptr ? 0 : 1);
-  out.begin("posthorn_build_info", "gauge", "The version that runs.");
+  out.begin("posthorn_build_info", "gauge", "The running version.");
   out.add(1, {{"version", product_version}});
-  out.gauge("posthorn_process_memory_bytes", "Memory that is the process's own.", anonymous_memory());
+  out.gauge("posthorn_process_memory_bytes", "Private memory of the process.", anonymous_memory());
   if (running == nullptr) {
     const std::uint64_t read = read_, total = to_read_;
-    out.ratio("posthorn_start_progress_ratio", "How much of the store is read, while the node starts.",
+    out.ratio("posthorn_start_progress_ratio", "Fraction of the store that is loaded while the node starts.",
               total == 0 ? 0.0 : static_cast<double>(read) / static_cast<double>(total));
     return out.text();
   }
@@ -430,7 +430,7 @@ result<void> node_status::set_alarm(std::string_view name, bool is_raised) {
   const auto what = parse_resource(name);
   if (!what) {
     return error{errc::unreachable,
-                 "no alarm is called " + std::string{name.substr(0, 64)} + ": there are memory and disk"};
+                 "unknown alarm " + std::string{name.substr(0, 64)} + ": expected memory or disk"};
   }
   auto& alarms = running->alarms();
   if (alarms.raised_by_hand(*what, is_raised)) {
@@ -438,11 +438,11 @@ result<void> node_status::set_alarm(std::string_view name, bool is_raised) {
     running->context().log(node_context::severity::warning,
                            "an operator has " + std::string{is_raised ? "raised" : "cleared"} +
                                " the alarm for " + std::string{to_string(*what)} +
-                               (is_raised ? ": publishers wait until it is cleared by hand" : ""));
+                               (is_raised ? ": publishers are blocked until it is cleared manually" : ""));
   }
   if (!is_raised && alarms.of(*what).is_low) {
     return overloaded("the alarm for " + std::string{to_string(*what)} +
-                      " stays, for the node measures that it is low: it goes when there is room again");
+                      " remains set because the resource really is low: it clears when enough is free");
   }
   return {};
 }

@@ -102,7 +102,7 @@ private:
 };
 
 error backup_is_gone() {
-  return refused("does not have this backup any more: it has started again, or was not asked for a minute");
+  return refused("no longer has this backup: it has restarted, or received no request for a minute");
 }
 
 }  // namespace
@@ -131,12 +131,12 @@ void backup_source::run(const http::backup_step& step, const answer& told) {
       const auto found = backups_.find(step.backup);
       if (found == backups_.end()) return told(backup_is_gone());
       if (std::exchange(found->second.held_until, {}) > clock::now()) return told(std::string{});
-      return told(overloaded("has let its outboxes go on before all nodes had their snapshots"));
+      return told(overloaded("resumed its outboxes before all nodes had their snapshots"));
     }
     case http::backup_step::action::read: return told(this->read(step));
     case close: backups_.erase(step.backup); return told(std::string{});
   }
-  told(refused("is of an older version, which does not know this step of a backup"));
+  told(refused("runs an older version, which does not support this backup step"));
 }
 
 backup_source::backup& backup_source::open(std::uint64_t id) {
@@ -177,7 +177,7 @@ result<std::string> backup_source::read(const http::backup_step& step) {
     if (!piece) return error{piece.error().code, "cannot read that: " + piece.error().text};
     one.piece = std::move(*piece);
   }
-  if (step.offset >= one.piece.size()) return refused("has no piece that is so long");
+  if (step.offset >= one.piece.size()) return refused("has no backup chunk of this size");
   auto out = one.piece.substr(step.offset, answer_size_max);
   if (step.offset + out.size() == one.piece.size()) std::string{}.swap(one.piece);
   return out;

@@ -17,13 +17,13 @@ void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) 
     ++led;
     for (const auto& one : group.replicas) lag_max = std::max(lag_max, one.lag);
   }
-  out.gauge("posthorn_cluster_groups", "Groups of replicated queues and actors.", cluster.groups.size());
-  out.gauge("posthorn_cluster_groups_led", "Groups that this node leads.", led);
-  out.gauge("posthorn_cluster_groups_without_leader", "Groups of which this node knows no leader.",
+  out.gauge("posthorn_cluster_groups", "Raft groups of replicated queues and actors.", cluster.groups.size());
+  out.gauge("posthorn_cluster_groups_led", "Raft groups that this node leads.", led);
+  out.gauge("posthorn_cluster_groups_without_leader", "Raft groups without a leader known to this node.",
             leaderless);
-  out.gauge("posthorn_cluster_groups_short_of_replicas", "Groups with a voting replica that does not answer.",
+  out.gauge("posthorn_cluster_groups_short_of_replicas", "Raft groups with an unreachable voting replica.",
             lacking);
-  out.gauge("posthorn_cluster_group_terms", "Grows with each election of a group's leader.", terms);
+  out.gauge("posthorn_cluster_group_terms", "Increases with each leader election in a Raft group.", terms);
   out.gauge("posthorn_cluster_replica_lag_max",
             "Entries that the slowest replica lacks, in the groups that this node leads.", lag_max);
 }
@@ -33,9 +33,9 @@ void add_group_metrics(const http::cluster_summary& cluster, metrics_text& out) 
 std::string discovery_metrics(const std::optional<cluster::discovery_figures>& found) {
   if (!found) return {};
   metrics_text out;
-  out.gauge("posthorn_cluster_discovery_up", "1 while the source of discovery answers.",
+  out.gauge("posthorn_cluster_discovery_up", "1 while the discovery source responds.",
             found->answers ? 1 : 0);
-  out.gauge("posthorn_cluster_discovery_nodes", "Nodes that the source has listed last.",
+  out.gauge("posthorn_cluster_discovery_nodes", "Nodes in the discovery source's latest list.",
             found->listed_count);
   return out.text();
 }
@@ -43,7 +43,8 @@ std::string discovery_metrics(const std::optional<cluster::discovery_figures>& f
 std::string lease_metrics(bool has_lease) {
   metrics_text out;
   out.gauge("posthorn_cluster_metadata_lease",
-            "1 while this node knows that it has every answered declaration.", has_lease ? 1 : 0);
+            "1 while this node holds a metadata lease, so it has every confirmed declaration.",
+            has_lease ? 1 : 0);
   return out.text();
 }
 
@@ -62,17 +63,18 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
     out.add_fraction(std::chrono::duration<double>{std::chrono::abs(*one.clock_skew)}.count(),
                      {{"member", one.name}});
   }
-  out.gauge("posthorn_cluster_spreading", "1 while leads or replicas may yet move to other nodes.",
+  out.gauge("posthorn_cluster_spreading", "1 while leaders or replicas may still be rebalanced.",
             cluster.is_spreading ? 1 : 0);
   out.gauge("posthorn_cluster_majority", "1 while this node reaches a majority of the voters.",
             cluster.spare_voters() >= 0 ? 1 : 0);
-  out.gauge("posthorn_cluster_leader", "1 on the node that leads the schema.",
+  out.gauge("posthorn_cluster_leader", "1 on the leader of the cluster metadata.",
             leader != nullptr && leader->is_self ? 1 : 0);
-  out.gauge("posthorn_cluster_term", "Grows with each election of the schema's leader.", cluster.term);
-  out.gauge("posthorn_cluster_schema_index", "How far this node has followed the schema's log.",
+  out.gauge("posthorn_cluster_term", "Raft term of the cluster metadata; increases with each election.",
+            cluster.term);
+  out.gauge("posthorn_cluster_schema_index", "Index of the cluster metadata log that this node has reached.",
             own.schema_index);
   out.gauge("posthorn_cluster_outbox_messages",
-            "Messages that wait here for queues and actors of other nodes.", own.outbox);
+            "Messages in this node's outboxes for queues and actors on other nodes.", own.outbox);
   add_group_metrics(cluster, out);
   using link = http::link_summary;
   const auto of_links = [&](const char* name, const char* type, const char* help, auto field) {
@@ -85,10 +87,10 @@ std::string cluster_metrics(const http::cluster_summary& cluster, const http::me
   of_links("posthorn_cluster_link_received_bytes_total", "counter", "Bytes received from the peer.",
            &link::bytes_received);
   of_links("posthorn_cluster_link_unacknowledged_bytes", "gauge",
-           "Bytes that are kept until the peer has them.", &link::bytes_unacknowledged);
-  of_links("posthorn_cluster_link_reconnects_total", "counter", "Times that the link was cut and mended.",
+           "Bytes sent that the peer has not yet acknowledged.", &link::bytes_unacknowledged);
+  of_links("posthorn_cluster_link_reconnects_total", "counter", "Reconnections of the link.",
            &link::reconnects);
-  out.begin("posthorn_cluster_link_round_trip_seconds", "gauge", "Time to the peer and back.");
+  out.begin("posthorn_cluster_link_round_trip_seconds", "gauge", "Round-trip time to the peer.");
   for (const auto& one : own.links)
     out.add_fraction(std::chrono::duration<double>{one.round_trip}.count(), {{"peer", one.peer}});
   return out.text();
@@ -99,7 +101,7 @@ std::string recovery_metrics(const access_registry& access) {
   for (const auto& group : access.groups()) count += group->recoveries.size();
   metrics_text out;
   out.gauge("posthorn_cluster_recoveries_open",
-            "Recovered queues of which nodes may still have more messages.", count);
+            "Recovered queues for which other nodes may still have messages.", count);
   return out.text();
 }
 
@@ -109,7 +111,7 @@ std::string standby_metrics(const http::cluster_summary& cluster,
   metrics_text out;
   if (promotion) {
     out.begin("posthorn_cluster_promotion_seconds", "gauge",
-              "Time from the order to promote this node until it served (RTO).");
+              "Time from the promote command until this node served clients (RTO).");
     out.add_fraction(seconds{promotion->took}.count(), {});
   }
   if (promotion && promotion->lag) {
@@ -121,10 +123,11 @@ std::string standby_metrics(const http::cluster_summary& cluster,
   out.begin("posthorn_cluster_standby_up", "gauge", "1 while this node reaches the standby.");
   for (const auto& one : cluster.standbys) out.add(one.is_running ? 1 : 0, {{"standby", one.name}});
   out.begin("posthorn_cluster_standby_complete", "gauge",
-            "1 while the standby is known to have a whole copy.");
+            "1 while the standby is known to have a complete copy.");
   for (const auto& one : cluster.standbys) out.add(one.lag.age ? 1 : 0, {{"standby", one.name}});
-  out.begin("posthorn_cluster_standby_lag_seconds", "gauge",
-            "The standby has all that was confirmed so long ago (RPO).");
+  out.begin(
+      "posthorn_cluster_standby_lag_seconds", "gauge",
+      "Replication lag of the standby: it has every message confirmed before this many seconds ago (RPO).");
   for (const auto& one : cluster.standbys) {
     if (one.lag.age) out.add_fraction(seconds{*one.lag.age}.count(), {{"standby", one.name}});
   }

@@ -162,7 +162,7 @@ void member_watch::on_down(node_number who) {
     const auto before = std::exchange(known_[who], {.down_since = broker_.context().clock.date()});
     known_[who].told.standing.zone = before.told.standing.zone;
   }
-  keep("node_down", who, "it has stopped, or cannot be reached");
+  keep("node_down", who, "it has stopped or is unreachable");
   apply_statuses();
   watch_majority();
 }
@@ -229,10 +229,9 @@ void member_watch::watch_fence() {
   if (counts_ != nullptr) counts_->turn_away_while_fenced(reason);
   if (std::exchange(is_fenced_, !reason.empty()) == !reason.empty()) return;
   broker_.context().log(node_context::severity::warning,
-                        is_fenced_
-                            ? "a standby was promoted, so this node serves no client: reset the node, or "
-                              "`posthorn cluster forget` the standby if that was a trial"
-                            : "the promoted standby is forgotten, and this node serves clients again");
+                        is_fenced_ ? "a standby was promoted, so this node rejects clients: reset the node, "
+                                     "or `posthorn cluster forget` the standby if that was a trial"
+                                   : "the promoted standby is forgotten, and this node serves clients again");
 }
 
 // A quota may be heard of here after the others have reported on it, so this is done at each tick.
@@ -339,7 +338,7 @@ void member_watch::apply_statuses() {
     if (!broker_.alarms().raised_elsewhere(what, is_raised)) continue;
     const std::string name{to_string(what)};
     broker_.context().log(node_context::severity::warning,
-                          is_raised ? "publishers wait: another node is low on " + name +
+                          is_raised ? "publishers are blocked: another node is low on " + name +
                                           "; `posthorn cluster status` says which"
                                     : "no other node is low on " + name + " any more");
   }
@@ -354,9 +353,9 @@ void member_watch::keep(const char* kind, node_number who, const char* reason) c
 void member_watch::watch_majority() {
   const bool has_majority = summary().spare_voters() >= 0;
   if (had_majority_ && *had_majority_ != has_majority) {
-    keep_event(
-        broker_.context(), has_majority ? "majority_back" : "no_majority", "cluster",
-        has_majority ? "the schema can be changed again" : "nothing can be declared, bound or deleted");
+    keep_event(broker_.context(), has_majority ? "majority_back" : "no_majority", "cluster",
+               has_majority ? "the cluster metadata can be changed again"
+                            : "nothing can be declared, bound or deleted");
   }
   if (had_majority_ || has_majority) had_majority_ = has_majority;
 }

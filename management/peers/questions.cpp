@@ -28,7 +28,8 @@ void questions::ask(question what) {
   const auto fill = std::exchange(what.fill, nullptr);
   const auto until = clock::now() + what.within;
   open_.emplace(id, open_question{std::move(what), until});
-  if (open_.size() > open_max) return fail(id, "is not asked, because too many calls wait: ask again");
+  if (open_.size() > open_max)
+    return fail(id, "was not contacted because too many requests are pending: try again");
   send(to, id, false, fill);
 }
 
@@ -40,7 +41,7 @@ void questions::send(node_number to, std::uint64_t id, bool is_answer, const fil
     fill(root);
   }));
   if (made->head.asBytes().size() > management_size_max) {
-    const std::string why = "has to be asked directly: this is too large for the link between nodes";
+    const std::string why = "must be contacted directly: the data is too large for the link between nodes";
     if (!is_answer) return fail(id, why);
     return send(to, id, true, [&](auto root) { root.setFailure(cluster::as_data(why)); });
   }
@@ -49,7 +50,7 @@ void questions::send(node_number to, std::uint64_t id, bool is_answer, const fil
     const bool is_up = network.is_up(to);
     if (is_answer || (is_up && network.has_room(to, cluster::topic::management)))
       return network.send(to, cluster::topic::management, std::move(*made));
-    at->post([this, id, is_up] { fail(id, is_up ? "is behind a link that is full: ask again" : "is down"); });
+    at->post([this, id, is_up] { fail(id, is_up ? "has a congested link: try again" : "is down"); });
   });
 }
 
@@ -76,7 +77,8 @@ void questions::take_answer(node_number from, wire::Management::Reader told) {
   const auto found = open_.find(told.getId());
   if (found == open_.end() || found->second.what.to != from) return;
   if (told.which() != found->second.what.expected)
-    return fail(told.getId(), told.isFailure() ? cluster::text_of(told.getFailure()) : "has not understood");
+    return fail(told.getId(),
+                told.isFailure() ? cluster::text_of(told.getFailure()) : "could not parse the request");
   found->second.what.on_answer(told);
   open_.erase(found);
 }
@@ -87,7 +89,7 @@ void questions::fail(std::uint64_t id, const std::string& why) {
   const auto& what = found.mapped().what;
   const auto members = part_.group().members();
   const auto* const who = members->find(what.to);
-  what.on_failure(overloaded(who == nullptr ? "the node is no member of the cluster any more"
+  what.on_failure(overloaded(who == nullptr ? "the node is no longer a member of the cluster"
                                             : "the node " + in_quotes(who->name) + ' ' + why));
 }
 
@@ -105,7 +107,7 @@ void questions::end_overdue() {
   for (const auto& [id, one] : open_) {
     if (one.until <= now) ended.push_back(id);
   }
-  for (const auto id : ended) fail(id, "does not answer in time, though it may yet act");
+  for (const auto id : ended) fail(id, "did not reply in time; the request may still take effect");
 }
 
 }  // namespace posthorn::peers

@@ -7,18 +7,18 @@ namespace posthorn {
 
 result<void> errands::start(std::function<void()> errand) {
   const std::lock_guard guard{mutex_};
-  if (is_stopping_) return overloaded("the node stops");
+  if (is_stopping_) return overloaded("the node is stopping");
   running_.remove_if(
       [](const auto& each) { return each.wait_for(std::chrono::seconds{0}) == std::future_status::ready; });
   if (running_.size() >= count_max)
     return overloaded(std::to_string(count_max) +
-                      " requests for messages are being served: ask again in a moment");
+                      " requests for messages are being served: try again in a moment");
   try {
     // The errand lets go of all that it holds when it ends, and not when its future is cleared away.
     running_.push_back(std::async(
         std::launch::async, [errand = std::move(errand)]() mutable { std::exchange(errand, nullptr)(); }));
   } catch (const std::system_error& failure) {
-    return overloaded(std::string{"no thread can be started: "} + failure.what());
+    return overloaded(std::string{"cannot start a thread: "} + failure.what());
   }
   return {};
 }

@@ -39,11 +39,11 @@ public:
     auto answer = promise->get_future();
     ask([promise](result<T> given) { promise->set_value(std::move(given)); });
     for (std::chrono::milliseconds waited{}; waited < answer_time_max; waited += stop_delay) {
-      if (is_stopping_) return overloaded("the node stops");
+      if (is_stopping_) return overloaded("the node is stopping");
       if (answer.wait_for(stop_delay) == std::future_status::ready) return answer.get();
     }
     return overloaded(
-        "no answer came for a minute, and the last step may still take effect: see `posthorn status`");
+        "there was no reply for a minute, and the last step may still take effect: see `posthorn status`");
   }
 
 private:

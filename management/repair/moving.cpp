@@ -35,15 +35,15 @@ result<void> check_move(const queue_handle& source, const http::move_order& orde
   if (source.definition && source.definition->owner)
     return refused(name + " is exclusive: it belongs to its connection");
   if (source.port && source.port->stream && !removes)
-    return refused(name + " is a stream: it keeps its messages");
+    return refused(name + " is a stream: its messages cannot be removed");
   if (!source.definition && (removes || order.kind == move_kind::empty))
     return refused(name + " is a durable actor: park its messages instead");
   if (removes && source.port->is_replicated() && !order.erases)
     return refused(
         name +
-        " is replicated, and the bin cannot keep it: delete it for good with --erase (\"erase\": true)");
+        " is replicated, and the trash cannot keep it: delete it permanently with --erase (\"erase\": true)");
   if (order.kind == move_kind::park && source.name == parking_queue)
-    return refused("they are parked already");
+    return refused("they are already parked");
   const auto where = source.vhost.port->snapshot();
   const auto* exchange = where->find_exchange(order.exchange);
   if (exchange == nullptr) return refused("there is no exchange " + quoted_name(order.exchange));
@@ -91,7 +91,7 @@ public:
                      quoted_name(key));
     const bool is_actor = node_.actors_vhost.lock() == source_.vhost.port && node_.actors->knows(key);
     if (queues.empty() && !is_actor && order_.kind != move_kind::park)
-      return refused("nothing has the name " + quoted_name(key));
+      return refused("unknown destination " + quoted_name(key));
     if (queues.size() > 1) copy = copy_of(seen, {});
     return way{std::move(*copy), std::move(queues)};
   }
@@ -102,8 +102,8 @@ private:
     auto key = order_.routing_key.value_or(std::string{original->routing_key()});
     if (order_.kind == move_kind::send_back) {
       const auto died_in = last_queue_of(*original);
-      if (!died_in || died_in->size() > envelope::name_size_max) return refused("it is no dead letter");
-      if (*died_in == source_.name) return refused("it died in this very queue");
+      if (!died_in || died_in->size() > envelope::name_size_max) return refused("it is not a dead letter");
+      if (*died_in == source_.name) return refused("it was dead-lettered from this same queue");
       key = *died_in;
     } else if (order_.kind == move_kind::park) {
       auto parked = as_parked(original);

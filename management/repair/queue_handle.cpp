@@ -58,8 +58,8 @@ result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::st
 result<repair_outcome> queue_handle::ask(repair_order::command what) const {
   if (!port) return refused("this program does not run the actor " + quoted_name(name));
   if (port->is_proxy() && port->is_replicated())
-    return overloaded(quoted_name(name) + " has no leader just now: ask again in a moment");
-  if (port->is_proxy()) return overloaded(quoted_name(name) + " lives on another node by now: ask again");
+    return overloaded(quoted_name(name) + " currently has no leader: try again in a moment");
+  if (port->is_proxy()) return overloaded(quoted_name(name) + " has moved to another node: try again");
   return vhost.waits->await<repair_outcome>(
       [&](const auto& answer) { post_repair(*port, std::move(what), answer); });
 }

@@ -89,7 +89,7 @@ private:
       const auto now =
           queue_.port->stream && m.expires_at != 0 ? std::min(m.expires_at, node_.now()) : node_.now();
       if (!step.with->add(*queue_.port->origin->node.journal, *queue_.port, m.message, now))
-        return refused("the queue was deleted meanwhile");
+        return refused("the queue was deleted in the meantime");
       copied.add({m.at, m.at});
       ++back.count;
       back.size += m.message->body().size();
@@ -126,7 +126,7 @@ private:
     progress_.note([this](http::move_status& status) {
       status.kept = entry_.count - std::min(entry_.count, status.sent);
       if (status.kept != 0)
-        status.why = "they were taken meanwhile, or went to a stream or to several queues";
+        status.why = "they were consumed in the meantime, or went to a stream or to several queues";
       if (status.kept != 0 && node_.others != nullptr) status.why += ", or to another node";
     });
     return true;
@@ -182,7 +182,8 @@ result<void> undo_entry(const vhost_handle& vhost, bin_id id, move_progress& pro
   if (!claim) return claim.error();
   const auto entry = vhost.node().bin.find(id);
   if (!entry)
-    return error{errc::unreachable, "the queue was deleted meanwhile, with all that it had in the bin"};
+    return error{errc::unreachable,
+                 "the queue was deleted in the meantime, together with its messages in the trash"};
   progress.note([&](http::move_status& status) { status.total = entry->count; });
   const auto queue = queue_for_undo(vhost, *entry);
   if (!queue) return queue.error();

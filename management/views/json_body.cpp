@@ -57,7 +57,7 @@ result<std::vector<std::string>> texts_in(const json::object& from,
   std::vector<std::string> out;
   for (const auto key : keys) {
     auto text = text_in(from, key);
-    if (!text) return refused("the field '" + std::string{key} + "' is missing or no text");
+    if (!text) return refused("the field '" + std::string{key} + "' is missing or not a string");
     out.push_back(std::move(*text));
   }
   return out;
@@ -67,7 +67,7 @@ result<void> check_texts(const json::object& from, std::initializer_list<std::st
   for (const auto key : keys) {
     const auto* value = from.if_contains(key);
     if (value == nullptr || value->is_string() || value->is_null()) continue;
-    return refused("the field '" + std::string{key} + "' is no text");
+    return refused("the field '" + std::string{key} + "' is not a string");
   }
   return {};
 }
@@ -84,7 +84,7 @@ result<std::optional<std::vector<std::string>>> tags_in(const json::object& from
     }
   }
   if (!value->is_string() && (list == nullptr || texts.size() != list->size())) {
-    return refused("the field 'tags' is neither a text nor a list of texts");
+    return refused("the field 'tags' is neither a string nor a list of strings");
   }
   auto found = list != nullptr ? user_tags_of(texts) : user_tags_of(std::string_view{value->get_string()});
   if (!found) return found.error();

@@ -123,13 +123,14 @@ result<message_filter::term> message_filter::term_of(std::string_view word) {
     const auto number = number_in_words(out.text);
     out.is_number = number.has_value();
     out.number = number.value_or(0);
-    if (word[sign] == ':' && out.text != "none") return refused("behind the ':' of a field stands none");
+    if (word[sign] == ':' && out.text != "none")
+      return refused("only 'none' may follow ':'; to compare a value, write '=', such as /currency=EUR");
     out.how = word[sign] == '<'   ? relation::below
               : word[sign] == '>' ? relation::above
               : word[sign] == ':' ? relation::none
                                   : relation::is;
     if ((out.how == relation::below || out.how == relation::above) && !number)
-      return refused("a field is compared with a number, such as /amount<0");
+      return refused("this comparison needs a number, such as /amount<0");
   } else {
     out.text = word;
     std::transform(out.text.begin(), out.text.end(), out.text.begin(), in_lower_case);
@@ -147,7 +148,7 @@ result<message_filter> message_filter::of(std::string_view text) {
     auto one = term_of(next_word(text));
     if (!one) return one.error();
     if (out.terms_.size() == terms_max)
-      return refused("a filter has " + std::to_string(terms_max) + " words at most");
+      return refused("a filter can have at most " + std::to_string(terms_max) + " terms");
     out.terms_.push_back(std::move(*one));
   }
   return out;

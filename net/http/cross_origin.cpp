@@ -19,8 +19,8 @@ bool is_from_elsewhere(const request& asked, const allowed_origins& allowed) {
 }
 
 response refusal_from_elsewhere(const request& asked) {
-  return error_response(403, "a page of " + asked.origin +
-                                 " may not give orders here, unless http.allow_origins names that site");
+  return error_response(403, "a page from " + asked.origin +
+                                 " may not make changes here unless http.allow_origins lists that origin");
 }
 
 void add_cors_headers(response& answer, const request& asked, const allowed_origins& allowed) {

@@ -122,7 +122,7 @@ result<form_part> parse_part(std::string_view part) {
     if (is_same(name, "Content-Disposition")) {
       const auto read_value = parse_parameters(value);
       if (!read_value || !is_same(read_value->value, "form-data")) {
-        return refused("the form has a part whose Content-Disposition is not that of a form");
+        return refused("the form has a part whose Content-Disposition is not form-data");
       }
       if (const auto* given = read_value->find("name")) {
         out.name = *given;
@@ -132,7 +132,7 @@ result<form_part> parse_part(std::string_view part) {
     } else if (is_same(name, "Content-Transfer-Encoding")) {
       const auto coding = trimmed(value);
       if (!is_same(coding, "binary") && !is_same(coding, "8bit") && !is_same(coding, "7bit")) {
-        return refused("the form has a part that is encoded (Content-Transfer-Encoding): send it as it is");
+        return refused("the form has a part that is encoded (Content-Transfer-Encoding): send it unencoded");
       }
     }
   }
@@ -151,7 +151,7 @@ result<std::vector<form_part>> parse_form(std::string_view content_type, std::st
   const auto kind = parse_parameters(content_type);
   const auto* const boundary = kind ? kind->find("boundary") : nullptr;
   if (boundary == nullptr || !is_boundary(*boundary)) {
-    return refused("the form's Content-Type has no boundary: let the client write that header by itself");
+    return refused("the form's Content-Type has no boundary: let the HTTP client set that header");
   }
   const auto dashes = "--" + *boundary;
   std::vector<form_part> out;
@@ -163,7 +163,7 @@ result<std::vector<form_part>> parse_form(std::string_view content_type, std::st
     }
     // The line end before the next delimiter belongs to it, and may be that of an empty header.
     const auto next = find_delimiter(body, dashes, before->end);
-    if (!next) return refused("the form is cut off: its last boundary is missing");
+    if (!next) return refused("the form is truncated: its last boundary is missing");
     auto part = parse_part(body.substr(before->end, next->begin - before->end));
     if (!part) return part.error();
     out.push_back(std::move(*part));

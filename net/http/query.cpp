@@ -82,7 +82,7 @@ result<std::size_t> whole_number(std::string_view name, std::string_view value, 
   const auto* const end = value.data() + value.size();
   const auto read = std::from_chars(value.data(), end, out);
   if (read.ec != std::errc{} || read.ptr != end || out < min || out > max) {
-    return refused(std::string{name} + " is a whole number from " + std::to_string(min) + " to " +
+    return refused(std::string{name} + " must be an integer from " + std::to_string(min) + " to " +
                    std::to_string(max));
   }
   return out;

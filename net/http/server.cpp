@@ -138,8 +138,8 @@ result<void> server_state::listen(std::string_view host, std::uint16_t port, boo
   }
   if (made.empty()) {
     return first_error ? *first_error
-                       : error{errc::unreachable,
-                               "cannot listen on " + std::string{host} + " for HTTP: it names no address"};
+                       : error{errc::unreachable, "cannot listen on " + std::string{host} +
+                                                      " for HTTP: the name resolves to no address"};
   }
   const std::lock_guard lock{mutex};
   for (auto& one : made) {

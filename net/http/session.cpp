@@ -81,7 +81,7 @@ std::optional<response> answer_to(beast::error_code failure, std::uint64_t body_
                           "the size line of a chunk, or the trailers after the last chunk, are too large");
   if (failure == error::body_limit) {
     return error_response(
-        413, "the body is too large: at most " + std::to_string(body_size_max) + " bytes are taken here");
+        413, "the body is too large: at most " + std::to_string(body_size_max) + " bytes are accepted");
   }
   if (failure == error::end_of_stream || failure == error::partial_message) return std::nullopt;
   if (failure.category() == beast::http::make_error_code(error::end_of_stream).category()) {
@@ -96,14 +96,14 @@ std::optional<response> refusal_of_body(const Head& head) {
   const auto coding = view(head[field::content_encoding]);
   if (!coding.empty() && !is_same(coding, "identity")) {
     auto out = error_response(
-        415, "the body is compressed (Content-Encoding: " + std::string{coding} + "): send it as it is");
+        415, "the body is compressed (Content-Encoding: " + std::string{coding} + "): send it unencoded");
     out.headers.emplace_back("Accept-Encoding", "identity");
     return out;
   }
   const auto transfer = view(head[field::transfer_encoding]);
   if (!transfer.empty() && !is_same(transfer, "chunked")) {
     return error_response(
-        501, "the transfer coding " + std::string{transfer} + " is not known here: only chunked is");
+        501, "the transfer coding " + std::string{transfer} + " is not supported: only chunked is");
   }
   return std::nullopt;
 }
@@ -277,7 +277,7 @@ void session::on_octets(error_code failure) {
   if (std::exchange(is_new_, false)) {
     if (*static_cast<const char*>(buffer_.data().data()) == tls_handshake_record) return begin_tls();
     if (from_.tls_only) {
-      return refuse(error_response(400, "this port is for HTTPS: the address begins with https://"));
+      return refuse(error_response(400, "this port is for HTTPS: use an https:// URL"));
     }
   }
   read();
@@ -289,7 +289,7 @@ void session::begin_tls() {
     bytes_.refuse_tls();
     owner_->log(
         "HTTP connection " + from_.name +
-        " ended: it speaks TLS, for which this node has no certificate: set tls.certificate and tls.key");
+        " ended: the client uses TLS, but this node has no certificate: set tls.certificate and tls.key");
     return bytes_.close();
   }
   give(owner_->limits.request_timeout);

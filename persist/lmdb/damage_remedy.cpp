@@ -19,8 +19,8 @@ bool is_directory_of_member(const std::filesystem::path& directory) {
 std::string damage_remedy(const std::filesystem::path& directory) {
   if (!is_directory_of_member(directory)) return "restore a copy of the directory";
   return "move the data directory away and start the node with an empty one, under the same name and with "
-         "--cluster-nodes: it gets its replicas back from the other members, and lacks the messages that "
-         "only it kept";
+         "--cluster-nodes: it gets its replicas back from the other members, and loses the messages that "
+         "were stored only on it";
 }
 
 bool is_failure_of_store(std::string_view fatal_error) noexcept {
@@ -33,8 +33,8 @@ std::string remedy_by_restart(const std::filesystem::path& directory) {
     return "if `posthorn verify " + directory.string() + "` finds damage, " + damage_remedy(directory);
   // Without the file, which a full disk may refuse, a start still checks a small store.
   std::ofstream{directory / check_request_file}.flush();
-  return "start the node again: it checks its store, and refills damaged replicas from the other members. If "
-         "it ends again, " +
+  return "start the node again: it checks its store, and rebuilds damaged replicas from the other members. "
+         "If it exits again, " +
          damage_remedy(directory);
 }
 

@@ -133,7 +133,7 @@ result<environment_ptr> open_with_locks(const std::filesystem::path& directory, 
     if (answer == EAGAIN) {
       return refused("a process of another container reads the store in " + directory.string() +
                      ", and has the same process id as this one (" + std::to_string(::getpid()) +
-                     "); try again, if need be when it is through");
+                     "); try again, if necessary after it has finished");
     }
     // LMDB 0.9.31 destroys its locks when the last process closes the store. Whoever opens it in the same moment gets them
     // so, and the next one new ones.

@@ -27,7 +27,7 @@ namespace posthorn {
 template <class Struct, class Read>
 result<std::invoke_result_t<Read, typename Struct::Reader>> read_flat(std::span<const std::byte> bytes,
                                                                       const char* what, Read read) {
-  if (bytes.size() % sizeof(capnp::word) != 0) return corrupted(std::string{what} + " has an odd size");
+  if (bytes.size() % sizeof(capnp::word) != 0) return corrupted(std::string{what} + " has an invalid size");
   auto words = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
   if (!bytes.empty()) std::memcpy(words.asBytes().begin(), bytes.data(), bytes.size());
   capnp::ReaderOptions options;

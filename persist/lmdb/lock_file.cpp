@@ -115,7 +115,7 @@ result<void> reserve_lock_file(const std::filesystem::path& directory, unsigned 
   } while (failed == EINTR);
   ::close(file);
   if (failed != ENOSPC && failed != EDQUOT) return {};
-  return overloaded("there is no room for " + path.string() + ": the disk is full; free some space");
+  return overloaded("there is no space for " + path.string() + ": the disk is full; free some space");
 }
 
 void wait_for_room_in_lock_file() {
@@ -134,7 +134,7 @@ bool waited_for_lock_file(const void* address) noexcept {
   const auto now = now_ms();
   if (const auto last = waited_at.exchange(now); last == 0 || now - last > 60 * lately_ms) {
     constexpr std::string_view text =
-        "posthorn: the disk is full: there is no room to change lock.mdb; waiting for some\n";
+        "posthorn: the disk is full: cannot update lock.mdb; waiting for free space\n";
     (void)!::write(STDERR_FILENO, text.data(), text.size());
   }
   ::poll(nullptr, 0, timeout_ms);

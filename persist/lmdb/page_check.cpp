@@ -166,8 +166,7 @@ private:
 
   // Returns what is wrong with a reference to these pages, or null.
   const char* take_pages(std::uint64_t first, std::uint64_t count) {
-    if (first < 2 || first > last_page_ || count - 1 > last_page_ - first)
-      return "it lies outside of the store";
+    if (first < 2 || first > last_page_ || count - 1 > last_page_ - first) return "it is outside the store";
     // Free pages may lie after the end of the file.
     const auto end = std::min<std::uint64_t>(first + count, is_used_.size());
     for (auto page = first; page < end; ++page) {

@@ -42,14 +42,14 @@ const char* page_layout::fault(bool has_ordered_keys) const noexcept {
   const std::byte* previous = nullptr;
   for (auto slot = header_size; slot < lower; slot += 2) {
     const auto offset = short_at(page + slot);
-    if (offset < upper || offset + entry_header_size > end) return "an entry lies outside of it";
+    if (offset < upper || offset + entry_header_size > end) return "an entry is outside the page";
     const auto* const at = page + offset;
     const auto flags = short_at(at + 4), key_size = short_at(at + 6);
     auto taken = entry_header_size + key_size;
     if (is_leaf && flags > entry_is_table) return "an entry has unknown flags";
     if (is_leaf)
       taken += flags == entry_overflows ? sizeof(std::uint64_t) : short_at(at) | short_at(at + 2) << 16U;
-    if (taken > end - offset) return "an entry ends outside of it";
+    if (taken > end - offset) return "an entry ends outside the page";
     filled += taken + taken % 2;
     // LMDB never reads the first key of a branch.
     if (!has_ordered_keys || (!is_leaf && slot == header_size)) continue;

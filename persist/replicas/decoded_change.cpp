@@ -25,7 +25,7 @@ public:
     for (const auto id : from.getDropped()) out.dropped.push_back({id});
     out.slice_from = text(from.getSliceFrom());
     out.slice_to = text(from.getSliceTo());
-    if (!envelopes_.empty()) return corrupted("octets follow its last message");
+    if (!envelopes_.empty()) return corrupted("extra bytes follow its last message");
     return {};
   }
 
@@ -57,7 +57,7 @@ private:
       const sequence at{one.getAt()};
       const auto length = one.getSize();
       if (length > envelopes_.size() || at >= sequence_end)
-        return corrupted("a message has an odd size or sequence");
+        return corrupted("a message has an invalid size or sequence");
       out.messages.push_back({{one.getMailbox()}, at, shifted(one.getExpiresAt()), envelopes_.first(length)});
       envelopes_ = envelopes_.subspan(length);
     }
@@ -123,7 +123,7 @@ private:
 
 result<decoded_change> decode_change(std::shared_ptr<const std::string> bytes, std::int64_t clock_ahead) {
   const auto unreadable = [](const std::string& why) {
-    return corrupted("a change of a journal group cannot be read: " + why);
+    return corrupted("a change of a Raft group cannot be read: " + why);
   };
   // A text of this size lies on the heap, and so it is aligned.
   constexpr std::size_t least = 4 * sizeof(capnp::word);
@@ -138,7 +138,7 @@ result<decoded_change> decode_change(std::shared_ptr<const std::string> bytes, s
     const auto root = head.getRoot<wire::GroupChange>();
     std::int64_t shift = 0;
     if (__builtin_sub_overflow(root.getClockAhead(), clock_ahead, &shift))
-      return unreadable("its clock is odd");
+      return unreadable("its clock is invalid");
     const auto head_octets = static_cast<std::size_t>(head.getEnd() - words.begin()) * sizeof(capnp::word);
     if (auto r = change_reader{as_key(*bytes).subspan(head_octets), shift}.read(root, out); !r)
       return unreadable(r.error().text);

@@ -141,7 +141,7 @@ result<void> replica_transaction::dissolve_definitions() {
   if (!c) return c.error();
   auto item = c->first();
   for (; item && *item; item = c->next()) {
-    if ((*item)->key.size() != 8) return corrupted("a key in table queues has an odd size");
+    if ((*item)->key.size() != 8) return corrupted("a key in table queues has an invalid size");
     const auto id = id_key::read((*item)->key);
     const auto stored = read_plain_record((*item)->value, seed_of(id));
     if (!stored) return corrupted("in table queues: " + stored.error().text);

@@ -37,7 +37,7 @@ result<copy_place> copy_place_of(std::string_view name) {
     if (out.kind == replica_key::mailbox && out.member.size() == 8) return out;
     if (out.kind == replica_key::path && check_actor_path(out.member)) return out;
   }
-  return refused("a slice of a copy names no place");
+  return refused("a snapshot chunk has no valid position");
 }
 
 result<bool> is_in_group(const store_snapshot& from, mailbox_id mailbox) {
@@ -53,7 +53,7 @@ result<void> each_own_mailbox(const store_snapshot& from, std::string_view first
   if (!c) return c.error();
   auto item = first.empty() ? c->first() : c->seek(as_key(first));
   while (item && *item) {
-    if ((*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
+    if ((*item)->key.size() < message_key::size) return corrupted("a message's key has an invalid size");
     const auto mailbox = message_key::mailbox_of((*item)->key);
     const auto is_passed = holds_shared(mailbox) ? result<bool>{true} : is_in_group(from, mailbox);
     if (!is_passed) return is_passed.error();

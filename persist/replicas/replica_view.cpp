@@ -114,7 +114,8 @@ result<void> replica_view::walk(sequence_range where, const sequence_set& erased
   gap_check gaps{stored_.read(), id_, erased, where};
   auto item = c->seek(message_key{id_, where.first});
   while (item) {
-    if (*item && (*item)->key.size() < message_key::size) return corrupted("a message's key has an odd size");
+    if (*item && (*item)->key.size() < message_key::size)
+      return corrupted("a message's key has an invalid size");
     const bool is_its = *item && message_key::mailbox_of((*item)->key) == id_;
     const auto at = is_its ? message_key::sequence_of((*item)->key) : sequence_end;
     if (is_its && at >= sequence_end) return corrupted("a message's key has no valid sequence");

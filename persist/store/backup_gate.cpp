@@ -63,7 +63,7 @@ result<descriptor> ask_for_whole_tables(const std::filesystem::path& directory,
     if (std::chrono::steady_clock::now() >= give_up_at) {
       return overloaded("the node in " + directory.string() + " has not written its replicas within " +
                         std::to_string(wait_max.count()) +
-                        " s: see whether its disk is full, or copy another member");
+                        " s: check whether its disk is full, or back up another member");
     }
     std::this_thread::sleep_for(std::chrono::milliseconds{10});
   }

@@ -148,7 +148,7 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
     }
     if (batch.appends.empty() && batch.erasures.empty()) out.pop_back();
   }
-  if (!in.is_sound() || !in.is_at_end()) return corrupted("an entry of the log is no commit");
+  if (!in.is_sound() || !in.is_at_end()) return corrupted("an entry of the log is not a commit");
   return out;
 }
 
@@ -171,7 +171,7 @@ std::optional<std::pair<entry_header, std::span<const std::byte>>> entry_at(
 result<void> make_file(const std::filesystem::path& path, std::uint64_t size, bool sync) {
   const auto aside = path.string() + ".new";
   const int file = ::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-  if (file < 0) return refused("cannot make " + aside + ": " + std::strerror(errno));
+  if (file < 0) return refused("cannot create " + aside + ": " + std::strerror(errno));
   write_in_place(aside);
   const std::string zeros(std::size_t{1} << 20, '\0');
   bool is_written = true;
@@ -187,10 +187,10 @@ result<void> make_file(const std::filesystem::path& path, std::uint64_t size, bo
   ::close(file);
   if (!is_written) {
     ::unlink(aside.c_str());
-    return overloaded("cannot make " + path.string() + ": " + std::strerror(why));
+    return overloaded("cannot create " + path.string() + ": " + std::strerror(why));
   }
   if (::rename(aside.c_str(), path.c_str()) != 0)
-    return refused("cannot make " + path.string() + ": " + std::strerror(errno));
+    return refused("cannot create " + path.string() + ": " + std::strerror(errno));
   return sync ? sync_directory(path.parent_path()) : result<void>{};
 }
 
@@ -295,7 +295,7 @@ result<std::vector<logged_batches>> read_log(std::span<const std::byte> content,
     const auto later = entry_at(content.subspan(at));
     if (later && later->first.epoch == epoch && later->first.number > out.size()) {
       return corrupted("commit " + std::to_string(out.size() + 1) + " in " + commit_log::file_name +
-                       " is damaged, and later ones are whole");
+                       " is damaged, and later ones are intact");
     }
   }
   return out;

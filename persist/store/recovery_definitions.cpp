@@ -51,7 +51,7 @@ result<void> for_each_definition(const read_transaction& txn, table_id table, st
   auto item = c->first();
   for (; item && *item; item = c->next()) {
     if (key == keyed_by::id && (*item)->key.size() != 8)
-      return corrupted("a key in table " + std::string{name} + " has an odd size");
+      return corrupted("a key in table " + std::string{name} + " has an invalid size");
     const auto id = key == keyed_by::id ? id_key::read((*item)->key) : 0;
     const auto r = read_record((*item)->value, seed_of(id));
     if (!r) return corrupted("in table " + std::string{name} + ": " + r.error().text);

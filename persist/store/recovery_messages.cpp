@@ -75,7 +75,7 @@ private:
   // A disk that gives its pages one by one takes seconds for as many records.
   static constexpr std::uint64_t told_every = 1024;
 
-  static error odd_key() { return corrupted("a message's key has an odd size"); }
+  static error odd_key() { return corrupted("a message's key has an invalid size"); }
 
   void count_records(std::uint64_t count) {
     // A large message of an old store stands in one record, and not in parts.

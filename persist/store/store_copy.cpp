@@ -134,11 +134,11 @@ class copy_source {
 public:
   static result<copy_source> start(const fs::path& directory) {
     int data[2], said[2];
-    if (::pipe2(data, O_CLOEXEC) != 0) return from_errno("cannot make a pipe");
+    if (::pipe2(data, O_CLOEXEC) != 0) return from_errno("cannot create a pipe");
     copy_source made{directory};
     made.copy_ = descriptor{data[0]};
     descriptor copy_end{data[1]};
-    if (::pipe2(said, O_CLOEXEC) != 0) return from_errno("cannot make a pipe");
+    if (::pipe2(said, O_CLOEXEC) != 0) return from_errno("cannot create a pipe");
     made.answer_ = descriptor{said[0]};
     descriptor answer_end{said[1]};
     if (auto environment = opened_here(directory)) {

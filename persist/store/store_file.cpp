@@ -63,7 +63,7 @@ result<void> make_store_file(const std::filesystem::path& directory) {
   std::filesystem::remove_all(aside, failed);
   if (!failed) std::filesystem::create_directory(aside, failed);
   if (failed) {
-    auto text = "cannot make a store in " + directory.string() + ": " + failed.message();
+    auto text = "cannot create a store in " + directory.string() + ": " + failed.message();
     return failed == std::errc::no_space_on_device ? overloaded(std::move(text)) : refused(std::move(text));
   }
   write_in_place(aside);
@@ -72,7 +72,7 @@ result<void> make_store_file(const std::filesystem::path& directory) {
     if (!environment) return environment.error();
     // Nobody else knows of it.
     const int opened = mdb_env_open(environment->get(), aside.c_str(), MDB_NOLOCK, 0640);
-    if (auto r = check_lmdb(opened, "making a store in " + directory.string()); !r) return r;
+    if (auto r = check_lmdb(opened, "creating a store in " + directory.string()); !r) return r;
     auto txn = write_transaction::begin(environment->get());
     if (!txn) return txn.error();
     MDB_dbi meta = 0;
@@ -83,7 +83,7 @@ result<void> make_store_file(const std::filesystem::path& directory) {
   }
   if (auto r = sync_directory(aside); !r) return r;
   std::filesystem::rename(aside / "data.mdb", directory / "data.mdb", failed);
-  if (failed) return refused("cannot make a store in " + directory.string() + ": " + failed.message());
+  if (failed) return refused("cannot create a store in " + directory.string() + ": " + failed.message());
   std::filesystem::remove_all(aside, failed);
   if (auto r = sync_directory(directory); !r) return r;
   return sync_way_to(directory);

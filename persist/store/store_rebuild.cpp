@@ -148,7 +148,7 @@ result<void> copy_readable_records(MDB_env* damaged, const std::filesystem::path
   if (!environment) return environment.error();
   mdb_env_set_mapsize(environment->get(), 3 * file_size + (std::uint64_t{64} << 20));
   const int opened = mdb_env_open(environment->get(), into.c_str(), MDB_NOLOCK, 0640);
-  if (auto r = check_lmdb(opened, "making a store in " + into.string()); !r) return r;
+  if (auto r = check_lmdb(opened, "creating a store in " + into.string()); !r) return r;
   rebuilt_file made{environment->get()};
   return made.finish(
       check_pages(damaged, UINT64_MAX,
@@ -163,12 +163,12 @@ result<void> rebuild_file(MDB_env* damaged, const std::filesystem::path& directo
   std::error_code failed;
   const bool is_kept = fs::exists(kept, failed);
   if (is_kept && !fs::equivalent(file, kept, failed))
-    return refused("the replicas of an earlier repair are not refilled yet, and " + kept.string() +
+    return refused("the replicas of an earlier repair are not rebuilt yet, and " + kept.string() +
                    " is kept");
   const auto file_size = fs::file_size(file, failed);
   if (!failed) fs::remove_all(aside, failed);
   if (!failed) fs::create_directory(aside, failed);
-  if (failed) return refused("cannot make " + aside.string() + ": " + failed.message());
+  if (failed) return refused("cannot create " + aside.string() + ": " + failed.message());
   write_in_place(aside);
   if (auto r = copy_readable_records(damaged, aside, file_size); !r) return r;
   if (!is_kept) fs::create_hard_link(file, kept, failed);

@@ -66,7 +66,7 @@ result<journal_batch> store::read_on(unread_mailbox& what) const {
   for (std::size_t records = 0; item && *item;) {
     const auto key = (*item)->key;
     if (key.size() != message_key::size && key.size() != part_key::size)
-      return corrupted("a message's key has an odd size");
+      return corrupted("a message's key has an invalid size");
     const auto at = message_key::sequence_of(key);
     if (message_key::mailbox_of(key) != what.id || what.last < at) break;
     what.next = at;

@@ -21,7 +21,7 @@ result<void> check_timer(const timer_write& write) {
   if (auto r = check_actor_path(t.path); !r) return r;
   if (t.name.empty() || t.name.size() > timer_name_size_max) {
     return refused("a timer of actor " + t.path + " has a name of " + std::to_string(t.name.size()) +
-                   " octets; it must have 1 to " + std::to_string(timer_name_size_max));
+                   " bytes; it must have 1 to " + std::to_string(timer_name_size_max));
   }
   if (write.cancel) return {};
   if (t.due < 0 || t.period < 0) {
@@ -36,10 +36,10 @@ result<void> check_timer(const timer_write& write) {
 result<void> check_actor_path(std::string_view path) {
   if (path.empty()) return refused("an actor's path is empty");
   if (path.size() > actor_path_size_max) {
-    return refused("an actor's path has " + std::to_string(path.size()) + " octets; the limit is " +
+    return refused("an actor's path has " + std::to_string(path.size()) + " bytes; the limit is " +
                    std::to_string(actor_path_size_max) + ": " + std::string{path.substr(0, 60)} + "...");
   }
-  if (path.find('\0') != std::string_view::npos) return refused("an actor's path has a zero octet");
+  if (path.find('\0') != std::string_view::npos) return refused("an actor's path contains a zero byte");
   return {};
 }
 

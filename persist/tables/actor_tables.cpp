@@ -98,13 +98,13 @@ result<actor_state> read_state_record(std::span<const std::byte> key, std::span<
 }
 
 result<mailbox_owner> read_owner_record(std::span<const std::byte> key, std::span<const std::byte> value) {
-  if (key.size() != number_size) return corrupted("the mailbox of an actor has an odd size");
+  if (key.size() != number_size) return corrupted("the mailbox of an actor has an invalid size");
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
   const auto parts = split(as_text(*bytes));
   if (!parts) return mailbox_owner{std::string{as_text(*bytes)}, {}};
   if (parts->second.size() != number_size) {
-    return corrupted("how far the mailbox of an actor was used has an odd size");
+    return corrupted("the position in an actor's mailbox has an invalid size");
   }
   return mailbox_owner{std::string{parts->first}, {id_key::read(as_key(parts->second))}};
 }
@@ -118,9 +118,9 @@ result<std::string> read_actor_record(std::span<const std::byte> key, std::span<
 result<timer_record> read_timer_record(std::span<const std::byte> key, std::span<const std::byte> value) {
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
-  if (key.size() <= number_size) return corrupted("a timer has an odd key");
+  if (key.size() <= number_size) return corrupted("a timer has an invalid key");
   const auto names = split(as_text(key).substr(number_size));
-  if (!names) return corrupted("a timer has an odd key");
+  if (!names) return corrupted("a timer has an invalid key");
   timer_record out{std::string{names->first}, std::string{names->second},
                    static_cast<std::int64_t>(id_key::read(key)), 0, nullptr};
   result<envelope_ptr> message{envelope_ptr{}};
@@ -140,7 +140,7 @@ result<timer_record> read_timer_record(std::span<const std::byte> key, std::span
 result<std::int64_t> read_timer_index(std::span<const std::byte> key, std::span<const std::byte> value) {
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
-  if (bytes->size() != number_size) return corrupted("an entry of the timers' index has an odd size");
+  if (bytes->size() != number_size) return corrupted("an entry of the timers' index has an invalid size");
   return static_cast<std::int64_t>(id_key::read(*bytes));
 }
 
@@ -148,7 +148,7 @@ result<actor_event> read_event_record(std::span<const std::byte> key, std::span<
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
   const auto parts = split(as_text(key));
-  if (!parts || parts->second.size() != number_size) return corrupted("an event has an odd key");
+  if (!parts || parts->second.size() != number_size) return corrupted("an event has an invalid key");
   return actor_event{std::string{parts->first}, id_key::read(as_key(parts->second)),
                      std::vector<std::byte>{bytes->begin(), bytes->end()}};
 }
@@ -390,7 +390,7 @@ result<mailbox_id> actor_tables::last_mailbox(MDB_txn* txn, mailbox_id end) cons
   if (item) item = *item ? c->previous() : c->last();
   if (!item) return item.error();
   if (!*item) return mailbox_id{};
-  if ((*item)->key.size() != number_size) return corrupted("the mailbox of an actor has an odd size");
+  if ((*item)->key.size() != number_size) return corrupted("the mailbox of an actor has an invalid size");
   return mailbox_id{id_key::read((*item)->key)};
 }
 
@@ -462,7 +462,7 @@ result<std::vector<timer_record>> actor_tables::timers_of(MDB_txn* txn, std::str
     const auto key = actor_keys::timer(*due, path, as_text((*item)->key).substr(prefix.size()));
     const auto found = find(txn, timers_, as_key(key));
     if (!found) return found.error();
-    if (!*found) return corrupted("a timer of " + std::string{path} + " stands in the index only");
+    if (!*found) return corrupted("a timer of " + std::string{path} + " is only in the index");
     auto timer = read_timer_record(as_key(key), **found);
     if (!timer) return timer.error();
     out.push_back(std::move(*timer));
@@ -477,7 +477,7 @@ result<std::optional<std::int64_t>> actor_tables::next_timer_due(MDB_txn* txn, s
   const auto item = after < 0 ? c->first() : c->seek(id_key{static_cast<std::uint64_t>(after) + 1});
   if (!item) return item.error();
   if (!*item) return std::optional<std::int64_t>{};
-  if ((*item)->key.size() <= number_size) return corrupted("a timer has an odd key");
+  if ((*item)->key.size() <= number_size) return corrupted("a timer has an invalid key");
   return std::optional{static_cast<std::int64_t>(id_key::read((*item)->key))};
 }
 

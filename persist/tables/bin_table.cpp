@@ -83,14 +83,14 @@ std::string encode_bin_part(const bin_entry& part) {
 }
 
 result<bin_entry> decode_bin_part(std::span<const std::byte> bytes) {
-  auto out = read_flat<wire::BinRecord>(bytes, "an entry of the bin", bin_entry_of);
+  auto out = read_flat<wire::BinRecord>(bytes, "an entry of the trash", bin_entry_of);
   if (!out) return out;
   if (out->why > bin_reason::deleted) return corrupted("an entry has an unknown reason");
   return out;
 }
 
 result<bin_entry> read_bin_record(const cursor::item& item) {
-  if (item.key.size() != bin_key_size) return corrupted("a key has an odd size");
+  if (item.key.size() != bin_key_size) return corrupted("a key has an invalid size");
   const auto bytes = read_plain_record(item.value, seed_of_key(item.key));
   if (!bytes) return bytes.error();
   auto out = decode_bin_part(*bytes);

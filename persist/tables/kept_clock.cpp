@@ -26,7 +26,7 @@ std::vector<std::byte> encode_kept_clock(const kept_clock& clock) {
 result<kept_clock> decode_kept_clock(std::span<const std::byte> stored) {
   const auto bytes = read_plain_record(stored, seed_of_key(as_key(clock_key)));
   if (!bytes) return bytes.error();
-  if (bytes->size() != size) return corrupted("the record of the clock has an odd size");
+  if (bytes->size() != size) return corrupted("the record of the clock has an invalid size");
   return kept_clock{static_cast<std::int64_t>(big_endian::load<std::uint64_t>(bytes->data())),
                     static_cast<std::int64_t>(big_endian::load<std::uint64_t>(bytes->data() + 8))};
 }

@@ -48,7 +48,7 @@ result<own_record> read_own(std::span<const std::byte> value, mailbox_id mailbox
   if ((r->flags & record::refers) != 0) {
     if (out.bytes.size() != sizeof(sequence) || (r->flags & record::in_parts) != 0 ||
         mailbox == shared_bodies)
-      return corrupted("a reference to a shared message is none");
+      return corrupted("a reference to a shared message is invalid");
     std::memcpy(&out.place.emplace().value, out.bytes.data(), sizeof(sequence));
     return out;
   }
@@ -59,7 +59,7 @@ result<own_record> read_own(std::span<const std::byte> value, mailbox_id mailbox
   out.bytes = out.bytes.subspan(total_size);
   if (*out.total <= out.bytes.size() ||
       *out.total > envelope::body_size_max + envelope::properties_size_max + 1024) {
-    return corrupted("a message in parts cannot have " + std::to_string(*out.total) + " octets");
+    return corrupted("a message in parts cannot have " + std::to_string(*out.total) + " bytes");
   }
   return out;
 }
@@ -223,7 +223,7 @@ result<message_record> read_message(cursor& messages, const cursor::item& own) {
     const auto bytes = read_plain_record((*item)->value, seed_of(mailbox, at, number));
     if (!bytes) return corrupted("its part " + std::to_string(number) + ": " + bytes.error().text);
     if (bytes->empty() || bytes->size() > total - size) {
-      return corrupted("its part " + std::to_string(number) + " has an odd size");
+      return corrupted("its part " + std::to_string(number) + " has an invalid size");
     }
     std::memcpy(all.get() + size, bytes->data(), bytes->size());
     size += bytes->size();
@@ -234,7 +234,7 @@ result<message_record> read_message(cursor& messages, const cursor::item& own) {
 result<message_record> read_message(std::span<const std::byte> value, mailbox_id mailbox, sequence at) {
   auto own = read_own(value, mailbox, at);
   if (!own) return own.error();
-  if (own->total || own->place) return corrupted("a message goes on in records that are not here");
+  if (own->total || own->place) return corrupted("a message continues in records that are missing");
   const auto bytes = own->bytes;
   return made_of(std::move(*own), bytes);
 }

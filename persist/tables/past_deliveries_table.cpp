@@ -40,7 +40,8 @@ struct noted_message {
 
 // Reads a record whose key is that of a message.
 result<noted_message> as_noted(const past_deliveries& record) {
-  if (record.returned.size() != 1) return corrupted("the record of a message's deliveries has an odd size");
+  if (record.returned.size() != 1)
+    return corrupted("the record of a message's deliveries has an invalid size");
   noted_message out{{record.doubtful_up_to.value}, record.returned.front()};
   out.counts.out = (out.counts.returns & is_out) != 0;
   out.counts.returns = static_cast<std::uint16_t>(out.counts.returns & (is_out - 1));
@@ -51,11 +52,11 @@ result<noted_message> as_noted(const past_deliveries& record) {
 
 result<past_deliveries> read_past_deliveries(std::span<const std::byte> key,
                                              std::span<const std::byte> value) {
-  if (key.size() != 8) return corrupted("the key of past deliveries has an odd size");
+  if (key.size() != 8) return corrupted("the key of past deliveries has an invalid size");
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
   if (bytes->size() < head_size || (bytes->size() - head_size) % returned_size != 0)
-    return corrupted("the record of past deliveries has an odd size");
+    return corrupted("the record of past deliveries has an invalid size");
   past_deliveries out;
   out.doubtful_up_to = {big_endian::load<std::uint64_t>(bytes->data())};
   out.returned.reserve((bytes->size() - head_size) / returned_size);

@@ -20,7 +20,7 @@ constexpr std::size_t slice_size_max = std::size_t{32} << 20;
 
 result<pending_erasure> read_erasure(const cursor::item& item) {
   if (item.key.size() != message_key::size || item.value.size() != 8)
-    return corrupted("a record in table graves has an odd size");
+    return corrupted("a record in table graves has an invalid size");
   return pending_erasure{message_key::mailbox_of(item.key),
                          {message_key::sequence_of(item.key), {id_key::read(item.value)}}};
 }

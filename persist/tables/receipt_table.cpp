@@ -25,7 +25,7 @@ std::string receipt_value(const receipt& one) {
 }
 
 result<receipt> receipt_in(mailbox_id outbox, node_number from, std::span<const std::byte> value) {
-  if (value.size() % 16 != 8) return corrupted("a receipt has an odd size");
+  if (value.size() % 16 != 8) return corrupted("a receipt has an invalid size");
   receipt out{outbox, from, id_key::read(value), {}};
   for (auto rest = value.subspan(8); !rest.empty(); rest = rest.subspan(16)) {
     out.taken.push_back({{id_key::read(rest)}, {id_key::read(rest.subspan(8))}});
@@ -34,7 +34,7 @@ result<receipt> receipt_in(mailbox_id outbox, node_number from, std::span<const 
 }
 
 result<receipt> read_receipt_record(const cursor::item& item) {
-  if (item.key.size() != 16) return corrupted("a key has an odd size");
+  if (item.key.size() != 16) return corrupted("a key has an invalid size");
   const auto bytes = read_plain_record(item.value, seed_of_key(item.key));
   if (!bytes) return bytes.error();
   return receipt_in({id_key::read(item.key)}, {id_key::read(item.key.subspan(8))}, *bytes);

@@ -38,7 +38,7 @@ result<std::span<const std::byte>> read_replica_record(std::string_view table, c
   auto content = read_plain_record(item.value, seed_of_key(item.key));
   if (content && has_replica_sizes(table, as_text(item.key), content->size())) return content;
   return corrupted("in table " + std::string{table} + ": " +
-                   (content ? "a record has an odd size" : content.error().text));
+                   (content ? "a record has an invalid size" : content.error().text));
 }
 
 result<void> put_replica_record(write_transaction& txn, table_id table, std::string_view key,

@@ -63,10 +63,11 @@ std::optional<seen_write> seen_in_record(const mailbox_record& record, std::int6
 }
 
 result<seen_write> read_seen_record(std::span<const std::byte> key, std::span<const std::byte> value) {
-  if (key.size() != key_size) return corrupted("the key of a message that was seen has an odd size");
+  if (key.size() != key_size) return corrupted("the key of a message that was seen has an invalid size");
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
-  if (bytes->size() != value_size) return corrupted("the record of a message that was seen has an odd size");
+  if (bytes->size() != value_size)
+    return corrupted("the record of a message that was seen has an invalid size");
   seen_write out;
   out.exchange = {number_at(key, 0)};
   out.what.key = {number_at(key, 8), number_at(key, 16)};

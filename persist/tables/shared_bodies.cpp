@@ -17,7 +17,7 @@ result<std::uint64_t> read_reference_count(const cursor::item& item) {
       read_plain_record(item.value, seed_of(shared_counts, message_key::sequence_of(item.key)));
   if (!bytes) return bytes.error();
   std::uint64_t count = 0;
-  if (bytes->size() != sizeof count) return corrupted("the count of a shared message has an odd size");
+  if (bytes->size() != sizeof count) return corrupted("the count of a shared message has an invalid size");
   std::memcpy(&count, bytes->data(), sizeof count);
   return count;
 }

@@ -24,7 +24,7 @@ std::string as_string(capnp::Data::Reader data) {
 }  // namespace
 
 result<tree_event> read_tree_event(std::span<const std::byte> key, std::span<const std::byte> value) {
-  if (key.size() != sizeof(std::uint64_t)) return corrupted("the number of an event has an odd size");
+  if (key.size() != sizeof(std::uint64_t)) return corrupted("the number of an event has an invalid size");
   const auto bytes = read_plain_record(value, seed_of_key(key));
   if (!bytes) return bytes.error();
   using fields_of = wire::TreeEventRecord::Reader;
@@ -64,7 +64,7 @@ result<void> tree_event_table::write(write_transaction& txn, std::span<const tre
   if (!c) return c.error();
   auto item = c->first();
   for (; item && *item; item = c->next()) {
-    if ((*item)->key.size() != sizeof *last) return corrupted("the number of an event has an odd size");
+    if ((*item)->key.size() != sizeof *last) return corrupted("the number of an event has an invalid size");
     if (*last - id_key::read((*item)->key) < events_max) break;
     if (auto r = c->erase(); !r) return r;
   }
@@ -99,7 +99,7 @@ result<std::uint64_t> tree_event_table::last_number(MDB_txn* txn) const {
   if (!item) return item.error();
   if (!*item) return std::uint64_t{0};
   if ((*item)->key.size() != sizeof(std::uint64_t)) {
-    return corrupted("the number of an event has an odd size");
+    return corrupted("the number of an event has an invalid size");
   }
   return id_key::read((*item)->key);
 }

@@ -103,7 +103,7 @@ public:
       }
       line += static_cast<char>(next);
     }
-    return refused(name_ + " is no backup of Posthorn, or of a version that this program does not know");
+    return refused(name_ + " is not a Posthorn backup, or is from an unsupported version");
   }
 
   // The next piece; its octets stay until the next call.
@@ -134,8 +134,8 @@ private:
     const auto got = read_full(from_, into);
     if (!got) return got.error();
     if (*got != into.size()) {
-      return corrupted(name_ + " ends in the middle, after " + std::to_string(sum_.size() + *got) +
-                       " bytes: it was cut off; use another copy");
+      return corrupted(name_ + " is truncated after " + std::to_string(sum_.size() + *got) +
+                       " bytes; use another copy");
     }
     sum_.add(into);
     return {};
@@ -167,7 +167,7 @@ result<std::uint64_t> write_archive(const archive_request& request,
   std::error_code failed;
   if (!fs::exists(request.from / "data.mdb", failed)) {
     return refused("there is no store in " + request.from.string() + (failed ? ": " + failed.message() : "") +
-                   "; name the data directory of a node");
+                   "; specify the data directory of a node");
   }
   archive_writer out{request};
   const auto first = std::string{greeting} + request.note + '\n';
@@ -188,12 +188,13 @@ result<restored> restore_archive(int from, const std::string& name, const fs::pa
                                  const std::function<void(std::uint64_t)>& on_progress) {
   std::error_code failed;
   if (fs::exists(to / "data.mdb", failed))
-    return refused("there is a store in " + to.string() + " already, and it stays: choose another directory");
+    return refused("there is a store in " + to.string() +
+                   " already, and it will not be overwritten: choose another directory");
   archive_reader in{from, name};
   auto note = in.read_greeting();
   if (!note) return note.error();
   fs::create_directories(to, failed);
-  if (failed) return refused("cannot make " + to.string() + ": " + failed.message());
+  if (failed) return refused("cannot create " + to.string() + ": " + failed.message());
 
   // As with a copy, nothing has the name of a store before it is whole.
   const auto tables_path = to / "data.mdb.copying", log_path = to / commit_log::file_name;
@@ -202,14 +203,14 @@ result<restored> restore_archive(int from, const std::string& name, const fs::pa
   };
   auto done = [&]() -> result<void> {
     const auto log = make(log_path);
-    if (log.get() < 0) return from_errno("cannot make " + log_path.string());
+    if (log.get() < 0) return from_errno("cannot create " + log_path.string());
     const auto tables = make(tables_path);
-    if (tables.get() < 0) return from_errno("cannot make " + tables_path.string());
+    if (tables.get() < 0) return from_errno("cannot create " + tables_path.string());
     return read_pieces(in, log.get(), tables.get(), to, on_progress);
   }();
   if (done) {
     fs::rename(tables_path, to / "data.mdb", failed);
-    if (failed) done = refused("cannot make the store in " + to.string() + ": " + failed.message());
+    if (failed) done = refused("cannot create the store in " + to.string() + ": " + failed.message());
   }
   if (!done) {
     fs::remove(tables_path, failed);

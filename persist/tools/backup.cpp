@@ -18,14 +18,14 @@ namespace {
 
 result<void> write_file(const fs::path& path, std::span<const std::byte> content) {
   const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
-  if (file.get() < 0) return from_errno("cannot make " + path.string());
+  if (file.get() < 0) return from_errno("cannot create " + path.string());
   return write_synced(file.get(), content, path.string());
 }
 
 result<std::uint64_t> copy_into(const fs::path& path, const backup_request& request,
                                 const std::function<void(std::uint64_t)>& on_progress) {
   const descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
-  if (file.get() < 0) return from_errno("cannot make " + path.string());
+  if (file.get() < 0) return from_errno("cannot create " + path.string());
   const auto take = [&](std::span<const std::byte> octets) {
     auto written = write_synced(file.get(), octets, path.string());
     // Nobody reads it again soon.
@@ -42,13 +42,13 @@ result<std::uint64_t> back_up(const backup_request& request,
   std::error_code failed;
   if (!fs::exists(request.from / "data.mdb", failed)) {
     return refused("there is no store in " + request.from.string() + (failed ? ": " + failed.message() : "") +
-                   "; name the data directory of a node");
+                   "; specify the data directory of a node");
   }
   if (fs::exists(request.to / "data.mdb", failed)) {
     return refused("there is a store in " + request.to.string() + " already; choose another directory");
   }
   fs::create_directories(request.to, failed);
-  if (failed) return refused("cannot make " + request.to.string() + ": " + failed.message());
+  if (failed) return refused("cannot create " + request.to.string() + ": " + failed.message());
 
   // The newest commits may stand in the log only, so that it is read first. If they come into the tables before these are
   // copied, the copied log does not count any more.
@@ -62,7 +62,8 @@ result<std::uint64_t> back_up(const backup_request& request,
   auto written = copy_into(aside, request, on_progress);
   if (written) {
     fs::rename(aside, request.to / "data.mdb", failed);
-    if (failed) written = refused("cannot make the copy in " + request.to.string() + ": " + failed.message());
+    if (failed)
+      written = refused("cannot create the copy in " + request.to.string() + ": " + failed.message());
   }
   if (!written) {
     fs::remove(aside, failed);

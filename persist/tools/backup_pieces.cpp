@@ -26,7 +26,7 @@ std::uint64_t seed_of_piece(std::string_view part, std::string_view place) {
 // A place is the index of a table, and a key in it.
 result<group_slice> read_tables(MDB_txn* txn, std::size_t first, std::size_t end, std::string_view place) {
   auto index = place.empty() ? first : static_cast<unsigned char>(place.front());
-  if (index < first || index >= end) return refused("a piece of a backup names no place");
+  if (index < first || index >= end) return refused("a backup chunk has no valid position");
   group_slice out;
   for (auto key = place.substr(place.empty() ? 0 : 1); index < end; ++index, key = {}) {
     table_id table = 0;
@@ -54,7 +54,7 @@ result<group_slice> read_part(const store_snapshot& from, std::string_view part,
                               std::int64_t clock_ahead) {
   // LMDB takes keys of 511 octets, and would call a longer one a failure of its own.
   constexpr std::size_t place_size_max = 512;
-  if (place.size() > place_size_max) return refused("a piece of a backup names no place");
+  if (place.size() > place_size_max) return refused("a backup chunk has no valid position");
   if (part == definitions_part) return read_tables(from.txn.handle(), 0, definition_table_count, place);
   if (part == notes_part)
     return read_tables(from.txn.handle(), definition_table_count, copied_tables.size(), place);
@@ -88,24 +88,24 @@ std::optional<std::size_t> size_of_backup_piece(std::string_view beginning) noex
 result<backup_piece> open_backup_piece(std::string_view sealed, std::string_view part,
                                        std::string_view place) {
   const auto content = read_plain_record(as_key(sealed), seed_of_piece(part, place));
-  if (!content) return corrupted("a piece was damaged on its way: " + content.error().text);
-  if (content->size() < 2) return corrupted("a piece is too short");
+  if (!content) return corrupted("a backup chunk was damaged in transit: " + content.error().text);
+  if (content->size() < 2) return corrupted("a backup chunk is too short");
   const std::size_t next_size = big_endian::load<std::uint16_t>(content->data());
   const auto rest = as_text(content->subspan(2));
-  if (rest.size() < next_size) return corrupted("a piece is too short");
+  if (rest.size() < next_size) return corrupted("a backup chunk is too short");
   return backup_piece{std::string{rest.substr(0, next_size)}, std::string{rest.substr(next_size)}};
 }
 
 result<std::vector<table_record>> records_in_piece(std::string_view data) {
   std::vector<table_record> out;
   for (auto rest = as_key(data); !rest.empty();) {
-    if (rest.size() < copied_head_size) return corrupted("a piece ends within a record");
+    if (rest.size() < copied_head_size) return corrupted("a backup chunk ends within a record");
     const auto index = std::to_integer<std::size_t>(rest[0]);
     const std::size_t key_size = big_endian::load<std::uint16_t>(&rest[1]),
                       value_size = big_endian::load<std::uint32_t>(&rest[3]);
     rest = rest.subspan(copied_head_size);
     if (index >= copied_tables.size() || rest.size() < key_size + value_size)
-      return corrupted("a piece has a record that is none");
+      return corrupted("a backup chunk contains an invalid record");
     out.push_back({copied_tables[index], {rest.first(key_size), rest.subspan(key_size, value_size)}});
     rest = rest.subspan(key_size + value_size);
   }

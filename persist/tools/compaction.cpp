@@ -17,7 +17,7 @@ result<std::uint64_t> compact_store(const std::filesystem::path& directory,
   const auto file = directory / "data.mdb", aside = directory / "data.mdb.compacting";
   struct stat found {};
   if (::stat(file.c_str(), &found) != 0)
-    return refused("there is no store in " + directory.string() + "; name the data directory of a node");
+    return refused("there is no store in " + directory.string() + "; specify the data directory of a node");
   if (found.st_uid != ::geteuid())
     return refused("the store in " + directory.string() +
                    " belongs to another user: run this as the node's user");

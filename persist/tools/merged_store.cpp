@@ -62,7 +62,7 @@ topology::changes as_changes(const recovered_vhost& vhost) {
 }
 
 error cannot_make(const fs::path& what, const std::error_code& why) {
-  auto text = "cannot make " + what.string() + ": " + why.message();
+  auto text = "cannot create " + what.string() + ": " + why.message();
   return why == std::errc::no_space_on_device ? overloaded(std::move(text)) : refused(std::move(text));
 }
 

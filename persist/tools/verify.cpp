@@ -145,7 +145,7 @@ private:
       if (key == log_epoch_key && item.value.size() == sizeof epoch_)
         std::memcpy(&epoch_, item.value.data(), sizeof epoch_);
       if (key != "version") return;
-      if (item.value.size() != sizeof report_.version) return problem("the version has an odd size");
+      if (item.value.size() != sizeof report_.version) return problem("the version has an invalid size");
       std::memcpy(&report_.version, item.value.data(), sizeof report_.version);
     });
     if (report_.version == 0) problem("the store has no version");
@@ -189,7 +189,7 @@ private:
     each(table, [&](const cursor::item& item) {
       ++count;
       const auto where = std::string{"table "} + table + ", record " + std::to_string(count) + ": ";
-      if (by_id && item.key.size() != 8) return problem(where + "its key has an odd size");
+      if (by_id && item.key.size() != 8) return problem(where + "its key has an invalid size");
       const auto id = by_id ? id_key::read(item.key) : 0;
       const auto r = read_record(item.value, seed_of(id));
       if (!r) return problem(where + r.error().text);
@@ -289,7 +289,7 @@ private:
     each("access", [&](const cursor::item& item) {
       ++report_.access;
       if (const auto r = read_access_record(item.key, item.value); !r) {
-        problem("record " + std::to_string(report_.access) + " of the directory: " + r.error().text);
+        problem("record " + std::to_string(report_.access) + " of the access registry: " + r.error().text);
       }
     });
   }
@@ -372,7 +372,7 @@ private:
       if (!r) return problem(r.error().text);
       const auto mailbox = id_key::read(item.key);
       if (!look_up(members, as_key(key_under(id_key::read(*r), replica_key::mailbox, mailbox))))
-        problem("mailbox " + std::to_string(mailbox) + ": its journal group does not name it");
+        problem("mailbox " + std::to_string(mailbox) + ": its Raft group does not list it");
     });
   }
 
@@ -384,7 +384,7 @@ private:
     std::optional<std::pair<mailbox_id, sequence>> last;
     each("messages", [&](const cursor::item& item, cursor& c) {
       if (item.key.size() != message_key::size && item.key.size() != part_key::size) {
-        return problem("a message's key has an odd size");
+        return problem("a message's key has an invalid size");
       }
       const auto mailbox = message_key::mailbox_of(item.key);
       const auto at = message_key::sequence_of(item.key);

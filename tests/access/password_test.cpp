@@ -123,7 +123,7 @@ TEST_CASE("what is no hash is refused, and not repeated", "[access]") {
   CHECK(complaint(sha512, exported) ==
         "the password hash has 36 bytes, but salt and digest of rabbit_password_hashing_sha512 have 68");
   CHECK(complaint(sha256, "AAAA").starts_with("the password hash has 3 bytes"));
-  const auto* const wrong = "the password hash is not what the algorithm argon2id makes";
+  const auto* const wrong = "the password hash is not a valid argon2id hash";
   for (const std::string text :
        {"$", "$argon2id$", "$argon2id$v=19$m=8,t=1,p=1$", "$argon2id$v=19$m=8,t=1,p=1$AAAA$AAAA",
         "$argon2i$v=19$m=8,t=1,p=1$c2FsdHNhbHRzYWx0c2FsdA$AAAA", "x"}) {

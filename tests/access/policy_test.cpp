@@ -255,7 +255,7 @@ TEST_CASE("keys of mirrored queues are accepted with a warning, and change nothi
                                            "queue-mode":"lazy","max-length":5})"));
   REQUIRE(out.warnings.size() == 4);
   CHECK(out.warnings[0] ==
-        "ha-mode does nothing on a node alone, where there are no mirrored queues; in a cluster, it "
+        "ha-mode does nothing on a standalone node, where there are no mirrored queues; in a cluster, it "
         "replicates durable classic queues");
   CHECK(out.warnings[3] == "queue-mode does nothing; RabbitMQ ignores it since version 4, too");
   CHECK(effective_rules({}, out.value.definition) == mailbox_rules{.length_max = 5});

@@ -179,7 +179,7 @@ TEST_CASE("an exception of a subscriber is logged, and the next event comes", "[
   REQUIRE(eventually([&] {
     const std::lock_guard guard{mutex};
     return logged.find("I cannot bear this") != std::string::npos &&
-           logged.find("no std::exception") != std::string::npos;
+           logged.find("not a std::exception") != std::string::npos;
   }));
 }
 

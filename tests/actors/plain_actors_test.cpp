@@ -303,7 +303,7 @@ TEST_CASE("a group that fails too often is started again by the group that it st
   const auto outer = n.running->supervise(
       group("outer").intensity(1, 1h).with(group("inner").intensity(0, 1h).with(obedient("a", n.seen))));
   REQUIRE(outer);
-  CHECK(has(text_of(outer->stop("inner")), "stop that one"));
+  CHECK(has(text_of(outer->stop("inner")), "stop the parent"));
   const auto a = n.running->find_actor("/user/outer/inner/a");
   REQUIRE(a);
   n.let_fail(*a, "a", 2);

@@ -218,7 +218,7 @@ TEST_CASE("a wrong supervisor spec is refused at once, with what to do about it"
        [](auto& s) {
          s.intensity = {3, -1ms};
        },
-       "not negative"},
+       "must not be negative"},
       {"a period beyond all clocks",
        [](auto& s) {
          s.intensity = {3, std::chrono::milliseconds::max()};
@@ -244,12 +244,12 @@ TEST_CASE("a wrong supervisor spec is refused at once, with what to do about it"
       {"a back-off maximum without a minimum", [](auto& s) { s.children[0].back_off = {.maximum = 9ms}; },
        "give both, or neither"},
       {"a negative back-off minimum",
-       [](auto& s) { s.children[0].back_off = {.minimum = -1ms, .maximum = 9ms}; }, "not negative"},
+       [](auto& s) { s.children[0].back_off = {.minimum = -1ms, .maximum = 9ms}; }, "must not be negative"},
       {"a negative reset_after", [](auto& s) { s.children[0].back_off.reset_after = -1ms; }, "reset_after"},
-      {"a jitter above 1", [](auto& s) { s.children[0].back_off.jitter = 1.01; }, "from 0 to 1"},
-      {"a negative jitter", [](auto& s) { s.children[0].back_off.jitter = -0.1; }, "from 0 to 1"},
+      {"a jitter above 1", [](auto& s) { s.children[0].back_off.jitter = 1.01; }, "between 0 and 1"},
+      {"a negative jitter", [](auto& s) { s.children[0].back_off.jitter = -0.1; }, "between 0 and 1"},
       {"a jitter that is no number", [](auto& s) { s.children[0].back_off.jitter = std::stod("nan"); },
-       "from 0 to 1"},
+       "between 0 and 1"},
       {"a negative shutdown time", [](auto& s) { s.children[0].shutdown = shutdown_rule::within(-1ms); },
        "shutdown time"},
       {"a negative start deadline", [](auto& s) { s.children[0].start_deadline = -1ms; }, "start_deadline"},
@@ -627,9 +627,10 @@ TEST_CASE("reached_max_restart_intensity: the others are stopped in reverse, the
   w.ends("b").forget();
   CHECK(w.ends("b", exit_kind::exception).asked() == "stop c, stop a, finished shutdown");
   CHECK(w.events() == "failed b, escalated b, stopped c, stopped a");
-  CHECK(w.end().reason ==
-        "reached_max_restart_intensity: more than 1 restarts within 5000 ms; the last is of child 'b' "
-        "(exception: boom)");
+  CHECK(
+      w.end().reason ==
+      "reached_max_restart_intensity: more than 1 restarts within 5000 ms; the last failure was in child 'b' "
+      "(exception: boom)");
 }
 
 TEST_CASE("intensity counts the restarts of all children together", "[supervision]") {

@@ -842,7 +842,7 @@ TEST_CASE("orders and questions about paths that lead nowhere say where they end
     CHECK(g.root->walk(path, 10, visit).error().code == errc::unreachable);
     CHECK_FALSE(g.root->find(path));
   }
-  CHECK(g.root->show("/a/b").error().text.find("/a is no supervisor") != std::string::npos);
+  CHECK(g.root->show("/a/b").error().text.find("/a is not a supervisor") != std::string::npos);
   CHECK(g.root->show("/sub/b").error().text.find("/sub has no child 'b'") != std::string::npos);
   CHECK(g.root->show("/sub/%2F/").has_value());
   CHECK(g.root->show("/").has_value());

@@ -42,33 +42,34 @@ TEST_CASE("numbers are written as people write them", "[json]") {
 
 TEST_CASE("a mistake in JSON is told with its position, its cause and what to do", "[json]") {
   CHECK(complaint("{}\r\n ").empty());
-  CHECK(complaint("") == "line 1, column 1: there is nothing in it");
-  CHECK(complaint(" \n ").find("there is nothing in it") != std::string::npos);
-  CHECK(complaint("{\n  \"a\": 1,\n}") == "line 2, column 9: a comma stands before the closing }: remove it");
+  CHECK(complaint("") == "line 1, column 1: it is empty");
+  CHECK(complaint(" \n ").find("it is empty") != std::string::npos);
+  CHECK(complaint("{\n  \"a\": 1,\n}") ==
+        "line 2, column 9: there is a trailing comma before the closing }: remove it");
   CHECK(complaint("{\"a\": [1, 2, ]}") ==
-        "line 1, column 12: a comma stands before the closing ]: remove it");
+        "line 1, column 12: there is a trailing comma before the closing ]: remove it");
   CHECK(complaint("{\"é\": 'a'}") ==
-        "line 1, column 7: texts and names stand in double quotes, not in single ones");
-  CHECK(complaint("{'a': 1}") ==
-        "line 1, column 2: texts and names stand in double quotes, not in single ones");
+        "line 1, column 7: strings and keys need double quotes, not single quotes");
+  CHECK(complaint("{'a': 1}") == "line 1, column 2: strings and keys need double quotes, not single quotes");
   CHECK(complaint("{\n// queues\n\"a\": 1}") == "line 2, column 1: JSON has no comments: remove it");
   CHECK(complaint("{\n\"a\": 1 # one\n}") == "line 2, column 8: JSON has no comments: remove it");
   CHECK(complaint("{\"a\": /* one */ 1}") == "line 1, column 7: JSON has no comments: remove it");
-  CHECK(complaint("{\n\"a\": [1").starts_with("line 2, column 8: it ends in the midst of something"));
+  CHECK(complaint("{\n\"a\": [1").starts_with("line 2, column 8: it ends unexpectedly"));
   CHECK(complaint("{\n\"a\": 1\n\"b\": 2}") == "line 3, column 1: a comma or a colon is missing before it");
   CHECK(complaint("{\"a\": True}") == "line 1, column 7: True is not JSON: write true");
   CHECK(complaint("{\"a\": None}") == "line 1, column 7: None is not JSON: write null");
-  CHECK(complaint("{\"a\": NaN}").ends_with("NaN is no number of JSON: write one, or null"));
+  CHECK(complaint("{\"a\": NaN}").ends_with("NaN is not a JSON number: write a number or null"));
   CHECK(complaint("```json\n{}\n```").find("Markdown") != std::string::npos);
   CHECK(complaint("{a: 1}") ==
-        "line 1, column 2: 'a' is not expected there: texts and names stand in double quotes");
-  CHECK(complaint("{\"a\": “b”}").find("word processor") != std::string::npos);
+        "line 1, column 2: 'a' is not expected there: strings and keys need double quotes");
+  CHECK(complaint("{\"a\": “b”}").find("typographic") != std::string::npos);
   CHECK(complaint("{\"a\":\u00A01}").find("no-break space") != std::string::npos);
-  CHECK(complaint("{\"a\": \"b\nc\"}").find("end of a line") != std::string::npos);
+  CHECK(complaint("{\"a\": \"b\nc\"}").find("line break") != std::string::npos);
   CHECK(complaint("<html>") ==
         "line 1, column 1: this is HTML or XML, not JSON: was a web page saved instead?");
-  CHECK(complaint("{} {}") == "line 1, column 4: something stands behind the end of the JSON: remove it");
-  CHECK(complaint(std::string(100'000, '[')).find("more than 100 brackets") != std::string::npos);
+  CHECK(complaint("{} {}") == "line 1, column 4: unexpected text after the end of the JSON: remove it");
+  CHECK(complaint(std::string(100'000, '[')).find("more than 100 levels of nested brackets") !=
+        std::string::npos);
 }
 
 }  // namespace json_text_test

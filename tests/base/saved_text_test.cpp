@@ -42,7 +42,7 @@ TEST_CASE("a text is the same in whatever way it was saved", "[saved]") {
 TEST_CASE("what is no text of Unicode is refused with its line", "[saved]") {
   CHECK(saved_text("{\n\"a\": \"caf\xe9\"}").error().text ==
         "line 2, column 10 has a character that is not UTF-8: save the file as UTF-8");
-  CHECK(saved_text("\xFF\xFE{\0\n"sv).error().text.find("cut off") != std::string::npos);
+  CHECK(saved_text("\xFF\xFE{\0\n"sv).error().text.find("truncated") != std::string::npos);
   CHECK(saved_text("\xFF\xFE{\0\n\0\0\xD8"sv).error().text.starts_with("line 2, column 1 is not the UTF-16"));
   CHECK(saved_text("\xFF\xFE\0\0\0\0\x11\0"sv).has_error());
 }

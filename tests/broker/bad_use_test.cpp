@@ -39,8 +39,8 @@ struct rigged {
 // The ways in which the handler of bank::Fail fails, by their number.
 const std::vector<std::pair<std::function<void()>, std::string>> ways_to_throw{
     {[] { throw std::runtime_error{"as it was told"}; }, "as it was told"},
-    {[] { throw 42; }, "a handler threw something that is no std::exception"},
-    {[] { throw "text"; }, "a handler threw something that is no std::exception"},
+    {[] { throw 42; }, "a handler threw an exception that is not a std::exception"},
+    {[] { throw "text"; }, "a handler threw an exception that is not a std::exception"},
     {[] { throw std::bad_alloc{}; }, "std::bad_alloc"},
     {[] { const rigged one; }, "a destructor threw"},
     {[] { expects(false, "nothing is broken"); }, "nothing is broken"},
@@ -400,12 +400,12 @@ TEST_CASE("a send to a name that does not exist fails where it was made, and say
     const auto refused = p.deposit(to, 1);
     REQUIRE_FALSE(refused);
     CHECK(refused.error().code == errc::refused);
-    CHECK(refused.error().text.find("nothing has the name '" + to + "'") == 0);
+    CHECK(refused.error().text.find("unknown destination '" + to + "'") == 0);
 
     const auto began = std::chrono::steady_clock::now();
     const auto unanswered = p.n->ask<bank::Ask, bank::Balance>(to, soon, [](auto) {});
     REQUIRE_FALSE(unanswered);
-    CHECK(unanswered.error().text.find("nothing has the name '" + to + "'") == 0);
+    CHECK(unanswered.error().text.find("unknown destination '" + to + "'") == 0);
     CHECK(std::chrono::steady_clock::now() - began < soon);
 
     REQUIRE(p.send<bank::Transfer>("account/anna", [&](auto m) {
@@ -413,7 +413,7 @@ TEST_CASE("a send to a name that does not exist fails where it was made, and say
       m.setAmount(1);
     }));
     CHECK(p.next_dead_letter().reason == "delivery_limit");
-    CHECK(p.last_failure("/actors/account/anna").find("nothing has the name '" + to + "'") == 0);
+    CHECK(p.last_failure("/actors/account/anna").find("unknown destination '" + to + "'") == 0);
   }
   const std::string long_name = "account/" + std::string(300, 'a');
   CHECK_FALSE(p.deposit(long_name, 1));
@@ -468,7 +468,7 @@ TEST_CASE("a full mailbox tells whoever sends, and keeps what it took", "[bad_us
     ++(done ? taken : refused);
     if (done) continue;
     CHECK(done.error().code == errc::overloaded);
-    CHECK(done.error().text == "the mailbox is full and refused the message");
+    CHECK(done.error().text == "the mailbox is full and rejected the message");
   }
   CHECK(taken + refused == count);
   CHECK(taken >= 3);
@@ -495,7 +495,7 @@ TEST_CASE("a turn that sends to a full queue leaves no trace until there is room
   }));
   CHECK(eventually([&] {
     return p.last_failure("/actors/account/anna")
-               .find("the mailbox of 'narrow' is full and refuses messages") == 0;
+               .find("the mailbox of 'narrow' is full and rejects messages") == 0;
   }));
   // Room for one, and later for more: it comes once.
   std::multiset<std::int64_t> seen;
@@ -527,7 +527,7 @@ TEST_CASE("a kind that cannot be is refused with the reason", "[bad_use]") {
   REQUIRE(p.n->add(durable<bank::Account>("once").on<bank::Deposit>(handler)));
   const auto twice = p.n->add(durable<bank::Account>("once").on<bank::Deposit>(handler));
   REQUIRE_FALSE(twice);
-  CHECK(twice.error().text == "a kind of actors named 'once' is there already");
+  CHECK(twice.error().text == "a kind of actors named 'once' already exists");
   CHECK(p.deposit("once/1", 1));
 }
 
@@ -558,13 +558,13 @@ TEST_CASE("what is too large is refused, or fails its turn", "[bad_use]") {
                        .supervision(rules)));
   REQUIRE(p.deposit("large/1", 1));
   CHECK(p.next_dead_letter().reason == "delivery_limit");
-  CHECK(p.last_failure("/actors/large/1").find("is larger than a message can be") != std::string::npos);
+  CHECK(p.last_failure("/actors/large/1").find("exceeds the maximum message size") != std::string::npos);
   REQUIRE(p.send<bank::Remind>("large/2", [](auto) {}));
   CHECK(p.next_dead_letter().reason == "delivery_limit");
   CHECK(p.last_failure("/actors/large/2") != "");
   REQUIRE(p.send<bank::Transfer>("large/3", [](auto) {}));
   CHECK(p.next_dead_letter().reason == "delivery_limit");
-  CHECK(p.last_failure("/actors/large/3").find("more than 255 octets") != std::string::npos);
+  CHECK(p.last_failure("/actors/large/3").find("exceeds 255 bytes") != std::string::npos);
   ::munmap(zeros, size);
 }
 

@@ -216,7 +216,7 @@ TEST_CASE_METHOD(two_nodes, "a plain actor of another node answers, refuses and 
   int count = 0;
   while (count < 100 && far.send(count, large)) ++count;
   CHECK(count == 16);
-  CHECK_THAT(order(far, "count"), ContainsSubstring("too much waits for node 'b'"));
+  CHECK_THAT(order(far, "count"), ContainsSubstring("too many messages are queued for node 'b'"));
   go_on.set_value();
   CHECK(eventually([&] { return order(far, "count") == "16"; }));
 }
@@ -297,9 +297,9 @@ TEST_CASE("a node alone refuses what needs a cluster, and a message of other typ
                                   .passwords = {1, 8192},
                                   .log = [](auto, const auto&) {}})
                          .value();
-  CHECK_THAT(why_not(alone->offer("servant", start_servant)), ContainsSubstring("no cluster"));
+  CHECK_THAT(why_not(alone->offer("servant", start_servant)), ContainsSubstring("not in a cluster"));
   CHECK_THAT(why_not(alone->supervise(group("staff").with(child("far", on_node{"b", "servant"})))),
-             ContainsSubstring("no cluster"));
+             ContainsSubstring("not in a cluster"));
 
   capnp::MallocMessageBuilder builder;
   auto content = builder.initRoot<wire::PlainContent>();

@@ -146,12 +146,12 @@ TEST_CASE("what is not as expected is said", "[test_kit]") {
   CHECK(failure([&] { probe.expect_nothing(); }).starts_with("probe/1 expected nothing, and has 1 messages"));
   CHECK(failure([&] { probe.expect<bank::Deposit>([](auto m) { return m.getAmount() == 2; }); }) ==
         "probe/1 has another Deposit than it expected: (amount = 1)");
-  CHECK(failure([&] { deposit(node, "nobody/1", 1); }).starts_with("nothing has the name 'nobody/1'"));
-  CHECK(failure([&] { node.fail_at("no.point"); }).starts_with("'no.point' is no fault point"));
+  CHECK(failure([&] { deposit(node, "nobody/1", 1); }).starts_with("unknown destination 'nobody/1'"));
+  CHECK(failure([&] { node.fail_at("no.point"); }).starts_with("'no.point' is not a fault point"));
   CHECK(failure([&] {
           node.ask<bank::Deposit, bank::Balance>(
               "account/anna", [](auto) {}, 1h);
-        }) == "no answer of 'account/anna' came within 3600000 ms of virtual time");
+        }) == "no reply from 'account/anna' within 3600000 ms of virtual time");
 }
 
 TEST_CASE("a question is answered at once", "[test_kit]") {

@@ -112,7 +112,7 @@ public:
   }
   result<void> restart_actor(std::string_view path) override {
     asked.push_back("restart " + std::string{path});
-    if (path == "/vhosts") return overloaded("the actor /vhosts has just ended");
+    if (path == "/vhosts") return overloaded("the actor /vhosts has just stopped");
     return {};
   }
 
@@ -328,10 +328,10 @@ TEST_CASE("an order that the node refuses ends with 1 and the node's reason", "[
   CHECK(node.tree.asked.back() == "show /x");  // and nothing was killed
   const auto busy = node.ask({"actors", "restart", "/vhosts"});
   CHECK(busy.code == 1);
-  CHECK(busy.err.find("the actor /vhosts has just ended\n") != std::string::npos);
+  CHECK(busy.err.find("the actor /vhosts has just stopped\n") != std::string::npos);
   CHECK(node.ask({"actors", "tree", "/x"}).code == 1);
   CHECK(posthorn_command({"actors", "show", "vhosts"}).err ==
-        "posthorn: a path starts with '/': did you mean /vhosts?\n");
+        "posthorn: a path must start with '/': did you mean /vhosts?\n");
   CHECK(posthorn_command({"actors", "tree", "--url", "http://127.0.0.1:1"}).code == 69);
   CHECK(posthorn_command({"actors", "kill", "/", "--url", "http://127.0.0.1:1"}).code == 69);
 }

@@ -85,7 +85,7 @@ TEST_CASE("another process sends to actors, asks them, and hears what befalls th
 
   const auto nobody = far.send<bank::Deposit>("acount/anna", [](auto) {}).get();
   REQUIRE_FALSE(nobody.has_value());
-  CHECK(nobody.error().text.find("nothing has the name 'acount/anna'") == 0);
+  CHECK(nobody.error().text.find("unknown destination 'acount/anna'") == 0);
   CHECK_FALSE(far.ask<bank::Ask, bank::Account>("acount/anna", 10s, [](auto) {}).has_value());
   const auto silent = far.ask<bank::Transfer, bank::Account>("account/anna", 50ms, [](auto) {});
   REQUIRE_FALSE(silent.has_value());
@@ -152,7 +152,7 @@ TEST_CASE("dead letters are looked at, readable, and go back to where they died"
   REQUIRE(bank.n->send<bank::Ask>("jobs", [](auto) {}).get());
   const auto kept = send_back("jobs", 10);
   CHECK(kept.value().kept == 1);
-  CHECK(kept.value().why.find("no dead letter") != std::string::npos);
+  CHECK(kept.value().why.find("not a dead letter") != std::string::npos);
   CHECK(bank.n->take("jobs").value() != nullptr);
 
   CHECK(shown.find_actors("account/", "", 10).value() == std::vector<std::string>{"account/anna"});

@@ -185,7 +185,7 @@ TEST_CASE("an old copy of a store stops, and does not start again", "[membership
   REQUIRE(all.start(2));
   CHECK(all.run_until(ms{300}, [&all] { return !all[2].fatal.empty(); }));
   all.crash(2);
-  CHECK(has_failed_with(all.start(2), "less than it once acknowledged"));
+  CHECK(has_failed_with(all.start(2), "lacks entries that it once acknowledged"));
 }
 
 TEST_CASE("no change waits for a heartbeat", "[membership]") {

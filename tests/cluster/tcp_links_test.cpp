@@ -187,7 +187,7 @@ TEST_CASE("a node that stops sends what waits, takes leave, and keeps no work", 
 
 TEST_CASE("nodes that do not belong together both say why, once", "[links]") {
   const auto row =
-      GENERATE(std::pair{node_plan{2, 7, "another secret, just as long"}, std::string{"another secret"}},
+      GENERATE(std::pair{node_plan{2, 7, "another secret, just as long"}, std::string{"a different secret"}},
                std::pair{node_plan{2, 8}, std::string{"another cluster"}},
                std::pair{node_plan{1}, std::string{"copies of one data directory"}});
   linked_node one{{1}}, two{row.first};
@@ -243,13 +243,13 @@ TEST_CASE("strangers are told which port this is, and idle ones keep no node out
 
 TEST_CASE("a secret is the same however an editor saved it, and a probe makes no session", "[links]") {
   linked_node one{{.secret = "short"}};
-  CHECK(one.logs("can be guessed"));
+  CHECK(one.logs("too short to be secure"));
   const auto probed = [&](const std::string& text) {
     return probe({.secret_file = secret_file{text}.path}, one.address());
   };
   CHECK(probed("\xEF\xBB\xBF short\r\n\r\n").value().name == "mq1");
   CHECK(probed({"\xFF\xFEs\0h\0o\0r\0t\0\n\0", 14}).value().cluster == cluster_id{7});
-  CHECK_THAT(probed("shorT").error().text, ContainsSubstring("another secret"));
+  CHECK_THAT(probed("shorT").error().text, ContainsSubstring("a different secret"));
   CHECK_THAT(probed("\xEF\xBB\xBF \n").error().text, ContainsSubstring("is empty"));
   CHECK(one.sees(""));
 }

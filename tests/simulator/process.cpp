@@ -87,8 +87,8 @@ void process::crash() {
 
 void process::on_line(node_context::severity how, const std::string& line) {
   all_.time.say(name_at(place) + ": " + line);
-  if (line.ends_with("has its copy")) ++all_.time.totals["copies"];
-  if (line.starts_with("group ") && line.find("leads, in term") != std::string::npos &&
+  if (line.ends_with("has installed the snapshot")) ++all_.time.totals["copies"];
+  if (line.starts_with("group ") && line.find("is the leader in term") != std::string::npos &&
       all_.elections.try_emplace(line, place).first->second != place)
     all_.time.fail("a term has one leader", line);
   if (how >= node_context::severity::warning && line.starts_with("actor /"))

@@ -189,14 +189,14 @@ test('[17] the node goes and comes back: grey data with its time, then why and w
   const banner = page.getByText('Since then');
   assert.match(
     await banner.innerText(),
-    /^The node started again at .*, it was away for \d+ s\. Why: it had been stopped by SIGTERM\. Since then: 2 queues fewer, 3 messages fewer\.$/,
+    /^The node started again at .*, it was away for \d+ s\. Why: the previous run was stopped by SIGTERM\. Since then: 2 queues fewer, 3 messages fewer\.$/,
   );
   await page.getByText('200 queues').waitFor();
   assert.equal(await table.evaluate(it => it.scrollTop), 1400);
   await until(() => page.getByRole('button', { name: 'New queue…' }).isEnabled());
   await own.stop('SIGKILL');
   await own.run();
-  await banner.filter({ hasText: 'Why: it had ended without a stop' }).waitFor();
+  await banner.filter({ hasText: 'Why: the previous run ended without a clean shutdown' }).waitFor();
 });
 
 test('[23] each page says why it is empty, and what to do next', async t => {

@@ -158,7 +158,7 @@ TEST_CASE("a file of one virtual host names none", "[access]") {
 
 TEST_CASE("what is no JSON object is refused as a whole", "[access]") {
   CHECK(complaint("{").starts_with("the definitions are not JSON: line 1, column 2: it ends"));
-  CHECK(complaint("") == "the definitions are not JSON: line 1, column 1: there is nothing in it");
+  CHECK(complaint("") == "the definitions are not JSON: line 1, column 1: it is empty");
   CHECK(complaint("[]") == "the definitions are not a JSON object");
   CHECK(complaint("\xe9").starts_with(
       "the definitions cannot be read: line 1, column 1 has a character that is not UTF-8"));
@@ -172,7 +172,7 @@ TEST_CASE("an entry with a mistake is left out, and told with where it stands", 
   CHECK(complaint(R"({"users":[5]})") == "users[0] is not an object");
   CHECK(complaint(R"({"users":[{"name":"a","tags":[]},{}]})") == "users[1]: the field 'name' is missing");
   CHECK(read(R"({"users":[{"name":"a","tags":[]},{}]})").users.size() == 1);
-  CHECK(complaint(R"({"users":[{"name":5,"tags":[]}]})") == "users[0]: the field 'name' is not a text");
+  CHECK(complaint(R"({"users":[{"name":5,"tags":[]}]})") == "users[0]: the field 'name' is not a string");
   CHECK(complaint(R"({"users":[{"name":"","tags":[]}]})") == "users[0] '': a user must have a name");
   CHECK(complaint(R"({"vhosts":[{}]})") == "vhosts[0]: the field 'name' is missing");
   CHECK(complaint(R"({"topic_permissions":[{"user":"u","vhost":"v","write":"","read":""}]})") ==
@@ -210,7 +210,7 @@ TEST_CASE("a policy of a plugin keeps the keys that mean something, and is expor
   CHECK(all.report.left_out.empty());
   CHECK(all.report.warnings.size() == 4);
   CHECK(all.report.warnings[0] ==
-        "policy 'fed' in vhost '/': federation-upstream-set means nothing here; it is kept for an export");
+        "policy 'fed' in vhost '/': federation-upstream-set is not supported; it is kept for an export");
   CHECK(sorted(to_json(all, "")).at("policies") == sorted(json::parse(text)).at("policies"));
   // One that matches comes before others, as in RabbitMQ, even if it does nothing here.
   vhost_policies vhost_rules;
@@ -272,7 +272,7 @@ TEST_CASE("what is misspelled is named with what was meant", "[access]") {
 TEST_CASE("a section that stands there twice is told", "[access]") {
   constexpr auto text =
       R"({"queues":[{"name":"a\\\"{","users":[]}], "users":[{"name":"queues"}], "queues":[{"name":"b"}]})";
-  CHECK(complaint(text) == "the section 'queues' stands there more than once: only the last was taken");
+  CHECK(complaint(text) == "the section 'queues' appears more than once: only the last was used");
   CHECK(read(text).queues.size() == 1);
 }
 

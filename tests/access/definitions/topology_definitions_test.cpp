@@ -122,13 +122,13 @@ TEST_CASE("a mistake in a file is told with where it stands", "[access]") {
   CHECK(complaint(R"({"queues": [1]})") == "queues[0] is not an object");
   CHECK(complaint(R"({"queues": [{"name": "", "vhost": "v"}]})") == "queues[0] '': a queue must have a name");
   CHECK(complaint(R"({"queues": [{"name": 1, "vhost": "v"}]})") ==
-        "queues[0]: the field 'name' is not a text");
+        "queues[0]: the field 'name' is not a string");
   CHECK(complaint(R"({"queues": [{"name": "q", "vhost": "v", "durable": "yes"}]})") ==
         "queues[0] 'q': the field 'durable' is neither true nor false");
   CHECK(complaint(R"({"queues": [{"name": "q", "vhost": "v", "arguments": {"x": 18446744073709551615}}]})") ==
-        "queues[0] 'q': the field 'arguments' has a name or a number that AMQP cannot say");
+        "queues[0] 'q': the field 'arguments' has a name or a number that AMQP cannot represent");
   CHECK(complaint(R"({"queues": [{"name": ")" + std::string(256, 'n') + R"(", "vhost": "v"}]})")
-            .ends_with("the field 'name' is longer than 255 octets"));
+            .ends_with("the field 'name' is longer than 255 bytes"));
   CHECK(complaint(R"({"exchanges": [{"name": "e", "vhost": "v"}]})") ==
         "exchanges[0] 'e': the field 'type' is missing");
   CHECK(complaint(R"({"bindings": [{"source": "e", "vhost": "v", "destination": "q"}]})") ==

@@ -183,7 +183,7 @@ TEST_CASE("nobody takes the messages of a durable actor", "[bound]") {
   REQUIRE(n.running->bind("account/anna", "amq.fanout"));
   const auto taken = n.running->take("account/anna");
   REQUIRE_FALSE(taken);
-  CHECK(taken.error().text.find("handles its messages itself") != std::string::npos);
+  CHECK(taken.error().text.find("consumes its own messages") != std::string::npos);
 }
 
 TEST_CASE("a program declares, publishes and takes", "[bound]") {
@@ -226,8 +226,7 @@ TEST_CASE("several questions wait at once, each with its own deadline", "[bound]
   CHECK((*answer)->get().getAmount() == 0);
   const auto none = late.get();
   REQUIRE_FALSE(none);
-  CHECK(none.error().text ==
-        "no answer of 'silent' came within 20 ms; it may still come, and is then dropped");
+  CHECK(none.error().text == "no reply from 'silent' within 20 ms; a late reply will be dropped");
   CHECK_FALSE(later.get());
   CHECK_FALSE(n.running->ask_later<bank::Ask>("nobody", timeout, nothing).get());
 }

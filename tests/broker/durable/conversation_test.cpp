@@ -326,9 +326,9 @@ TEST_CASE("what nobody handles, and names that cannot be, are refused at once", 
   REQUIRE(why.size() == 5);
   CHECK(why[0].find("does not handle messages of type") != std::string::npos);
   CHECK(why[1].find("does not handle") != std::string::npos);
-  CHECK(why[2].find("no '/', '%', space") != std::string::npos);
+  CHECK(why[2].find("must not contain '/', '%', spaces") != std::string::npos);
   CHECK(why[3].find("add the id") != std::string::npos);
-  CHECK(why[4].find("nothing has the name 'nobody'") != std::string::npos);
+  CHECK(why[4].find("unknown destination 'nobody'") != std::string::npos);
 }
 
 }  // namespace conversation_test

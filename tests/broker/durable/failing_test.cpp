@@ -194,7 +194,7 @@ TEST_CASE("what an actor gives up is kept, with the reason, and the log tells of
   node.advance(1min);
   CHECK(codes(node) == strings{"dead_letters"});
   const auto found = std::find_if(log.begin(), log.end(), [](const std::string& line) {
-    return line.find("gave up") != std::string::npos;
+    return line.find("dead-lettered a message") != std::string::npos;
   });
   REQUIRE(found != log.end());
   INFO(*found);

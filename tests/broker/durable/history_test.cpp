@@ -97,7 +97,7 @@ TEST_CASE("the journal is read as numbers, types and bodies", "[journal]") {
   for (const auto* name : {"", "lab", "lab/", "/x"}) {
     const auto none = history_of(b.node->broker().context(), name);
     REQUIRE_FALSE(none);
-    CHECK(none.error().text.find("is no name of an actor") != std::string::npos);
+    CHECK(none.error().text.find("is not an actor name") != std::string::npos);
   }
 }
 
@@ -261,11 +261,11 @@ TEST_CASE("what is wrong with an event is told: no on_event, an on_event that th
           }};
   b.send(1);
   REQUIRE(b.eventually([&] { return !b.seen->all_texts().empty(); }));
-  CHECK(b.seen->all_texts()[0].find("does not say what the event Transfer (") != std::string::npos);
+  CHECK(b.seen->all_texts()[0].find("does not define what the event Transfer (") != std::string::npos);
   CHECK(b.seen->all_texts()[0].find("add on_event<Transfer>(…)") != std::string::npos);
   CHECK(b.last_failure() == "");
   b.send(2);
-  CHECK(b.failed_with("applied only in part: let the exception of turn.record pass"));
+  CHECK(b.failed_with("only partly applied: do not catch the exception from turn.record"));
   b.send(3);
   CHECK(b.eventually([&] { return b.ask().amount == 3; }));
   (void)stored(b);

@@ -409,11 +409,11 @@ TEST_CASE("wrong routers are refused with what to do", "[router]") {
   };
   has(text_of(n.node->add(router("r", routing::random).over({"nobody/1"}))), "no kind 'nobody' of actors");
   has(text_of(n.node->add(router("r", routing::random).over({"missing"}))), "declare it before the router");
-  has(text_of(n.node->add(router("r", routing::random).over({"lab/1", "lab/1"}))), "named twice");
+  has(text_of(n.node->add(router("r", routing::random).over({"lab/1", "lab/1"}))), "listed twice");
   has(text_of(n.node->add(router("a/b", routing::random).over({"lab/1"}))), "name of a router");
   has(text_of(n.node->add(router("", routing::random))), "name of a router");
   REQUIRE(n.node->add(router("r", routing::random).over({"lab/1"})));
-  has(text_of(n.node->add(router("r", routing::random).over({"lab/1"}))), "is there already");
+  has(text_of(n.node->add(router("r", routing::random).over({"lab/1"}))), "already exists");
   has(text_of(n.node->add(router("s", routing::random).over({"routers/r"}))), "a router cannot be a member");
   has(text_of(n.node->resize_router("s", {"lab/1"})), "no router 's'");
   has(text_of(n.node->resize_router("r", {"lab/1", "missing"})), "'missing'");

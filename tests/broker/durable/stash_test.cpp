@@ -153,7 +153,7 @@ TEST_CASE("more than stash_max fails, and says what to do", "[stash]") {
   CHECK(h.last_failure() == "");
   h.send(6);
   CHECK(
-      h.failed_with("actor 'lab/1' has set aside 5 messages, and its kind's stash_max is 5: call "
+      h.failed_with("actor 'lab/1' has stashed 5 messages, and its kind's stash_max is 5: call "
                     "turn.unstash_all(), reject messages instead, or raise stash_max"));
   // It fails as any message does, and in the end is given up; the others are still there.
   h.send(open_door);
@@ -170,7 +170,7 @@ TEST_CASE("setting aside and rejecting at once is told to be wrong, in either or
   }};
   b.send(1, 2);
   CHECK(b.eventually([&] { return b.seen->all_texts().size() >= 2; }));
-  for (const auto& text : b.seen->all_texts()) CHECK(text.find("do one of them") != std::string::npos);
+  for (const auto& text : b.seen->all_texts()) CHECK(text.find("choose one") != std::string::npos);
 }
 
 TEST_CASE("an actor with messages set aside does not fall asleep", "[stash]") {

@@ -184,7 +184,7 @@ TEST_CASE("a timer's turn that fails is counted like any, and its message is gon
     throw std::runtime_error("it went off");
   }};
   b.send(1);
-  CHECK(b.failed_with("the turn of the timer 'bomb' failed, and its message is gone: it went off"));
+  CHECK(b.failed_with("the turn of the timer 'bomb' failed, and its message is discarded: it went off"));
   b.send(3);
   CHECK(b.took({3}));
   CHECK(b.ask().amount == 0);
@@ -237,18 +237,18 @@ TEST_CASE("bad timers are told: no name, too long a name, a time that lies behin
   }};
   b.send(1);
   const std::vector<std::string> expected{"a timer needs a name",
-                                          "has a name of 101 octets: use at most 100",
-                                          "the timer 'a' lies in the past",
-                                          "more than 100 years ahead",
-                                          "lies in the past",
+                                          "has a name of 101 bytes: use at most 100",
+                                          "the timer 'a' is in the past",
+                                          "more than 100 years in the future",
+                                          "is in the past",
                                           "a timer needs a name",
-                                          "has a period of 0 ms: use 1 ms and more, or turn.after",
-                                          "the period of the timer 'a' lies in the past",
+                                          "has a period of 0 ms: use at least 1 ms, or turn.after",
+                                          "the period of the timer 'a' is in the past",
                                           "a timer needs a name",
                                           "which the kind 'lab' does not handle: add it with on<Message>",
                                           "a reminder needs a name",
-                                          "the reminder 'a' lies in the past",
-                                          "the period of the reminder 'a' lies in the past"};
+                                          "the reminder 'a' is in the past",
+                                          "the period of the reminder 'a' is in the past"};
   REQUIRE(b.eventually([&] { return b.seen->all_texts().size() == expected.size() + 2; }));
   const auto texts = b.seen->all_texts();
   for (std::size_t n = 0; n < expected.size(); ++n) {
@@ -279,7 +279,7 @@ TEST_CASE("the message of a timer cannot be set aside, and that it was rejected 
   }};
   b.send(1);
   REQUIRE(b.eventually([&] { return !b.seen->all_texts().empty(); }));
-  CHECK(b.seen->all_texts()[0].find("cannot be set aside: set the timer again") != std::string::npos);
+  CHECK(b.seen->all_texts()[0].find("cannot be stashed: set the timer again") != std::string::npos);
   CHECK(b.ask().amount == 0);
   CHECK(b.last_failure() == "");
 }

@@ -109,10 +109,10 @@ def test_a_file_is_read_however_it_was_saved(t):
 def test_what_is_no_json_is_refused_with_place_and_cause(t):
     node = t.node()
     good = '{\n  "queues": [\n    {"name": "q", "vhost": "/"}\n  ]\n}\n'
-    for odd, words in ((good.replace("}\n  ]", "},\n  ]"), "line 3, column 32: a comma stands before the closing ]"),
-                       (good.replace('"q"', "'q'"), "line 3, column 14: texts and names stand in double quotes"),
+    for odd, words in ((good.replace("}\n  ]", "},\n  ]"), "line 3, column 32: there is a trailing comma before the closing ]"),
+                       (good.replace('"q"', "'q'"), "line 3, column 14: strings and keys need double quotes"),
                        (good.replace("[\n", "[  // ours\n"), "line 2, column 16: JSON has no comments"),
-                       (good[:40], "line 3, column 25: it ends in the midst of something"),
+                       (good[:40], "line 3, column 25: it ends unexpectedly"),
                        (good.replace('"queues"', '"queus"'), "did you mean 'queues'?"),
                        ("[]", "not a JSON object")):
         status, answer, _ = api(node).ask("POST", "/api/definitions", raw=odd)

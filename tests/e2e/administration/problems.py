@@ -63,7 +63,7 @@ def test_messages_that_nobody_takes_or_answers(t):
     require(re.match(r"3 messages wait; its last consumer, 'worker-7' of user 'guest' from 127.0.0.1:\d+, left \d+ s ago: "
                      "its connection was lost", reason), reason)
     status, where = command(t, node, "status"), "" if node.home is node else " on home"
-    require(f"stuck: held{where}: 2 messages wait behind 1 held by 1 consumer" in status, status)
+    require(f"stuck: held{where}: 2 messages wait behind 1 unacknowledged at 1 consumer" in status, status)
     require("held" in command(t, node, *found["stuck", "held"]["remedy"].split()[1:]), "the remedy names the consumers")
     require('posthorn_problems{code="stuck"} 1' in str(node.home.http_get("/metrics", 30)), "the metric has it")
     slow.send("basic.ack", delivery_tag=1)
@@ -128,7 +128,7 @@ def test_a_certificate_becomes_a_problem_while_the_node_runs(t):
     node, moved = with_clocks(t, options=tls_options(root.issue("node", days=15), "none", None))
     equal(problems_of(node), {})
     moved.change(sleep=36 * 3_600_000)
-    equal(problems_of(node)["certificate", "/"]["reason"], "the node's certificate ends in 13 days")
+    equal(problems_of(node)["certificate", "/"]["reason"], "the node's certificate expires in 13 days")
     root.issue("node", days=90)
     node.process.send_signal(signal.SIGHUP)
     equal(poll("the reload is an event", lambda: events_of(node, "settings"))[0]["path"], "tls.certificate")
@@ -150,9 +150,9 @@ def test_events_say_who_did_what_and_how_the_node_ended(t):
     who = "user 'guest' from 127.0.0.1"
     equal([(one["kind"], one["path"], one["reason"]) for one in api.ask("GET", "events?count=999")[::-1] if one["path"][0] != "/"],
           [("node_started", "node", ""), ("action", "PUT /api/queues/%2F/orders", who),
-           ("alarm_raised", "disk", "publishers wait: low on disk"), ("action", "POST /api/alarms/disk/raise", who),
+           ("alarm_raised", "disk", "publishers are blocked: low on disk"), ("action", "POST /api/alarms/disk/raise", who),
            ("login_refused", "HTTP", "an unknown user from 127.0.0.1"), ("login_refused", "AMQP", who),
-           ("node_stopped", "node", "by SIGTERM"), ("node_started", "node", "it had been stopped by SIGTERM")])
+           ("node_stopped", "node", "by SIGTERM"), ("node_started", "node", "the previous run was stopped by SIGTERM")])
     equal({one["at"] for one in api.ask("GET", f"events?from={start['at']}&to={start['at']}")}, {start["at"]})
     equal({one["path"][0] for one in api.ask("GET", "actors/events?count=999")}, {"/"})
     require(who in command(t, node, "events", "--from", "1h", "--count", "999"), "the command line has them")

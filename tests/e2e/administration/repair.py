@@ -156,7 +156,7 @@ def test_the_bin_is_erased_after_a_day_by_hand_and_with_its_queue(t):
     equal(b.bin(), [("gone", "deleted", 10), ("old", "emptied", 10)])
     require("posthorn_bin_messages 20\n" in node.home.http_get("/metrics")[1], "the metric counts them")
     moved.change(sleep=2 * HOUR)
-    poll("the bin is erased", lambda: "posthorn_bin_messages 0\n" in node.home.http_get("/metrics")[1])
+    poll("the trash was emptied", lambda: "posthorn_bin_messages 0\n" in node.home.http_get("/metrics")[1])
     node.terminate()
     equal(json.loads(t.posthorn("--json", "verify", node.data_dir).stdout)["messages"], 0)
 
@@ -170,7 +170,7 @@ def test_the_bin_goes_first_when_the_disk_is_low(t):
     for _ in range(40):  # these fit only when the others are gone
         b.fill("q", [body] * 10)
     equal(b.bin(), [])
-    poll("an event says so", lambda: "the bin is erased" in json.dumps(door(node.home).ask("GET", "events")))
+    poll("an event says so", lambda: "the trash was emptied" in json.dumps(door(node.home).ask("GET", "events")))
 
 
 def test_undoing_a_move_brings_the_originals_of_what_nobody_took(t):
@@ -178,7 +178,7 @@ def test_undoing_a_move_brings_the_originals_of_what_nobody_took(t):
     b.let_die(['{"price": 19.90, "card": "x"}'] * 4 + ["no JSON"])
     changes = {"set_fields": {"/currency": "EUR"}, "remove_fields": ["/card"], "set_headers": {"mended": True}}
     plan = b.order("dead", "send-back?plan", **changes)
-    equal((plan["targets"], plan["kept"], plan["why"]), ([{"queue": "work", "count": 4}], 1, "message 5: its body is no JSON"))
+    equal((plan["targets"], plan["kept"], plan["why"]), ([{"queue": "work", "count": 4}], 1, "message 5: its body is not JSON"))
     move = b.order("dead", "send-back", **changes)
     taken = b.channel.get("work", no_ack=True)
     equal((taken.body, taken.properties["headers"]["mended"]), (b'{"price": 19.90,"currency":"EUR"}', True))
@@ -242,7 +242,7 @@ def test_wrong_orders_and_orders_of_who_may_not_change_nothing(t):
     for action, fields, words in [
             ("move", {}, "needs one target"), ("move", {"exchange": "none"}, "no exchange 'none'"),
             ("empty", {"fliter": "a"}, "unknown field 'fliter'"), ("empty?filter=a", {}, "unknown parameter"),
-            ("empty", {"count": -1}, "whole number"), ("empty", {"filter": "age>soon"}, "age>1h"), ("delete?plan", {}, "unknown"),
+            ("empty", {"count": -1}, "non-negative integer"), ("empty", {"filter": "age>soon"}, "age>1h"), ("delete?plan", {}, "unknown"),
             ("park", {"set_fields": {"a": 1}}, "write /a"), ("park", {"body": ""}, "single message")]:
         require(words in b.order("q", action, 400, **fields)["reason"], words)
     for target in ({"queue": "none"}, {"exchange": "amq.fanout"}):

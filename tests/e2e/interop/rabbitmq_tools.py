@@ -175,7 +175,7 @@ def test_commands_of_setup_scripts(t):
     typed(t, node, "rabbitmqctl status --unit mb", 0, "\nRabbitMQ version: 4.", "\nListeners\n", " mb\n")
     typed(t, node, "rabbitmqctl cluster_status", 0, "\nRunning Nodes\n\n" + api.ask("GET", "overview")["node"])
     api.ask("POST", "alarms/disk/raise", status=204)
-    typed(t, node, "rabbitmq-diagnostics check_running", 0, "ok\npublishers wait")
+    typed(t, node, "rabbitmq-diagnostics check_running", 0, "ok\npublishers are blocked")
     node.kill()
     typed(t, node, f"rabbitmqctl wait --pid {node.process.pid}", 69, "is not running")
     typed(t, node, "rabbitmq-plugins enable --offline rabbitmq_management rabbitmq_prometheus; rabbitmq-plugins disable rabbitmq_mqtt")

@@ -87,7 +87,7 @@ def test_curl_uploads_and_sends_forms(t):
         require(said.startswith("204 "), f"{options}: {said}")
         t.note(f"curl {' '.join(options[:-1])}: {said.split()[-1]} s")
     said = curl("-T", path)
-    require("definitions are sent with POST: curl -X POST -T FILE" in said and "405" in said, said)
+    require("definitions must be sent with POST: curl -X POST -T FILE" in said and "405" in said, said)
     require("400" in curl("-F", "other=1"), "a form without a file")
 
 
@@ -111,7 +111,7 @@ def test_forms_with_definitions(t):
     require(said.startswith(b"HTTP/1.1 204"), said)
     equal(queues_of(node, "formed", "of-one"), ["formed", "of-one"])
     for kind_sent, body, why in ((kind, form(b"auth", b"x") + end, b"the form has no file: send it as the field `file`"),
-                                 (kind, form(b"file", b"{}", file), b"the form is cut off"),
+                                 (kind, form(b"file", b"{}", file), b"the form is truncated"),
                                  (b"multipart/form-data", form(b"file", b"{}", file) + end, b"has no boundary")):
         said = send(path, kind_sent, body)
         require(said.startswith(b"HTTP/1.1 400"), said)
@@ -142,7 +142,7 @@ def test_requests_of_every_kind(t):
     equal(said.count(b"HTTP/1.1 200 OK"), 51, "answers to a pipeline")
     require(said.endswith(b"\r\n\r\n"), "HEAD has no body")
     said = ask(b"POST /api/definitions HTTP/1.1\n" + login + last + b"Content-Encoding: gzip\nContent-Length: 3\n\nabc")
-    require(said.startswith(b"HTTP/1.1 415") and b"the body is compressed (Content-Encoding: gzip): send it as it is" in said, said)
+    require(said.startswith(b"HTTP/1.1 415") and b"the body is compressed (Content-Encoding: gzip): send it unencoded" in said, said)
     said = ask(b"GET /healthz HTTP/1.0\n\n")
     require(said.startswith(b"HTTP/1.0 200") and said.endswith(b"ok\n"), said)
     said = ask(b"GET /healthz HTTP/1.1\nHost: n\nConnection: Upgrade, HTTP2-Settings\nUpgrade: h2c\nHTTP2-Settings: AAMAAABkAARAAAAAAAIAAAAA\n\n"

@@ -88,7 +88,7 @@ def test_certificates_in_the_wrong_order_are_named(t):
         node = started(name, *files)
         poll("the node ends", node.exited)
         equal(node.process.returncode, 78)
-        for part in ("are in the wrong order", position, "'CN=node'", "the node's own comes first"):
+        for part in ("are in the wrong order", position, "'CN=node'", "the node's certificate first"):
             require(part in node.log_tail(3), f"{part!r} is not in {node.log_tail(3)!r}")
     node = started("other", root.certificate)
     poll("the node ends", node.exited)
@@ -145,7 +145,7 @@ def test_https_on_every_port(t):
     client = http.client.HTTPConnection("127.0.0.1", tls_port, timeout=10)
     client.request("GET", "/healthz")
     answer = client.getresponse()
-    require(answer.status == 400 and b"this port is for HTTPS: the address begins with https://" in answer.read(),
+    require(answer.status == 400 and b"this port is for HTTPS: use an https:// URL" in answer.read(),
             "who asks in the plain on the port of HTTPS is told")
     round_trip(t, through_pika(amqps, client_context(root)))  # AMQP is still what it was
 
@@ -207,7 +207,7 @@ def test_https_without_a_certificate(t):
         raise AssertionError("TLS was spoken without a certificate")
     except ssl.SSLError as failure:
         require("HANDSHAKE_FAILURE" in str(failure).upper(), f"the client is told what is wrong: {failure}")
-    logged(node, "it speaks TLS, for which this node has no certificate: set tls.certificate and tls.key")
+    logged(node, "the client uses TLS, but this node has no certificate: set tls.certificate and tls.key")
     bad = t.node("bad", start=False, options=["--https", "127.0.0.1:0"]).spawn()
     poll("the node ends", bad.exited)
     equal(bad.process.returncode, 78)
@@ -234,7 +234,7 @@ def test_the_command_line_speaks_https(t):
             (ask("--ca", stranger.certificate), "give --ca with the file of who issued it"),
             (ask("--ca", root.certificate + "x"), "cannot read certificates from"),
             (ask("--ca", root.certificate, at=f"https://127.0.0.1:{port}"), "shows a certificate that is not for 127.0.0.1"),
-            (ask(at=f"http://localhost:{port}"), "the address begins with https://")):
+            (ask(at=f"http://localhost:{port}"), "use an https:// URL")):
         require(code != 0 and part in said, f"{part!r} is not in {said!r}")
     plain = t.node("plain")
     code, said = ask("--ca", root.certificate, at=f"https://localhost:{plain.http_port}")
@@ -266,7 +266,7 @@ def test_bench_speaks_amqps(t):
     equal((total["confirmed"], total["consumed"]), (498, 498))
     done = bench("declare", "--queues", "3", *trusting, *showing)
     equal(done.returncode, 0, done.stderr)
-    for words, part in ((showing, "give its authority as --ca"),
+    for words, part in ((showing, "give its CA certificate as --ca"),
                         (["--ca", stranger.certificate, *showing], "its certificate is not accepted"),
                         (["--ca", root.certificate + "x"], f"--ca '{root.certificate}x' cannot be used"),
                         (trusting, "the broker closed the connection")):
@@ -322,10 +322,10 @@ def test_users_from_each_part_of_a_certificate(t):
 def test_a_certificate_that_ends_soon_is_told(t):
     root = authority(t.directory)
     node = t.node(options=tls_options(root.issue("node", days=13), "none", None))
-    require("will soon be no longer valid: replace it, then send SIGHUP" in node.log_tail(50), node.log_tail(50))
+    require("expires soon: replace it, then send SIGHUP" in node.log_tail(50), node.log_tail(50))
     root.issue("node", days=-1)
     node.process.send_signal(signal.SIGHUP)
-    logged(node, "is no longer valid: clients will refuse it")
+    logged(node, "has expired: clients will reject it")
 
 
 def test_a_key_that_only_root_may_read(t):

@@ -159,7 +159,7 @@ def test_tls_on_both_ports(t):
     plain = socket.create_connection(("127.0.0.1", port), 10)
     plain.sendall(PROTOCOL_HEADER)
     equal(ended(plain), b"", "who does not speak TLS is not answered on its port")
-    logged(node, "it does not speak TLS")
+    logged(node, "the client does not use TLS")
     round_trip(t, through_pika(port, client_context(root)))
 
 
@@ -306,7 +306,7 @@ def test_without_a_certificate_tls_is_refused(t):
         raise AssertionError("TLS was spoken without a certificate")
     except ssl.SSLError as failure:
         require("HANDSHAKE_FAILURE" in str(failure).upper(), f"the client is told what is wrong: {failure}")
-    logged(node, "for which this node has no certificate: set tls.certificate and tls.key")
+    logged(node, "but this node has no certificate: set tls.certificate and tls.key")
 
 
 def test_certificates_are_reloaded(t):
@@ -347,7 +347,7 @@ def test_mistakes_of_tls_settings_are_named(t):
     for options, parts in (
             (["--tls-certificate", certificate], ["there is no key", "tls.key"]),
             (["--tls-certificate", certificate + "x", "--tls-key", key], ["cannot read the certificate", "No such file"]),
-            (["--tls-certificate", certificate, "--tls-key", certificate], ["the key", "is none in PEM"]),
+            (["--tls-certificate", certificate, "--tls-key", certificate], ["the key", "is not in PEM format"]),
             (["--tls-certificate", certificate, "--tls-key", root.key], ["does not belong to the certificate"]),
             (["--tls-certificate", certificate, "--tls-key", secret], ["passphrase"]),
             (["--tls-certificate", certificate, "--tls-key", key, "--tls-verify", "peer"], ["tls.ca"]),
@@ -414,7 +414,7 @@ def test_guest_behind_a_proxy_is_where_the_client_is(t):
             raise AssertionError(f"guest came in from {name}")
         except closed as close:
             equal(close.code, 403)
-        logged(node, f"{name}: login refused for user 'guest', who may come in from this machine only")
+        logged(node, f"{name}: login refused for user 'guest', who may log in only from localhost")
         sock = proxied(node, header)
         sock.sendall(b"GET /api/overview HTTP/1.1\r\nHost: h\r\nAuthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\nConnection: close\r\n\r\n")
         require(ended(sock).startswith(b"HTTP/1.1 401"), f"guest asked over HTTP from {name}")
@@ -424,10 +424,10 @@ def test_proxies_that_are_not_trusted_or_wrong(t):
     node = t.node(options=["--amqp-proxy-trusted", "10.0.0.0/8"])
     for header in (v1("127.0.0.1"), v2("127.0.0.1"), b"PROXY "):
         equal(ended(proxied(node, header)), b"")
-    logged(node, "it begins with a header of the PROXY protocol, which 127.0.0.1 is not trusted to send: if it is a proxy of "
+    logged(node, "it begins with a PROXY protocol header, which 127.0.0.1 is not trusted to send: if it is a proxy of "
                  "yours, add it to amqp.proxy_trusted")
     trusting = t.node("trusting", options=["--amqp-proxy-trusted", "127.0.0.0/8"])
-    for header, reason in ((b"PROXY TCP4 1.2.3.4 1.2.3.4 1\r\n", "a port in it is none"),
+    for header, reason in ((b"PROXY TCP4 1.2.3.4 1.2.3.4 1\r\n", "it contains an invalid port"),
                            (b"PROXY TCP4 " + b"1" * 200, "no end within 107 octets"),
                            (V2 + b"\x31\x11\0\0", "its version is not 2"),
                            (V2 + b"\x21\x11\xff\xff", "longer than 4096 octets"),
@@ -583,16 +583,16 @@ def test_publishers_wait_while_memory_is_low(t):
             blocked = publisher.wait(0, "connection.blocked")
     require(blocked is not None, "publishers were never told to wait")
     equal(blocked.reason, "low on memory")
-    logged(node, "the memory is nearly used up: publishers wait")
+    logged(node, "memory alarm set: publishers are blocked")
     require("posthorn_memory_alarm 1\n" in node.home.http_get("/metrics")[1], "no metric")
     listed = t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "alarms", "list")
     require("memory" in listed.stdout and "raised" in listed.stdout, listed.stdout + listed.stderr)
     refused = t.posthorn("--url", f"http://127.0.0.1:{node.home.http_port}", "alarms", "clear", "memory")
-    require(refused.returncode == 1 and "it goes when there is room again" in refused.stderr, refused.stderr)
+    require(refused.returncode == 1 and "it clears when enough is free" in refused.stderr, refused.stderr)
     # Consumers go on, and make room.
     idle.call("queue.purge", queue=queue)
     publisher.wait(0, "connection.unblocked", timeout=30)
-    logged(node, "there is memory again: publishers go on")
+    logged(node, "memory alarm cleared: publishers are unblocked")
     require("posthorn_memory_alarm 0\n" in node.home.http_get("/metrics")[1], "the metric stays")
     channel.call("confirm.select")
     channel.publish("", queue, b"goes on")

@@ -155,9 +155,10 @@ def test_list_and_cancel(t):
         require("posthorn_exchange_messages_delayed 5" in metrics, "they are counted")
         done = admin(t, node, "delayed", "cancel", exchange, found[0]["id"], found[2]["id"])
         equal((done.returncode, done.stdout), (0, "2 messages were cancelled\n"), done.stderr)
-        for arguments, text in (((exchange, found[0]["id"]), "waits there"), ((exchange, "soon"), "is no id of a delayed message"),
+        for arguments, text in (((exchange, found[0]["id"]), "no delayed message with this id"),
+                                ((exchange, "soon"), "is not the id of a delayed message"),
                                 (("nothing", found[1]["id"]), "there is no exchange 'nothing'"),
-                                (("amq.direct", found[1]["id"]), "delays no messages"), ((exchange,), "or --all"),
+                                (("amq.direct", found[1]["id"]), "does not delay messages"), ((exchange,), "or --all"),
                                 ((exchange, "--all", found[1]["id"]), "leave out"),
                                 ((exchange, "--all", "--vhost", "none"), "there is no virtual host 'none'")):
             wrong = admin(t, node, "delayed", "cancel", *arguments)

@@ -9,7 +9,7 @@ from management import door
 from problems import command, problems_of
 
 MIB, COST = 1 << 20, 256
-FULL, KEPT = "the virtual host has used up its quota-bytes", "the rest of the disk is kept for other virtual hosts"
+FULL, KEPT = "the virtual host has used up its quota-bytes", "the remaining disk space is reserved for other virtual hosts"
 
 
 def add_vhost(node, name, **limits):
@@ -61,7 +61,7 @@ def test_a_full_virtual_host_waits_for_its_consumers_and_others_go_on(t):
     equal(fill_until_blocked(channel, 10240 - COST, 20), (10, FULL))
     equal(fill_until_blocked(publisher(node, "/"), 10240, 20), (20, None))
     require("102400" in command(t, node, "limits", "list"), "the list shows what is used")
-    require("its messages take 102400 B" in problems_of(node)["quota", "/vhosts/team"]["reason"], "it is a problem")
+    require("its messages use 102400 B" in problems_of(node)["quota", "/vhosts/team"]["reason"], "it is a problem")
     require('posthorn_quota_used_bytes{vhost="team"} 102400' in node.http_get("/metrics")[1], "and a metric")
     equal([each["state"] for each in door(node).ask("GET", "vhosts/team/connections")], ["blocked"])
     message = {"properties": {}, "routing_key": "q", "payload": "x", "payload_encoding": "string"}
@@ -122,10 +122,10 @@ def test_a_quota_that_cannot_be_kept_is_refused(t):
     command(t, node, "limits", "set", "--vhost", "team", "quota-bytes", "much", code=2)
     require("quota-bytes and quota-rate" in command(t, node, "limits", "set", "--vhost", "team", "quota", "1", code=1), "names")
     api, total = door(node), "global-parameters/quota-rate-total"
-    require("a whole number" in api.ask("PUT", total, {"value": "fast"}, 400)["reason"], "the total is a number")
-    require("would take 300 publishes" in api.ask("PUT", total, {"value": 200}, 400)["reason"], "it is too low")
+    require("an integer" in api.ask("PUT", total, {"value": "fast"}, 400)["reason"], "the total is a number")
+    require("would add up to 300 publishes" in api.ask("PUT", total, {"value": 200}, 400)["reason"], "it is too low")
     command(t, node, "set_global_parameter", "quota-rate-total", "500")
-    require("would take 600" in api.ask("PUT", "vhost-limits/%2F/quota-rate", {"value": 300}, 400)["reason"], "it is too high")
+    require("would add up to 600" in api.ask("PUT", "vhost-limits/%2F/quota-rate", {"value": 300}, 400)["reason"], "it is too high")
     api.ask("PUT", "users/maker", {"password": "a password", "tags": "policymaker"}, 201)
     door(node, "maker:a password").ask("PUT", total, {"value": 1000}, 401)
     door(node, "maker:a password").ask("DELETE", total, None, 401)

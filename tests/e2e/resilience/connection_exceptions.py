@@ -10,7 +10,7 @@ from live import looking
 from management import door
 from quorum_timing import metric
 
-INTERNAL_ERROR = (541, "INTERNAL_ERROR - the node's log has the reason", "connection")
+INTERNAL_ERROR = (541, "INTERNAL_ERROR - see the node's log for the reason", "connection")
 FAILURES = "posthorn_connection_failures_total"
 
 
@@ -115,7 +115,7 @@ def test_a_cluster_link_starts_anew(t):
     mq1.binary = t.suite.options.faulty_node
     nodes.start()
     throw("link.frames", "mq2")
-    poll("the log has the reason", lambda: "begins anew: an internal error: injected at link.frames" in mq1.log())
+    poll("the log has the reason", lambda: "was reset: an internal error: injected at link.frames" in mq1.log())
     poll("the link is up again", lambda: mq1.log().count("the link to 'mq2'") >= 2 and mq1.sees(mq2) and mq2.sees(mq1))
     nodes.wait_formed()
     mq1.api("PUT", "queues/%2F/after", {"durable": True}, status=201)

@@ -194,7 +194,7 @@ def test_a_virtual_host_that_keeps_failing_stops_alone(t):
     door(node).ask("PUT", "vhosts/other", {}, 201)
     channel = confirming(node)
     inject.throw("vhost.applied", "/", 3)
-    with closes(406, "PRECONDITION_FAILED - vhost '/' has failed at this request, and was restarted"):
+    with closes(406, "PRECONDITION_FAILED - vhost '/' failed during this request and was restarted"):
         node.connect().channel().queue("poison", durable=True)
     inject.throw("vhost.publishing", "/", 1000)
     with closes(406, "PRECONDITION_FAILED - vhost '/' has stopped after repeated failures…"):

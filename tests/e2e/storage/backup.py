@@ -135,6 +135,6 @@ def test_a_store_is_made_compact_and_keeps_its_messages(t):
 def test_there_must_be_something_to_copy(t):
     nothing = t.posthorn("backup", os.path.join(t.directory, "nowhere"), os.path.join(t.directory, "copy"))
     equal(nothing.returncode, 1)
-    require("there is no store in" in nothing.stderr and "name the data directory" in nothing.stderr, nothing.stderr)
+    require("there is no store in" in nothing.stderr and "specify the data directory" in nothing.stderr, nothing.stderr)
     equal(t.posthorn("backup", "only-one").returncode, 2)
     equal(t.posthorn("backup", "a", "b", "--rate", "-3").returncode, 2)

@@ -140,7 +140,7 @@ def fill_and_empty(t, kind, megabytes, size, rounds):
         fill(node, writer)
         least = min(least or 1 << 40, len(writer.confirmed) - before)
         status, answer = node.http_get("/healthz")
-        require(status == 200 and "publishers wait" in answer, f"health with a full disk: {status} {answer}")
+        require(status == 200 and "publishers are blocked" in answer, f"health with a full disk: {status} {answer}")
         # It goes on by itself, while the disk is emptied; then it pauses.
         goal = len(writer.confirmed) + writer.window
 

@@ -270,7 +270,7 @@ def test_a_log_that_cannot_be_made(t):
     node = t.node(start=False)
     os.makedirs(os.path.join(node.data_dir, "recent.log", "in the way"))
     node.start()
-    poll("the log tells of it", lambda: "does without its log until the node is started again" in node.log_tail(), 10)
+    poll("the log tells of it", lambda: "write-ahead log is disabled until the node restarts" in node.log_tail(), 10)
     with node.connect() as connection:
         channel = connection.channel()
         channel.call("confirm.select")

@@ -138,7 +138,7 @@ TEST_CASE("octets behind the properties are refused", "[properties]") {
 
 TEST_CASE("a flag that names no property is refused, and so are more flags", "[properties]") {
   CHECK(check_properties(bytes_of("\0\1\0\0"sv)).error().text ==
-        "message properties: the flags 1 name a property that there is not");
+        "message properties: the flags 1 refer to an unknown property");
   CHECK(check_properties(bytes_of("\0\2"sv)).has_error());
 }
 

@@ -99,8 +99,8 @@ private:
   }
   static std::optional<error> trouble_of(std::string_view path) {
     if (path == "/nowhere") return error{errc::unreachable, "no actor has the path /nowhere"};
-    if (path == "/resting") return overloaded("the actor /resting does not run just now");
-    if (!path.starts_with('/')) return refused("a path starts with '/'");
+    if (path == "/resting") return overloaded("the actor /resting is not running");
+    if (!path.starts_with('/')) return refused("a path must start with '/'");
     return std::nullopt;
   }
 };
@@ -182,20 +182,20 @@ TEST_CASE("a wrong query about actors is 400, and says what is wrong with it", "
     CHECK(answer.status == 400);
     return reason_of(answer);
   };
-  CHECK(refused_with("/api/actors?depth=many") == "depth is a whole number from 0 to 1000");
-  CHECK(refused_with("/api/actors?depth=-1") == "depth is a whole number from 0 to 1000");
-  CHECK(refused_with("/api/actors?depth=") == "depth is a whole number from 0 to 1000");
-  CHECK(refused_with("/api/actors?children_max=0") == "children_max is a whole number from 1 to 1000000");
+  CHECK(refused_with("/api/actors?depth=many") == "depth must be an integer from 0 to 1000");
+  CHECK(refused_with("/api/actors?depth=-1") == "depth must be an integer from 0 to 1000");
+  CHECK(refused_with("/api/actors?depth=") == "depth must be an integer from 0 to 1000");
+  CHECK(refused_with("/api/actors?children_max=0") == "children_max must be an integer from 1 to 1000000");
   CHECK(refused_with("/api/actors?children_max=99999999999999999999").starts_with("children_max is"));
-  CHECK(refused_with("/api/actors?deep=1") ==
-        "unknown parameter deep: there are path, depth and children_max");
+  CHECK(refused_with("/api/actors?deep=1") == "unknown parameter deep: expected path, depth or children_max");
   CHECK(refused_with("/api/actors?path=/&path=/") == "path is given twice");
   CHECK(refused_with("/api/actors?path=%zz").starts_with("the query is not percent-encoded"));
-  CHECK(refused_with("/api/actors/show") == "which actor? Give its path in the query, such as ?path=/vhosts");
-  CHECK(refused_with("/api/actors/show?path=/&depth=1") == "unknown parameter depth: there is only path");
+  CHECK(refused_with("/api/actors/show") ==
+        "the query parameter 'path' is missing, for example ?path=/vhosts");
+  CHECK(refused_with("/api/actors/show?path=/&depth=1") == "unknown parameter depth: expected path");
   CHECK(api.tree.asked.empty());
-  CHECK(refused_with("/api/actors/show?path=") == "a path starts with '/'");
-  CHECK(refused_with("/api/actors/show?path=vhosts") == "a path starts with '/'");
+  CHECK(refused_with("/api/actors/show?path=") == "a path must start with '/'");
+  CHECK(refused_with("/api/actors/show?path=vhosts") == "a path must start with '/'");
 }
 
 TEST_CASE("an order is a POST, and is answered with 204 and nothing", "[http][actors]") {
@@ -214,7 +214,7 @@ TEST_CASE("an order that cannot be carried out says why", "[http][actors]") {
   CHECK(reason_of(unknown) == "no actor has the path /nowhere");
   const auto resting = api.post("/api/actors/restart?path=/resting");
   CHECK(resting.status == 409);
-  CHECK(reason_of(resting) == "the actor /resting does not run just now");
+  CHECK(reason_of(resting) == "the actor /resting is not running");
   CHECK(api.post("/api/actors/kill").status == 400);
 }
 
@@ -302,7 +302,7 @@ TEST_CASE("what happened to the actors is told, the newest first and no more tha
   CHECK(api.get("/api/actors/events?from=yesterday").status == 400);
   CHECK(api.get("/api/actors/events?count=0").status == 400);
   CHECK(api.get("/api/actors/events?count=x").status == 400);
-  CHECK(reason_of(api.get("/api/actors/events?path=/")).find("there are count, from and to") !=
+  CHECK(reason_of(api.get("/api/actors/events?path=/")).find("expected count, from or to") !=
         std::string::npos);
   CHECK(api.post("/api/actors/events").status == 405);
 }

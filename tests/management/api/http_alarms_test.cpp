@@ -73,7 +73,7 @@ TEST_CASE("an alarm is raised and cleared by an order", "[http][alarms]") {
   CHECK(node.ask("GET", "/api/alarms/disk/raise").status == 405);
   CHECK(node.ask("POST", "/api/alarms/disk/raise").status == 204);
   CHECK(node.alarms.raised.contains("disk"));
-  CHECK(node.ask("GET", "/healthz").body == "ok\npublishers wait: low on disk\n");
+  CHECK(node.ask("GET", "/healthz").body == "ok\npublishers are blocked: low on disk\n");
   CHECK(node.ask("POST", "/api/alarms/disk/clear").status == 204);
   CHECK(node.alarms.raised.empty());
   CHECK(node.ask("POST", "/api/alarms/cpu/raise").status == 404);

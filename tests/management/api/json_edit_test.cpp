@@ -28,10 +28,10 @@ TEST_CASE("a field is removed with its comma", "[http]") {
 }
 
 TEST_CASE("a body that cannot get the field says why", "[http]") {
-  CHECK(edited(R"({"a":)", "/a", "1") == "its body is no JSON");
-  CHECK(edited(std::string(100'000, '['), "/0", "1") == "its body is no JSON");
-  CHECK(edited("{}", "/a/b", "1") == "its body has no object that could get the field /a/b");
-  CHECK(edited("[]", "/0", "1") == "its body has no object that could get the field /0");
+  CHECK(edited(R"({"a":)", "/a", "1") == "its body is not JSON");
+  CHECK(edited(std::string(100'000, '['), "/0", "1") == "its body is not JSON");
+  CHECK(edited("{}", "/a/b", "1") == "its body has no parent object for the field /a/b");
+  CHECK(edited("[]", "/0", "1") == "its body has no parent object for the field /0");
 }
 
 }  // namespace json_edit_test

@@ -83,9 +83,9 @@ TEST_CASE("a path is brought into the form of the tree, or refused with what is 
     return refused.error().text;
   };
   CHECK(text("").starts_with("the path is empty"));
-  CHECK(text("vhosts") == "a path starts with '/': did you mean /vhosts?");
-  CHECK(text("/a/%zz").find("'%' that is no escape") != std::string::npos);
-  CHECK(text("/a/%2").find("'%' that is no escape") != std::string::npos);
+  CHECK(text("vhosts") == "a path must start with '/': did you mean /vhosts?");
+  CHECK(text("/a/%zz").find("'%' that is not a valid escape") != std::string::npos);
+  CHECK(text("/a/%2").find("'%' that is not a valid escape") != std::string::npos);
   CHECK(text("//").find("empty part") != std::string::npos);
   CHECK(text("/vhosts///queues").find("%252F") != std::string::npos);
 }

@@ -69,7 +69,7 @@ TEST_CASE("a form that is none says why", "[http][form]") {
   CHECK(why("multipart/form-data; boundary=" + std::string(71, 'x'), "").find("has no boundary") !=
         std::string::npos);
   CHECK(why(kind, "{}") == "the form's boundary is not in its body");
-  CHECK(why(kind, field("file", "{}")) == "the form is cut off: its last boundary is missing");
+  CHECK(why(kind, field("file", "{}")) == "the form is truncated: its last boundary is missing");
   CHECK(why(kind, field("name", "{}") + std::string{end}) ==
         "the form has no file: send it as the field `file`, as curl -F file=@FILE does");
   CHECK(why(kind, end).starts_with("the form has no file"));

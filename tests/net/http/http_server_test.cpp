@@ -326,7 +326,7 @@ TEST_CASE("a body in an unknown coding is refused by name", "[http][server]") {
   };
   const auto zipped = answer_to("Content-Encoding: gzip");
   CHECK(zipped.starts_with("HTTP/1.1 415 "));
-  CHECK(zipped.find("the body is compressed (Content-Encoding: gzip): send it as it is") !=
+  CHECK(zipped.find("the body is compressed (Content-Encoding: gzip): send it unencoded") !=
         std::string::npos);
   CHECK(answer_to("Content-Encoding: identity").starts_with("HTTP/1.1 200 "));
   client c{running.port()};

@@ -173,7 +173,7 @@ TEST_CASE("the HTTP door of a program of one's own speaks TLS, too", "[http][tls
   {
     const auto without = http_door::listen(*node, {.port = 0, .tls_port = 0}, nullptr);
     REQUIRE(without.has_error());
-    CHECK(without.error().text == "there is a port for HTTPS, but no certificate");
+    CHECK(without.error().text == "an HTTPS port is configured, but no certificate");
     const auto door =
         std::move(http_door::listen(
                       *node, {.port = 0, .tls = certificate.settings, .tls_host = "127.0.0.1", .tls_port = 0},

@@ -244,7 +244,7 @@ TEST_CASE("a store goes into a stream, and comes back as it was", "[backup]") {
   const auto again = restore_archive(file.from_start(), "file", to.path());
   REQUIRE_FALSE(again.has_value());
   CHECK(again.error().code == errc::refused);
-  CHECK(again.error().text.find("already, and it stays") != std::string::npos);
+  CHECK(again.error().text.find("already, and it will not be overwritten") != std::string::npos);
 }
 
 TEST_CASE("a stream that is damaged, cut off or none at all becomes no store", "[backup]") {
@@ -268,12 +268,12 @@ TEST_CASE("a stream that is damaged, cut off or none at all becomes no store", "
   }
   for (const auto left : {size - 1, size - 13, size / 2}) {
     file.cut(left);
-    refused_with("cut off");
+    refused_with("truncated");
   }
   file.cut(10);
-  refused_with("is no backup of Posthorn");
+  refused_with("is not a Posthorn backup");
   file.cut(0);
-  refused_with("is no backup of Posthorn");
+  refused_with("is not a Posthorn backup");
 }
 
 }  // namespace posthorn::backup_test

@@ -52,7 +52,7 @@ def test_the_addresses_of_a_name(t):
                     each.run("ip", "address", "add", f"{six}/64", "dev", "wire", "nodad")
                 each.spawn()
             if family == "A":
-                logged(nodes[0], "discovery by dns:mq fails, and is tried again each second: the name 'mq' is unknown")
+                logged(nodes[0], "discovery by dns:mq fails and is retried every second: the name 'mq' is unknown")
                 net.names.start()
             net.names.publish({"mq.test": [each.host for each in nodes] + sixes})
             net.wait_formed(nodes)
@@ -74,7 +74,7 @@ def test_keys_that_were_put_into_etcd_by_hand(t):
         net.start()
         equal(registry.keys(), {"/mq/nodes/mq1": ("http://mq1:5672", False), "/mq/nodes/mq2": ("http://mq2:5672", False),
                                 "/mq/nodes/mq3": ("http://mq3:5672", True), "/mq/nodes/note": ("ask Carol", False)})
-        logged(nodes[0], "skips what names no host and port: '/mq/nodes/note'")
+        logged(nodes[0], "skips entries without a host and port: '/mq/nodes/note'")
     apart(t, work)
 
 
@@ -159,7 +159,7 @@ def test_etcd_is_found_behind_a_silent_address_of_its_name(t):
         net.names.start()
         with socket.create_server((silent, 2379)):
             net.start()
-        require("fails, and is tried again" not in node.log(), node.log())
+        require("fails and is retried" not in node.log(), node.log())
     apart(t, work)
 
 
@@ -195,7 +195,7 @@ def test_of_two_islands_only_a_majority_founds(t):
         each.options[-1] = f"etcd:{registry.url}/{'few' if each in few else 'many'}"
         each.spawn()
     founded = group.wait_formed(many)["id"]
-    logged(few[0], "2 of 5 nodes are here, and more than half have to be")
+    logged(few[0], "2 of 5 nodes are present, and more than half are required")
     equal(founders(few), 0)
     registry.call("kv/put", key="/few/bridge", value=value_of(many[2]))
     equal((group.wait_formed(group)["id"], founders(group)), (founded, 1))
@@ -204,8 +204,9 @@ def test_of_two_islands_only_a_majority_founds(t):
 def test_a_source_that_answers_with_garbage_or_not_at_all(t):
     def sent(body, status=b"200 OK"):
         return b"HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body)
-    cases = [(b"\x16\x03\xff" * 100 + b"\r\n\r\n", "its answer is no HTTP"), (b"", "it has closed the connection"),
-             (sent(b"<html>"), "is none of etcd's"), (sent(b"[" * 100_000), "is none of etcd's"), (sent(b"{}")[:-1], "its answer is no HTTP"),
+    cases = [(b"\x16\x03\xff" * 100 + b"\r\n\r\n", "its response is not HTTP"), (b"", "it has closed the connection"),
+             (sent(b"<html>"), "is not an etcd response"), (sent(b"[" * 100_000), "is not an etcd response"),
+             (sent(b"{}")[:-1], "its response is not HTTP"),
              (sent(b'{"message": "no\\nleader"}', b"503 No"), "status 503: no?leader"), (sent(b" " * (5 << 20)), "larger than 4 MiB"),
              (sent(b"in plain text\n", b"400 No"), "status 400: in plain text"), (sent(b'{"error": "denied"}', b"403 No"), "status 403: denied"),
              (sent(b'{"header": {"revision": "7"}, "kvs": [1, {"key": 2}]}'), "has granted no lease"), (None, "")]
@@ -228,7 +229,7 @@ def test_a_source_that_answers_with_garbage_or_not_at_all(t):
         t.on_exit(lambda one=listener: (is_over.set(), one.shutdown(), one.server_close()))
         urls.append(f"http://127.0.0.1:{listener.server_address[1]}")
     (node,) = group = discovering(t, 1, f"etcd:{','.join(urls[:-1])}/mq", "--cluster-expected-nodes", "1")
-    logged(node.spawn(), "fails, and is tried again")
+    logged(node.spawn(), "fails and is retried")
     for url, (_, said) in zip(urls, cases[:-1]):
         require(re.search(f"{url}: [^;]*{re.escape(said)}", node.log()), f"the log does not say {said!r} of {url}")
     require(not node.healthy() and not node.exited(), "the node neither waits nor lives")
@@ -297,13 +298,14 @@ def test_wrong_settings_say_what_to_do(t):
     for options, said in ((["consul:mq"], '"dns:NAME", "srv:NAME"'), (["dns:"], "write dns:NAME"), (["dns:mq:0"], "write dns:NAME"),
                           (["srv:a/b"], "write srv:NAME"), (["etcd:http://127.0.0.1:1"], "write etcd:URL/PREFIX"),
                           (["etcd:http://carol:s3cret@127.0.0.1:1/mq"], "without a password"),
-                          (["etcd:http://carol@127.0.0.1:1/mq"], "belong together"),
+                          (["etcd:http://carol@127.0.0.1:1/mq"], "must be used together"),
                           (["etcd:http://carol@127.0.0.1:1/mq", "--cluster-discovery-password-file", "/dev/null"], "cannot read a password"),
                           (["kubernetes:a/b/c"], "write kubernetes:SERVICE"),
-                          (["kubernetes:mq"], "this is no pod"), (["dns:localhost", "--cluster", "none"], "needs cluster.listen"),
+                          (["kubernetes:mq"], "not running in a Kubernetes pod"),
+                          (["dns:localhost", "--cluster", "none"], "needs cluster.listen"),
                           (["dns:localhost", "--cluster-nodes", "127.0.0.1:1"], "remove one"),
                           (["none", "--cluster-forget-after", "1s"], "needs cluster.discovery"),
-                          (["etcd:https://127.0.0.1:1/mq", "--cluster-discovery-ca", node.secret_file], "cannot read the certificate of an authority")):
+                          (["etcd:https://127.0.0.1:1/mq", "--cluster-discovery-ca", node.secret_file], "cannot read a CA certificate")):
         done = subprocess.run(node.command() + ["--cluster-discovery", *options], capture_output=True, text=True, timeout=30, check=False, env={})
         require(done.returncode in (2, 64, 78) and said in done.stderr and "s3cret" not in done.stderr, f"{options}: {done.returncode} {done.stderr}")
 

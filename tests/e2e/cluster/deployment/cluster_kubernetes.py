@@ -186,7 +186,7 @@ def lose_one(t, kube, pods, is_lost=True):
     pods.append(kube.create("mq"))
     kube.wait_ready(pods)
     wait_replicated(pods)
-    require(any(f"'{lost.name}' is forgotten" in each.log() for each in pods), "no log says who was forgotten")
+    require(any(f"'{lost.name}' was forgotten" in each.log() for each in pods), "no log says who was forgotten")
     t.note(f"a pod was forgotten, and its replicas were made anew, after {time.monotonic() - since:.1f} s")
 
 
@@ -213,7 +213,7 @@ def test_the_deployment_with_etcd_outlasts_all_of_its_pods(t):
     def work():
         kube = kubernetes(t, manifest, shortened(t))
         pods = kube.apply("mq")
-        logged(pods[0], "fails, and is tried again")
+        logged(pods[0], "fails and is retried")
         kube.wait_ready(kube.apply("mq-etcd"))
         founded = formed(kube, pods)["id"]
         send(pods[0], b"first")

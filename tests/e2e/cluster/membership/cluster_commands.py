@@ -73,7 +73,7 @@ def test_a_node_joins_and_has_the_users_and_queues_of_the_cluster(t):
 def test_join_refuses_before_it_changes_anything(t):
     group, foreign = cluster(t, 2), cluster(t, 1, label="foreign")
     new = founder(group)
-    for address, words in ((foreign[0].address, "another secret"), (f"127.0.0.1:{free_port()}", "no node listens"),
+    for address, words in ((foreign[0].address, "a different secret"), (f"127.0.0.1:{free_port()}", "no node listens"),
                            (f"127.0.0.1:{group[0].port}", "--cluster"), (f"127.0.0.1:{group[0].http_port}", "--cluster"),
                            ("rabbit@mq1", "HOST:PORT"), (new.address, "this node itself")):
         says(new.posthorn("cluster", "join", address), 1, words)
@@ -180,15 +180,15 @@ def test_a_node_with_a_wrong_secret_waits_says_why_and_ends_on_a_signal(t):
     os.chmod(wrong.secret_file, 0o644)
     wrong.spawn()
     for node in group:
-        logs(node, "another secret")
+        logs(node, "a different secret")
     logs(wrong, "chmod 600")
     status, text = wrong.http_get("/healthz")
-    require(status == 503 and "waits for its cluster" in text, text)
+    require(status == 503 and "is waiting for its cluster" in text, text)
     equal(wrong.terminate()[0], 0)
     secret = pathlib.Path(group.secret_file).read_text(encoding="ascii").strip()
     pathlib.Path(wrong.secret_file).write_text(f"\ufeff{secret} \r\n\r\n", encoding="utf-8")
     group.start()
-    equal(group[0].log().count("another secret"), 1)
+    equal(group[0].log().count("a different secret"), 1)
     require(all(secret not in node.log() for node in group), "no log has the secret")
 
 

@@ -124,7 +124,7 @@ def test_a_node_that_was_down_catches_up(t):
 def test_a_node_that_is_far_behind_catches_up_by_a_snapshot(t):
     group = cluster(t, down_after=2)
     catches_up(t, group, lambda node: node.freeze(), lambda node: node.thaw(), BEYOND_THE_LOG)
-    require("schema from a snapshot" in group[2].log(), "it has got a snapshot")
+    require("metadata from a snapshot" in group[2].log(), "it has got a snapshot")
     group[2].restart()
     agree(group)
 
@@ -142,7 +142,7 @@ def test_a_node_with_a_full_disk_holds_nobody_up_and_follows_later(t):
     for i in range(200):  # These are more than the store's reserve takes.
         channel.queue(f"q{i}", durable=True, arguments={"ballast": "x" * 60_000})
     mq1.api("PUT", "vhosts/later", status=201)
-    poll("the log warns", lambda: "see whether the disk is full" in mq3.log())
+    poll("the log warns", lambda: "check whether the disk is full" in mq3.log())
     equal(names(mq3, "vhosts"), ["/"])
     os.remove(ballast)
     agree(group)

@@ -75,7 +75,7 @@ def test_a_lead_is_handed_over_or_the_answer_says_why_not(t):
     for body, status, words in (({"to": "mq2"}, 400, "either"), ({"queue": "work"}, 400, "'to'"),
                                 ({"queue": "work", "to": "mq9"}, 400, "'mq1'"), ({"queue": "none", "to": "mq2"}, 404, "no queue"),
                                 ({"queue": "plain", "to": "mq2"}, 400, "ha-mode"), ({"queue": "single", "to": "mq2"}, 409, "'mq1'"),
-                                ({"group": "1", "to": "mq2"}, 400, "a number"), ({"group": 9999, "to": "mq2"}, 404, "no group")):
+                                ({"group": "1", "to": "mq2"}, 400, "a group number"), ({"group": 9999, "to": "mq2"}, 404, "no group")):
         reason = mq3.api("POST", "cluster/transfer", body, status)["reason"]
         require(words in reason, reason)
     equal(mq1.posthorn("cluster", "transfer", "--to", "mq2").returncode, 2)
@@ -91,7 +91,7 @@ def test_a_hand_over_waits_for_a_slow_successor_but_not_for_ever(t):
     def order(to, status):
         return mq3.api("POST", "cluster/transfer", {"queue": "work", "to": to.name}, status)
     mq2.freeze()
-    require("ask again" in order(mq2, 503)["reason"], "the last refusal is passed on")
+    require("try again" in order(mq2, 503)["reason"], "the last refusal is passed on")
     with futures.ThreadPoolExecutor(1) as pool:
         moved = pool.submit(order, mq2, 204)
         is_answered = futures.wait([moved], 2).done

@@ -255,7 +255,7 @@ def test_a_node_that_is_down_comes_back_or_is_forgotten(t):
         mq1.api("GET", path)
     equal([each["name"] for each in mq3.api("GET", checks[0], status=503)["queues"]], ["far"])
     equal(columns(mq1, "queues/quorum/%2F/far/status", "Node Name"), [("mq3",)])
-    require("runs" in mq1.posthorn("cluster", "forget", "mq3", "--force").stderr, "a running node stays")
+    require("is running" in mq1.posthorn("cluster", "forget", "mq3", "--force").stderr, "a running node stays")
     equal(columns(mq1, "queues", "state", "messages"), [("running", 2)])
 
     mq3.terminate()

@@ -109,7 +109,8 @@ def restart_in_turn(t, group, binary):
             wait_whole(group)
         yield node
     wait_for("all lead again", lambda: sorted(map(str, leads_at(group[0]))), ["mq1", "mq2", "mq3"])
-    t.note(f"{sum(each.log().count('the lead goes to') for each in group)} leads of {len(groups_at(group[0]))} groups were spread")
+    t.note(f"{sum(each.log().count('leadership is transferred to') for each in group)} leads "
+           f"of {len(groups_at(group[0]))} groups were spread")
     note_load(t, load)
 
 

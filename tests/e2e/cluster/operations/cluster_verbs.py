@@ -188,7 +188,7 @@ def test_join_cluster_says_what_to_do(t):
     typed(t, alone, f"rabbitmqctl stop_app; rabbitmqctl join_cluster {group[0].address}", 70, "--cluster HOST:PORT", "--cluster-secret-file")
     declare("mine", twin)
     typed(t, twin, "rabbitmqctl stop_app")
-    for node, words in ((f"rabbit@127.0.0.1:{free_port()}", "with this port in --cluster"), (foreign[0].address, "another secret"),
+    for node, words in ((f"rabbit@127.0.0.1:{free_port()}", "with this port in --cluster"), (foreign[0].address, "a different secret"),
                         ("rabbit@", "HOST:PORT"), (group[1].address, "--node-name"), (group[0].address, "run reset first")):
         typed(t, twin, f"rabbitmqctl join_cluster {node}", 70, words)
     typed(t, twin, "rabbitmqctl join_cluster", 64, "NODE")
@@ -210,7 +210,7 @@ def test_a_lead_is_transferred_and_nodes_are_awaited(t):
     typed(t, mq3, "rabbitmq-queues quorum_status tasks", 0, "leader", *NAMES)
     typed(t, mq1, "rabbitmq-queues transfer_leadership tasks rabbit@mq4", 70, "name one of 'mq1', 'mq2', 'mq3'")
     typed(t, mq1, "rabbitmq-queues transfer_leadership none mq2", 65, "no queue 'none'")
-    typed(t, mq1, "rabbitmqctl forget_cluster_node rabbit@mq3", 70, "runs: stop it first")
+    typed(t, mq1, "rabbitmqctl forget_cluster_node rabbit@mq3", 70, "is running: stop it first")
     typed(t, mq1, "rabbitmq-upgrade await_online_quorum_plus_one; rabbitmq-queues check_if_node_is_quorum_critical", 0,
           "mq1 can be stopped safely")
     typed(t, mq3, "rabbitmqctl stop_app")
@@ -244,7 +244,7 @@ def test_replicas_grow_shrink_and_are_spread(t):
     typed(t, mq1, "rabbitmq-queues grow mq2 odd", 64, "all")
     typed(t, mq1, "rabbitmq-queues delete_member '' mq3", 64, "the name is empty")
     typed(t, mq1, "rabbitmq-queues add_member none mq2", 65, "no queue 'none'")
-    typed(t, mq1, "rabbitmq-queues grow mq2 all --queue-pattern '('", 70, "queue_pattern is wrong")
+    typed(t, mq1, "rabbitmq-queues grow mq2 all --queue-pattern '('", 70, "queue_pattern is invalid")
     typed(t, mq1, "rabbitmq-queues rebalance all; rabbitmq-queues rebalance quorum --queue-pattern ^w", 0, "mq4 leads", "patterns are ignored")
 
 

@@ -417,7 +417,7 @@ def test_bad_input_is_refused(t):
     refused(t, ["is standalone"], *backup_command(t.node(), target))
     refused(t, ["name a directory"], *backup_command(one, "-"))
     refused(t, ["there is already a"], *backup_command(one, two.data_dir))
-    refused(t, ["cannot make"], *backup_command(one, os.path.join(one.log_path, "below")))
+    refused(t, ["cannot create"], *backup_command(one, os.path.join(one.log_path, "below")))
     for words in (["--cluster"], ["a", "--cluster", "b"], ["a", "b", "--partial"]):
         refused(t, ["--help"], "backup", *words, code=2)
     require(not os.path.exists(target), "a refused backup has left a directory")

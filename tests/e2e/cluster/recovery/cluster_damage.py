@@ -12,7 +12,7 @@ from replicas import WITHIN, declare, lead_from, leader_of
 
 PAGE = os.sysconf("SC_PAGESIZE")
 STREAM = {"x-queue-type": "stream"}
-REFILLED = "this node has its copy"
+REFILLED = "this node has installed the snapshot"
 REMEDY = re.compile("start the node with an empty one|start the node again|start a newer Posthorn")
 # A node that takes its store for a large one does not check it at the start.
 UNCHECKED_START = {"POSTHORN_STORE_READ_AT_START_MAX": "1 KiB"}

@@ -51,7 +51,7 @@ def test_a_node_whose_last_write_is_damaged_elects_no_leader_that_may_lack_a_mes
     flip_bit(path, start + HEADER)
     damaged.spawn()
     behind.spawn()
-    poll(f"{damaged} waits for all voters", lambda: damaged.exited() or "and waits for all voters" in damaged.log(), WITHIN)
+    poll(f"{damaged} waits for all voters", lambda: damaged.exited() or "and is waiting for all voters" in damaged.log(), WITHIN)
     if damaged.exited() and "Move the data directory away" in damaged.log():
         raise skip("the kill came so late that the store had the damaged write")
     group.start()
@@ -99,7 +99,7 @@ def test_the_log_goes_on_in_its_files_on_a_full_btrfs_and_says_when_it_cannot(t)
     for _ in range(10):
         channel.send("basic.ack", delivery_tag=channel.get(QUEUE).delivery_tag)
         channel.call("tx.commit")
-    require("waits until there is room" not in node.log(), node.log())
+    require("is waiting for disk space" not in node.log(), node.log())
 
     # Blocks that a snapshot shares are copied on write in any case.
     os.remove(filler)

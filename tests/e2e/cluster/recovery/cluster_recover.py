@@ -151,7 +151,7 @@ def test_a_queue_goes_on_from_one_replica_and_the_lost_nodes_are_forgotten(t):
     recover(other, "waits", survivor)
     equal([each for each in contents(other, "waits") if each != "refused"], numbers(0, 20))
     wait_all_reported(other)
-    poll("the old group ends", lambda: "it has ended" in survivor.log(), WITHIN)
+    poll("the old group ends", lambda: "it was removed, and its replica" in survivor.log(), WITHIN)
     equal(names(other), ["brief", "log", "orders", "waits"])
     survivor.restart()
     publish(survivor, "orders", ["later"])
@@ -276,7 +276,7 @@ def test_dead_letters_on_their_way_outlive_their_group(t):
     recover(other, "brief", survivor)
     for lost in (second, third):
         other.api("DELETE", f"cluster/nodes/{lost.name}?force=true", status=204)
-    poll("the old group ends", lambda: "it has ended" in survivor.log(), WITHIN)
+    poll("the old group ends", lambda: "it was removed, and its replica" in survivor.log(), WITHIN)
     channel = other.connect().channel()
     channel.consume("dead", no_ack=True)
     equal(sorted(each.body.decode() for each in channel.deliveries(5, WITHIN)), numbers(0, 4) + ["fills it"])

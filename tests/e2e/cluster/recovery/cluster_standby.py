@@ -171,7 +171,7 @@ def test_a_planned_switch_and_the_way_back_lose_nothing(t):
     with closes(530, "NOT_ALLOWED - this node is a standby…", "connection"):
         far.connect()
     far.api("GET", "health/checks/ready-to-serve-clients", status=503)
-    require("the main site runs" in refusal(far), "a standby beside a site that runs")
+    require("the main site is running" in refusal(far), "a standby beside a site that runs")
     require("nothing to promote" in refusal(home, "--force"), "a member that has its majority")
 
     send(home, "orders", numbers(300))
@@ -300,7 +300,7 @@ def test_a_standby_that_lacks_too_much_gets_a_copy_and_remembers_its_lag(t):
     send(home, "orders", numbers(40))
     poll("the store has all", lambda: metric(home, "posthorn_store_replicas_waiting_bytes") == 0, WITHIN, 0.1)
     start_following(far)
-    require("gets a copy" in far.log(), "the standby has followed the log")
+    require("is receiving a snapshot" in far.log(), "the standby has followed the log")
     until = shown(far, far)["complete_until"]
     home.kill()
     far.restart()
@@ -321,7 +321,7 @@ def test_a_standby_without_a_whole_copy_is_promoted_only_by_force(t):
     require("no complete copy" in home.posthorn("cluster", "status").stdout, "the main site does not say what the standby lacks")
     home.kill()
     equal(metric(far, 'posthorn_cluster_standby_complete{standby="far1"}'), 0)
-    require("no whole copy" in refusal(far), "a standby in the middle of its copy")
+    require("no complete copy" in refusal(far), "a standby in the middle of its copy")
     told = promote(far, "--force")
     equal((told["lag_seconds"], told["queues_without_copy"]), (None, 1))
     send(far, "orders", numbers(40))
@@ -401,7 +401,7 @@ def test_a_standby_never_founds_or_replaces_and_can_be_taken_out(t):
         node.wipe()
         return node.log()
     far.listed = []
-    require("--cluster-nodes names nodes of the main site" in complaint_of(far), far.log())
+    require("--cluster-nodes must list nodes of the main site" in complaint_of(far), far.log())
     far.listed, far.name = [home.address], home.name
     require("give this standby another --node-name" in complaint_of(far), far.log())
     far.name = "far1"

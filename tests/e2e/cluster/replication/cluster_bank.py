@@ -74,7 +74,7 @@ def test_every_cent_is_kept_under_kill_9(t):
     group = branches(t)
     equal(len(groups_of(group)), len(NAMES), "the groups")
     # A node that is still adding its branch gives the lead to one that has added it already.
-    require(all(re.search(r"group \d+: this node leads,", each.log()) for each in group), "a branch has not begun on its own node")
+    require(all(re.search(r"group \d+: this node is the leader", each.log()) for each in group), "a branch has not begun on its own node")
     spread(group)
     books, kills = teller(t, group), collections.Counter()
     books.begin()

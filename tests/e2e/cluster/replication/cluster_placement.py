@@ -140,7 +140,7 @@ def test_dead_letters_that_wait_on_another_node_reach_a_queue_that_becomes_repli
     channel = open_channel(t, one)
     wait_for(channel, "ha", 10)
     set_policy(one, "ha")
-    poll("the node without an outbox has its copy", lambda: "has its copy" in group[2].log())
+    poll("the node without an outbox has its copy", lambda: "has installed the snapshot" in group[2].log())
     two.restart()
     for start in (0, 10):
         equal([channel.get("ha", no_ack=True).body for _ in range(10)], numbered(10, start))
