@@ -26,7 +26,7 @@ namespace {
 constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
 constexpr std::uint64_t reserve_max = 8 * mebibyte;
 // Blocks are taken so far ahead of the need, so that few commits have to ask for some.
-constexpr std::uint64_t ahead_max = 16 * mebibyte;
+constexpr std::uint64_t allocated_ahead_max = 16 * mebibyte;
 // One request to the file system; what a failed one has taken is not known.
 constexpr std::uint64_t blocks_at_once = mebibyte;
 // With less than this, a write may have found no room.
@@ -175,7 +175,7 @@ bool store_room::make(std::uint64_t growth) {
   // A file system that is asked for more than it has tries hard first, and that takes its time.
   if (const auto free = disk_free(); gives_blocks_ && free >= blocks_at_once) {
     const auto from = std::max(blocks_up_to_.load(std::memory_order_relaxed), end());
-    take_blocks(std::min(end() + wanted + std::min(ahead_max, free / 16), from + free));
+    take_blocks(std::min(end() + wanted + std::min(allocated_ahead_max, free / 16), from + free));
     outside = ahead_in_map();
     if (outside >= wanted) return true;
   }

@@ -17,7 +17,7 @@ capnp::Data::Reader cut(std::string_view text, std::size_t size_max) noexcept {
   return {reinterpret_cast<const kj::byte*>(kept.data()), kept.size()};
 }
 
-std::string as_string(capnp::Data::Reader data) {
+std::string event_text(capnp::Data::Reader data) {
   return {reinterpret_cast<const char*>(data.begin()), data.size()};
 }
 
@@ -31,9 +31,9 @@ result<tree_event> read_tree_event(std::span<const std::byte> key, std::span<con
   return read_flat<wire::TreeEventRecord>(*bytes, "an event", [&](const fields_of& fields) {
     return tree_event{id_key::read(key),
                       fields.getAt(),
-                      as_string(fields.getPath()),
-                      as_string(fields.getKind()),
-                      as_string(fields.getReason()),
+                      event_text(fields.getPath()),
+                      event_text(fields.getKind()),
+                      event_text(fields.getReason()),
                       fields.getRestarts(),
                       fields.getCount()};
   });
