@@ -89,7 +89,7 @@ std::string standing_orders::on_method(const amqp091::frame& frame, amqp091::buf
     remove(channels_.at(frame.channel).of, out);
     return {};
   }
-  return std::exchange(one->interruption, {}).empty() ? "" : one->what.described + " goes on";
+  return std::exchange(one->interruption, {}).empty() ? "" : one->what.described + " has resumed";
 }
 
 // If both sides close a channel at once, its number stays taken until the broker has answered our close.

@@ -272,7 +272,7 @@ private:
     disk_.on_growth(growth);
     const auto written = growth == 0 || node_.store.has_room_for(growth)
                              ? write(writes, topologies)
-                             : result<void>{overloaded("the disk is nearly full: new messages have to wait")};
+                             : result<void>{overloaded("the disk is nearly full: new messages must wait")};
     const auto seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
     node_.counters.commit_seconds->observe(seconds);
     if (written) {

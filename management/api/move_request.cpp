@@ -53,7 +53,7 @@ std::string_view missed_type(const json::value& value, move_field_type type) {
     case move_field_type::flag: return value.is_bool() ? "" : "true or false";
     case move_field_type::number:
       return value.is_int64() && value.get_int64() >= 0 ? "" : "a non-negative integer";
-    case move_field_type::text: return value.is_string() ? "" : "a text";
+    case move_field_type::text: return value.is_string() ? "" : "a string";
     case move_field_type::name:
       return value.is_string() && value.get_string().size() <= envelope::name_size_max
                  ? ""

@@ -47,7 +47,7 @@ public:
   std::string_view text(std::string_view name) {
     const auto* const found = present(name);
     if (found == nullptr) return {};
-    if (!found->is_string()) return fail(name, "a text"), std::string_view{};
+    if (!found->is_string()) return fail(name, "a string"), std::string_view{};
     return {found->get_string().data(), found->get_string().size()};
   }
   std::optional<std::uint64_t> number(std::string_view name, std::uint64_t max) {
@@ -63,7 +63,7 @@ public:
     return found == nullptr || found->is_null() ? nullptr : found;
   }
   void fail(std::string_view name, const std::string& expected) {
-    if (fault_.empty()) fault_ = std::string{name} + " has to be " + expected;
+    if (fault_.empty()) fault_ = std::string{name} + " must be " + expected;
   }
   [[nodiscard]] const std::string& fault() const noexcept { return fault_; }
 
