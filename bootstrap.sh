@@ -2,7 +2,7 @@
 # From a bare Debian 12 or 13 to a running node, or to tested code. See usage() below and docs/building.md.
 #
 # It installs only what is missing, asks for root only when it has to install something, and leaves the system's apt
-# settings as they are: what comes from another suite is fetched with list files of its own.
+# settings as they are: what comes from another suite is fetched with list files of its own. It starts no service.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
@@ -17,8 +17,11 @@ usage() {
   cat <<'TEXT'
 usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run one node in the foreground;
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
-       ./bootstrap.sh test [STAGE...]   the same, then all tests, or only these stages of them:
-                                        checks unit dashboard e2e suites cluster install package source fuzz asan tsan
+       ./bootstrap.sh test              the same, then the checks, the unit tests and a smoke test on one node and on three
+       ./bootstrap.sh test all          every test; this takes hours
+       ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy released dashboard e2e cluster suites
+                                        models install package source fuzz asan tsan. With --changed, a stage leaves out
+                                        the parts whose inputs are the same as when it last passed
        ./bootstrap.sh package [SUITE]   Debian packages and an RPM, in packages/: for bookworm or trixie (this system's), built in
                                         a small system of their own; or on this very one: here
        ./bootstrap.sh --help            this text
@@ -46,26 +49,38 @@ list_packages() {
   [[ $purpose != package ]] || packages+=(debhelper lowdown rpm)
   # Where the caches of another system are brought along.
   [[ -z ${CCACHE_DIR:-} ]] || packages+=(ccache)
-  [[ $purpose == test ]] || return 0
-  packages+=(ccache libclang-rt-dev clang-format clang-tidy shellcheck pylint mypy doxygen)
-  packages+=(amqp-tools btrfs-progs debootstrap iproute2 lintian nftables prometheus python3 python3-pika)
-  packages+=(python3-celery python3-kombu python3-gevent python3-tornado)
-  packages+=(fish lowdown python3-prometheus-client zsh)
-  # Only two stages need these, and Go alone takes half a gigabyte.
-  if [[ " ${stages[*]} " == *' e2e '* || " ${stages[*]} " == *' cluster '* ]]; then
+  [[ $purpose != test ]] || list_test_packages
+}
+
+# Adds what the chosen stages need, and no more.
+list_test_packages() {
+  # Every stage configures the build with the same tools, so that it does not matter which one comes first.
+  packages+=(ccache git lowdown python3)
+  case $codename in
+    bookworm) backports+=("catch2>=3") ;;
+    *) packages+=("catch2>=3") ;;
+  esac
+  if wants checks; then packages+=(clang-format shellcheck pylint mypy doxygen); fi
+  if wants tidy; then packages+=(clang-tidy); fi
+  if wants fuzz asan tsan; then packages+=(libclang-rt-dev); fi
+  if wants package; then packages+=(debootstrap iproute2 lintian); fi
+  # pylint, too, reads pika.
+  if wants checks smoke install dashboard e2e cluster suites; then packages+=(amqp-tools python3-pika); fi
+  if wants install; then packages+=(curl); fi
+  if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
+  # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
+  if wants e2e cluster; then
+    packages+=(btrfs-progs fish iproute2 nftables prometheus python3-prometheus-client zsh)
     packages+=(librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
     command -v go >/dev/null || packages+=(golang-go)
   fi
-  # A system that has them from elsewhere keeps them: those packages and Debian's exclude each other.
-  command -v chromium >/dev/null || packages+=(chromium)
-  command -v node >/dev/null || packages+=(nodejs)
-  command -v npm >/dev/null || packages+=(npm)
-  case $codename in
-    bookworm) backports+=("catch2>=3") ;;
-    *) packages+=("catch2>=3") ;;
-  esac
+  if wants dashboard; then command -v chromium >/dev/null || packages+=(chromium); fi
+  if wants dashboard e2e cluster suites; then
+    command -v node >/dev/null || packages+=(nodejs)
+    command -v npm >/dev/null || packages+=(npm)
+  fi
 }
 
 # Prints those of its arguments that are not installed.
@@ -107,14 +122,21 @@ check_foreign_system() {
     missing+=("Boost 1.81 (library)")
   fi
   if [[ $purpose == test ]]; then
-    for tool in clang++ clang-format clang-tidy shellcheck pylint mypy doxygen amqp-publish python3 node npm; do
+    local -a tools=(git python3) modules=()
+    if wants checks; then tools+=(clang-format shellcheck pylint mypy doxygen); fi
+    if wants tidy fuzz; then tools+=(clang++); fi
+    if wants tidy; then tools+=(clang-tidy); fi
+    if wants smoke dashboard e2e cluster suites; then tools+=(amqp-publish) modules+=(pika); fi
+    if wants dashboard e2e cluster suites; then tools+=(node npm); fi
+    if wants suites; then modules+=(celery kombu gevent tornado); fi
+    for tool in "${tools[@]}"; do
       command -v "$tool" >/dev/null || missing+=("$tool")
     done
     if command -v pkg-config >/dev/null && ! pkg-config --exists 'catch2-with-main >= 3'; then
       missing+=("Catch2 3 (library)")
     fi
     if command -v python3 >/dev/null; then
-      for library in pika celery kombu gevent tornado; do
+      for library in "${modules[@]}"; do
         python3 -c "import $library" 2>/dev/null || missing+=("$library (for python3)")
       done
     fi
@@ -157,6 +179,38 @@ read_own_lists() {
   apt-get "${apt_own[@]}" update
 }
 
+# Debian starts a server, and enables it for the next boot, when its package is installed. The tests start their own, so both are
+# forbidden while apt runs. A policy that the system already has is put back afterwards.
+readonly service_policy=/usr/sbin/policy-rc.d
+readonly service_preset=/run/systemd/system-preset/00-posthorn-bootstrap.preset
+readonly policy_mark='# Temporary: written by bootstrap.sh of Posthorn.'
+
+forbid_services() {
+  # A run that was killed could not clean up.
+  allow_services
+  if [[ -d /run/systemd/system ]]; then
+    as_root mkdir -p "${service_preset%/*}"
+    as_root tee "$service_preset" <<<'disable *' >/dev/null
+  fi
+  local status=0
+  if [[ -x $service_policy ]]; then "$service_policy" posthorn-bootstrap start &>/dev/null </dev/null || status=$?; fi
+  # 101 means forbidden, which is what most containers say already.
+  ((status != 101)) || return 0
+  # It forbids only as long as this script runs.
+  printf '%s\n' '#!/bin/sh' "$policy_mark" "[ ! -d /proc/$$ ] && [ -d /proc/self ] || exit 101" \
+    "[ ! -x $service_policy.before-posthorn ] || exec $service_policy.before-posthorn \"\$@\"" >"$scratch/policy"
+  if [[ -e $service_policy || -L $service_policy ]]; then as_root mv "$service_policy" "$service_policy.before-posthorn"; fi
+  as_root install -m 755 "$scratch/policy" "$service_policy"
+}
+
+allow_services() {
+  if [[ -e $service_preset ]]; then as_root rm -f "$service_preset"; fi
+  if grep -qsxF "$policy_mark" "$service_policy"; then as_root rm -f "$service_policy"; fi
+  if [[ ! -e $service_policy && (-e $service_policy.before-posthorn || -L $service_policy.before-posthorn) ]]; then
+    as_root mv "$service_policy.before-posthorn" "$service_policy"
+  fi
+}
+
 install_packages() {
   local -a wanted wanted_backports
   mapfile -t wanted < <(missing_packages "${packages[@]}")
@@ -167,9 +221,11 @@ install_packages() {
   if ((EUID != 0)) && ! command -v sudo >/dev/null; then
     fail "these packages are missing: ${all[*]}. Call as root, or install sudo."
   fi
-  say "Installing ${all[*]}"
+  say "Installing these packages and what they depend on, without starting any service: ${all[*]}"
   local -a install=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends --no-remove)
   as_root apt-get update -q </dev/null >&2
+  trap 'allow_services; clean_up' EXIT
+  forbid_services
   if ((${#wanted[@]} > 0)); then
     as_root "${install[@]}" "${wanted[@]%%>=*}" </dev/null >&2
   fi
@@ -177,6 +233,8 @@ install_packages() {
     read_own_lists <<<"deb $codename"$'\n'"deb $codename-backports" >&2
     as_root "${install[@]}" "${apt_own[@]}" "${wanted_backports[@]/%>=*//$codename-backports}" </dev/null >&2
   fi
+  allow_services
+  trap clean_up EXIT
   local -a still
   mapfile -t still < <(missing_packages "${packages[@]}" "${backports[@]}")
   ((${#still[@]} == 0)) || fail "apt did not install ${still[*]}."
@@ -301,7 +359,7 @@ prepare() {
   fetch_caf
   fetch_raft
   fetch_dashboard
-  if [[ $purpose == test && " ${stages[*]} " == *' suites '* ]]; then fetch_pika; fi
+  if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
   clean_up
   trap - EXIT
 }
@@ -338,7 +396,7 @@ configure() {
       if command -v ld.lld >/dev/null; then with+=(CC_LD=lld CXX_LD=lld); fi
     fi
     quietly "${with[@]}" meson setup "$dir" -Dunity=on -Dunity_size=30 "$@"
-  elif [[ -n $(find tests/*/ -maxdepth 0 ! -name e2e -newer "$dir/build.ninja" -print -quit) ]]; then
+  elif [[ -n $(find tests/*/ -maxdepth 1 -type d ! -path 'tests/e2e/*' ! -name __pycache__ -newer "$dir/build.ninja" -print -quit) ]]; then
     quietly meson setup --reconfigure "$dir" "$@"
   fi
 }

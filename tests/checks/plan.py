@@ -1,0 +1,244 @@
+#!/usr/bin/env python3
+"""Decides which of the expensive stages CI runs, and records the stages that pass. docs/building.md explains the rules.
+
+usage: plan.py show [OPTIONS]         the plan, if every stage takes its estimated time
+       plan.py next [OPTIONS]         the stage to run now; nothing if there is none
+       plan.py deferred [OPTIONS]     the stages that are due and were not run
+       plan.py changed STAGE          the paths that changed since the stage last passed
+       plan.py layers SANITIZER       the layers whose unit tests it has to run; nothing for all of them
+       plan.py turn STAGE             a number that changes when a pass of the stage is recorded, and only then
+       plan.py clean                  HEAD, if the working tree is clean
+       plan.py record STAGE COMMIT    records a pass, if the working tree is still that commit
+       plan.py --self-test
+
+options: --elapsed MINUTES    how long the run has taken so far (for `show`: until the stages that always run have ended)
+         --warm               the compiler's cache was warm
+         --done STAGE...      the expensive stages that were run already
+"""
+import argparse
+import functools
+import pathlib
+import sys
+import tempfile
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from code_changes import SUFFIXES, changed_code
+from history import Repository, report, scratch_repository
+from records import FILE, Records
+
+# In minutes from the start of the run. CI is killed at 90.
+LIMIT = 80
+TARGET_COLD = 60
+TARGET_WARM = 30
+NEVER_PASSED = sys.maxsize
+
+LAYERS_WITHOUT_CAF = ("base", "mailbox", "access", "persist")
+LAYERS = (*LAYERS_WITHOUT_CAF, "actors", "net", "broker", "cluster", "gateway", "client", "management", "posthorn", "node", "cli",
+          "simulator", "bench")
+THREADED_LAYERS = ("persist", "actors", "net", "broker", "cluster", "gateway")
+# What else exercises the code of a layer. The benchmarks are only compiled.
+ALSO_TESTED_BY = {"actors": ("bench",), "broker": ("bench",), "cluster": ("simulator",), "client": ("gateway", "node"),
+                  "posthorn": ("node",), "bench": ("actors",)}
+
+
+class Stage(NamedTuple):
+    name: str
+    minutes: int  # on two slow CPUs with an empty cache, after the normal build
+    paths: tuple[str, ...] = ()  # any change to a path that starts with one of these makes it due
+    code: tuple[str, ...] = ()  # so does a change to the code of the C++ files there
+    layers: tuple[str, ...] = ()  # of a sanitizer: it is due when the code or the tests of one of these have changed
+
+
+BUILD_FILES = ("meson.build", "meson_options.txt", "subprojects/")
+STAGES = (
+    Stage("models", 4, code=("base/", "mailbox/", "tests/mailbox/")),
+    Stage("install", 10, code=("posthorn/", "examples/"),
+          paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
+                 "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
+    Stage("fuzz", 12, paths=("tests/fuzz/",),
+          code=("base/", "mailbox/message/", "access/definitions/", "persist/", "net/", "cluster/links/", "gateway/amqp091/")),
+    Stage("package", 14,
+          paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
+                 "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",
+                 "tests/install/packages.py")),
+    Stage("source", 16,
+          paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
+                 "tests/install/outside/")),
+    Stage("tsan", 30, paths=("tests/tsan.supp",), layers=THREADED_LAYERS),
+    Stage("asan", 32, layers=LAYERS),
+)
+
+
+class State(NamedTuple):
+    """What has happened to a stage since it last passed."""
+    stage: Stage
+    age: int  # in commits
+    reasons: tuple[str, ...] = ()  # the inputs that changed; the stage is due if there are any
+    layers: tuple[str, ...] = ()  # those to test, for a sanitizer; empty for all
+
+    def minutes(self) -> int:
+        """A sanitizer builds the libraries below the changed layers, and one test program for each layer."""
+        if not self.layers:
+            return self.stage.minutes
+        libraries = 4 if set(self.layers) <= set(LAYERS_WITHOUT_CAF) else 14
+        return min(self.stage.minutes, libraries + 3 * len(self.layers))
+
+    def why(self) -> str:
+        if self.age == NEVER_PASSED:
+            return "no pass is recorded"
+        more = f" and {len(self.reasons) - 1} more" if len(self.reasons) > 1 else ""
+        return f"passed {self.age} commits ago; " + (f"{self.reasons[0]}{more} changed" if self.reasons else "its inputs are the same")
+
+
+def layer_of(path: str) -> str:
+    return path.removeprefix("tests/").split("/")[0]
+
+
+def state_of(stage: Stage, age: int, paths: Collection[str], code: Collection[str]) -> State:
+    """`paths` are all changed paths, and `code` the C++ files whose code has changed."""
+    by_path = {path for path in paths if path.startswith(stage.paths) and (path in code or not path.endswith(SUFFIXES))}
+    by_code = {path for path in code if path.startswith(stage.code) or layer_of(path) in stage.layers}
+    layers = {each for layer in map(layer_of, by_code) for each in (layer, *ALSO_TESTED_BY.get(layer, ())) if each in stage.layers}
+    return State(stage, age, tuple(sorted(by_path | by_code)), () if by_path else tuple(sorted(layers)))
+
+
+def states_of(repository: Repository, records: Records, stages: Sequence[Stage] = STAGES) -> list[State]:
+    @functools.cache
+    def changes(commit: str) -> tuple[set[str], set[str]]:
+        return set(repository.changed_paths(commit)), set(changed_code(repository, commit))
+
+    passes = records.last_passes()
+    return [state_of(stage, passes[stage.name].age, *changes(passes[stage.name].commit)) if stage.name in passes
+            else State(stage, NEVER_PASSED, (FILE,)) for stage in stages]
+
+
+def next_stage(states: Sequence[State], done: Collection[str], elapsed: int, warm: bool) -> State | None:
+    """The due stage that passed longest ago, among those that end before the limit.
+
+    A run that has had no stage but a sanitizer then takes one that is not due, in the same order, if it ends before the target.
+    """
+    had_sanitizer = any(state.stage.layers for state in states if state.stage.name in done)
+    had_other = any(not state.stage.layers for state in states if state.stage.name in done)
+    waiting = [state for state in states if state.stage.name not in done and not (state.stage.layers and had_sanitizer)]
+    due = [state for state in waiting if state.reasons and elapsed + state.minutes() <= LIMIT]
+    rotating = [state for state in waiting if not (state.reasons or state.stage.layers or had_other)
+                and elapsed + state.minutes() <= (TARGET_WARM if warm else TARGET_COLD)]
+    return max(due or rotating, key=lambda state: state.age) if due or rotating else None
+
+
+def plan(states: Sequence[State], done: Collection[str], elapsed: int, warm: bool) -> list[State]:
+    chosen = next_stage(states, done, elapsed, warm)
+    return [chosen, *plan(states, [*done, chosen.stage.name], elapsed + chosen.minutes(), warm)] if chosen else []
+
+
+def describe(verdict: str, state: State) -> str:
+    layers = f" (layers: {' '.join(state.layers)})" if state.layers else ""
+    return f"{verdict:9}{state.stage.name:8}{state.minutes():3} min  {state.why()}{layers}"
+
+
+def self_test() -> int:
+    named = {stage.name: stage for stage in STAGES}
+
+    def due(paths: Sequence[str], code: Sequence[str] = ()) -> dict[str, tuple[str, ...]]:
+        states = [state_of(stage, 1, [*paths, *code], code) for stage in STAGES]
+        return {state.stage.name: state.layers for state in states if state.reasons}
+
+    def chosen(elapsed: int, warm: bool = False, **ages: int) -> list[str]:
+        """A negative age is that of a stage that is not due."""
+        states = [State(named[name], abs(age), ("input",) if age > 0 else ()) for name, age in ages.items()]
+        return [state.stage.name for state in plan(states, [], elapsed, warm)]
+
+    cases: list[tuple[str, object, object]] = [
+        ("a page", due(["docs/cluster.md"]), {}),
+        ("a comment in C++", due(["mailbox/queue/a.cpp", "tests/fuzz/a_fuzz.cpp"]), {}),
+        ("packaging", due(["debian/control"]), {"package": ()}),
+        ("code without threads", due([], ["cli/a.cpp"]), {"asan": ("cli",)}),
+        ("a test with threads", due([], ["tests/cluster/a_test.cpp"]), {"tsan": ("cluster",), "asan": ("cluster", "simulator")}),
+        ("suppressions select all layers", due(["tests/tsan.supp"], ["broker/a.cpp"])["tsan"], ()),
+        ("the longest overdue first", chosen(30, fuzz=1, package=5, install=3), ["package", "install", "fuzz"]),
+        ("one sanitizer", chosen(0, asan=2, tsan=9), ["tsan"]),
+        ("the other sanitizer if the first does not fit", chosen(LIMIT - 30, asan=9, tsan=2), ["tsan"]),
+        ("what does not fit is deferred", chosen(LIMIT - 15, source=9, package=5, fuzz=3), ["package"]),
+        ("one stage in rotation, the oldest", chosen(10, fuzz=-2, source=-7, asan=-9, tsan=1), ["tsan", "source"]),
+        ("no rotation after a stage that was due", chosen(10, fuzz=-2, install=1), ["install"]),
+        ("no rotation beyond the target", chosen(TARGET_COLD - 5, fuzz=-2), []),
+        ("nor beyond that of a warm run", chosen(TARGET_WARM - 5, warm=True, fuzz=-2), []),
+    ]
+    with scratch_repository() as repository, tempfile.TemporaryDirectory() as cache:
+        records = Records(repository, pathlib.Path(cache))
+
+        def asan() -> tuple[int, tuple[str, ...]]:
+            state = states_of(repository, records, [named["asan"]])[0]
+            return state.age, state.reasons
+
+        first = repository.commit({"cli/a.cpp": "int a = 1;\n"})
+        cases.append(("without a record", asan(), (NEVER_PASSED, (FILE,))))
+        records.add("asan", first)
+        cases.append(("a record leaves the tree clean", records.clean_commit(), first))
+        repository.commit({"cli/a.cpp": "int b = 1;  // renamed\n"})
+        cases.append(("after a renaming", asan(), (1, ())))
+        repository.write({"cli/a.cpp": "int b = 2;\n"})
+        cases.append(("an edit does not leave it clean", records.clean_commit(), None))
+        repository.commit({})
+        repository.commit({"README.md": "text\n"})
+        cases.append(("one more commit skips nothing", asan(), (3, ("cli/a.cpp",))))
+        records.cached.unlink()
+        last = repository.commit({FILE: "asan 0123456789ab\n"})
+        cases.append(("an unknown commit gives way to the record before it", asan(), (4, ("cli/a.cpp",))))
+        records.add("asan", last)
+        repository.git("checkout", "--quiet", FILE)
+        cases.append(("a record in the cache alone", asan(), (0, ())))
+    return report(cases)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, usage=argparse.SUPPRESS)
+    parser.add_argument("command", nargs="?", default="show",
+                        choices=("show", "next", "deferred", "changed", "layers", "turn", "clean", "record"))
+    parser.add_argument("stage", nargs="?")
+    parser.add_argument("commit", nargs="?")
+    parser.add_argument("--elapsed", type=int)
+    parser.add_argument("--warm", action="store_true")
+    parser.add_argument("--done", nargs="*", default=[])
+    parser.add_argument("--self-test", action="store_true")
+    options = parser.parse_args()
+    if options.self_test:
+        return self_test()
+    if (options.command in ("changed", "layers", "turn") and not options.stage) or (options.command == "record" and not options.commit):
+        parser.error(f"too few arguments for {options.command}")
+    repository = Repository()
+    records = Records(repository)
+    last_pass = records.last_passes().get(options.stage)
+    elapsed = options.elapsed if options.elapsed is not None else (TARGET_WARM if options.warm else TARGET_COLD) - 5
+    lines: Sequence[str] = []
+    if options.command == "clean":
+        lines = (records.clean_commit() or "").split()
+    elif options.command == "record":
+        if records.clean_commit() == options.commit:
+            records.add(options.stage, options.commit)
+            lines = [f"{FILE} now says that {options.stage} passed at {options.commit[:12]}; commit it"]
+    elif options.command == "changed":
+        lines = repository.changed_paths(last_pass.commit) if last_pass else repository.files()
+    elif options.command == "turn":
+        lines = [repository.git("rev-list", "--count", last_pass.commit) if last_pass else "0"]
+    elif options.command == "layers":
+        states = states_of(repository, records, [stage for stage in STAGES if stage.name == options.stage])
+        lines = [layer for state in states for layer in state.layers]
+    elif options.command == "next":
+        lines = [state.stage.name for state in plan(states_of(repository, records), options.done, elapsed, options.warm)[:1]]
+    elif options.command == "deferred":
+        lines = [describe("deferred", state) for state in states_of(repository, records)
+                 if state.reasons and state.stage.name not in options.done]
+    else:
+        states = states_of(repository, records)
+        chosen = plan(states, options.done, elapsed, options.warm)
+        lines = [f"If the stages that always run take {elapsed} minutes:", *(describe("runs", state) for state in chosen),
+                 *(describe("deferred" if state.reasons else "not due", state) for state in states if state not in chosen)]
+    for line in lines:
+        print(line)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,56 @@
+# shellcheck shell=bash
+# The stages that read the sources and run none of the product. Read by tests/stages.sh.
+
+: "${build_dir:?}"  # from bootstrap.sh
+
+# The C++ that git tracks or would track; in an unpacked archive, what is there.
+our_sources() {
+  git ls-files --cached --others --exclude-standard -- '*.cpp' '*.hpp' 2>/dev/null ||
+    find . \( -path './build*' -o -path './subprojects/*' \) -prune -o -type f \( -name '*.cpp' -o -name '*.hpp' \) -print
+}
+
+format_is_right() {
+  local -a files
+  mapfile -t files < <(our_sources)
+  ((${#files[@]} > 0)) && printf '%s\0' "${files[@]}" | xargs -0 -n 200 -P "$(nproc)" clang-format --dry-run -Werror
+}
+
+stage_checks() {
+  # Other versions of clang-format format some things differently.
+  if [[ $(clang-format --version) == *' 14.'* ]]; then
+    check 'the code is formatted' format_is_right
+  else
+    skip 'the format is checked with clang-format 14'
+  fi
+  check 'shellcheck finds nothing in shell scripts' tests/checks/lint.sh shell
+  check 'pylint finds nothing in Python' tests/checks/lint.sh python
+  check 'mypy finds nothing in typed Python' tests/checks/lint.sh types
+  check 'the linters can fail' tests/checks/lint.sh --self-test
+  check 'old files are recognized after a move' python3 tests/checks/history.py --self-test
+  check 'changes to code are told from other changes' python3 tests/checks/code_changes.py --self-test
+  check 'CI chooses its stages by the rules' python3 tests/checks/plan.py --self-test
+  check 'no failure of a stage is lost' tests/stages/self_test.sh
+  check 'pages and comments name files that exist' python3 tests/checks/paths.py
+  check 'the check of named files can fail' python3 tests/checks/paths.py --self-test
+  check 'includes point down only' python3 tests/checks/includes.py
+  check 'the check of includes can fail' python3 tests/checks/includes.py --self-test
+  check 'every numbered behaviour of AMQP has its line and its test' python3 tests/checks/behaviours.py
+  check 'the check of behaviours can fail' python3 tests/checks/behaviours.py --self-test
+  check 'all of the API has a comment, and Doxygen reads it' tests/checks/documentation.sh
+  check 'the check of comments can fail' tests/checks/documentation.sh --self-test
+}
+
+stage_tidy() {
+  local status=0
+  local -a generated
+  # The benchmarks are not built by default, and neither are the headers of their schemas.
+  mapfile -t generated < <(ninja -C "$build_dir" -t targets all | sed -n 's/^\(.*\.capnp\.h\): .*/\1/p')
+  build "$build_dir" "${generated[@]}"
+  python3 tests/checks/tidy.py "$build_dir" || status=$?
+  if ((status == 77)); then
+    skip
+  else
+    check 'clang-tidy finds nothing in new and changed C++' test "$status" = 0
+    check 'clang-tidy can fail' python3 tests/checks/tidy.py --self-test
+  fi
+}

@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# The stages that run real clients against an installed tree, through the scheduler tests/run.py. Read by tests/stages.sh.
+
+: "${build_dir:?}" "${pika_archive:?}"  # from bootstrap.sh
+
+# The Node.js packages of the lock file, in the build directory; installed anew when the lock file has changed.
+node_modules() {
+  local dir=$build_dir/suites
+  cmp -s tests/suites/node/package-lock.json "$dir/installed-lock.json" && return 0
+  mkdir -p "$dir"
+  rm -f "$dir/installed-lock.json"
+  cp tests/suites/node/package.json tests/suites/node/package-lock.json "$dir/"
+  (cd "$dir" && quietly npm ci --ignore-scripts --no-audit --no-fund)
+  cp "$dir/package-lock.json" "$dir/installed-lock.json"
+}
+
+# schedule ARGUMENT...: runs the scheduler against the tree of install_tree, and counts what its last line says.
+schedule() {
+  local tests=$build_dir/tests log=${install_root:?}/scheduler.log python=python3 status=0 passed failed
+  # Debian's Python is the one that has Debian's packages.
+  [[ ! -x /usr/bin/python3 ]] || python=/usr/bin/python3
+  "$python" tests/run.py "$@" --prefix "${installed:?}" \
+    --examples "$build_dir/examples" --faulty-node "$build_dir/node/faulty_node" --loader "$tests/e2e/loader" \
+    --stored-actors "$tests/stores/stored_actors" --clockshift "$tests/clockshift/clockshift.so" \
+    --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" 2>&1 | tee "$log" || status=$?
+  read -r passed failed < <(sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p' "$log" | tail -n 1) || return 1
+  count "$passed" "$failed"
+  return "$status"
+}
+
+stage_smoke() {
+  install_tree
+  schedule smoke
+}
+
+stage_system() {
+  local kind turn
+  local -a kinds=() options=()
+  install_tree
+  for kind in e2e cluster suites; do
+    if wants "$kind"; then kinds+=("$kind"); fi
+  done
+  if ((${#kinds[@]} > 0)); then
+    node_modules
+    options+=(--node-modules "$build_dir/suites/node_modules")
+  fi
+  if wants suites; then options+=(--pika "subprojects/packagecache/$pika_archive"); fi
+  if wants dashboard; then
+    if (($(node -p 'parseInt(process.versions.node)') >= 20)); then
+      dashboard_tools
+      kinds+=(browser)
+      options+=(--shop "$build_dir/tests/dashboard/dashboard_shop")
+    else
+      skip 'the browser tests need Node.js 20 or newer'
+    fi
+  fi
+  if only_changed; then
+    plan changed system >"$install_root/changed"
+    turn=$(plan turn system)
+    options+=(--changed "$install_root/changed" --turn "$turn")
+  fi
+  if ((${#kinds[@]} > 0)); then schedule "${kinds[@]}" "${options[@]}"; fi
+}

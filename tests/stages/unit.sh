@@ -1,0 +1,69 @@
+# shellcheck shell=bash
+# The normal build, and the stages that run unit tests, with and without sanitizers. Read by tests/stages.sh.
+
+: "${build_dir:?}"  # from bootstrap.sh
+# Without optimization they compile in half the time. The model tests of mailbox/ are optimized anyway.
+readonly sanitizer_options=(-Doptimization=0 -Dwerror=false -Db_lundef=false)
+
+# The build that `run` uses, with the tests that `run` leaves out.
+stage_build() {
+  configure "$build_dir" -Dtests=true
+  if ! python3 -c 'import json, sys
+sys.exit(not any(o["name"] == "tests" and o["value"] for o in json.load(open(sys.argv[1]))))' \
+    "$build_dir/meson-info/intro-buildoptions.json"; then
+    quietly meson setup --reconfigure "$build_dir" -Dtests=true
+  fi
+  build "$build_dir"
+}
+
+# catch2 DIR SUITE [TEST...]: runs unit tests that are built, and counts their test cases.
+catch2() {
+  local dir=$1 suite=$2 status=0 passed failed
+  shift 2
+  local -a wrapper=()
+  # ThreadSanitizer does not start where the kernel randomizes too many bits of an address.
+  if [[ $suite == concurrency ]] && setarch "$(uname -m)" --addr-no-randomize true 2>/dev/null; then
+    wrapper=(setarch "$(uname -m)" --addr-no-randomize)
+  fi
+  rm -f "$dir"/meson-logs/*.catch2.xml
+  "${wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --timeout-multiplier 3 --suite "posthorn:$suite" "$@" || status=$?
+  read -r passed failed < <(python3 tests/catch2_counts.py "$dir"/meson-logs/*.catch2.xml)
+  count "$passed" "$failed"
+  return "$status"
+}
+
+stage_unit() {
+  catch2 "$build_dir" unit
+  grep -a '^simulator:\|^whole nodes:' "$build_dir/meson-logs/testlog.txt" || true
+}
+
+stage_models() {
+  check 'mailboxes do what their model does, 100,000 times' "$build_dir/tests/mailbox_test" '[.long]'
+}
+
+# sanitize STAGE SANITIZER SUITE [BENCHMARK...]: with --changed, builds and runs only the test programs of the layers that changed.
+# The benchmarks are not run, but they have to compile.
+sanitize() {
+  local stage=$1 sanitizer=$2 suite=$3 dir=$build_dir-$1 changed='' programs name target
+  shift 3
+  local -a layers tests=() targets=()
+  configure "$dir" "-Dsanitize=$sanitizer" "${sanitizer_options[@]}"
+  if only_changed; then changed=$(plan layers "$stage"); fi
+  read -ra layers <<<"${changed//$'\n'/ }"
+  programs=$(python3 tests/stages/unit_programs.py "$dir" "$suite" "${layers[@]}")
+  if [[ -n $programs ]]; then
+    say "Only the layers that changed: ${layers[*]}"
+    while read -r name target; do
+      tests+=("$name")
+      targets+=("$target")
+    done <<<"$programs"
+    if is_among bench "${layers[@]}"; then targets+=("$@"); fi
+  else
+    targets=("${suite}_tests" "$@")
+  fi
+  build "$dir" "${targets[@]}"
+  catch2 "$dir" "$suite" "${tests[@]}"
+}
+
+stage_asan() { sanitize asan address unit bench/micro/bench_micro bench/actors/bench_actors; }
+stage_tsan() { sanitize tsan thread concurrency; }
