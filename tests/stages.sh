@@ -63,6 +63,9 @@ wants() {
   return 1
 }
 
+# has_run STAGE: whether it is in the summary of this run.
+has_run() { grep -qs "^$1 " "$summary"; }
+
 plan() { python3 tests/checks/plan.py "$@"; }
 
 # Whether --changed was given: a stage then leaves out the parts whose inputs are the same as when it last passed.

@@ -5,7 +5,7 @@ usage: plan.py show [OPTIONS]         the plan, if every stage takes its estimat
        plan.py next [OPTIONS]         the stage to run now; nothing if there is none
        plan.py deferred [OPTIONS]     the stages that are due and were not run
        plan.py changed STAGE          the paths that changed since the stage last passed
-       plan.py layers SANITIZER       the layers whose unit tests it has to run; nothing for all of them
+       plan.py programs SANITIZER     the unit test programs that it has to run; nothing for all of them
        plan.py turn STAGE             a number that changes when a pass of the stage is recorded, and only then
        plan.py clean                  HEAD, if the working tree is clean
        plan.py record STAGE COMMIT    records a pass, if the working tree is still that commit
@@ -33,13 +33,18 @@ TARGET_COLD = 60
 TARGET_WARM = 30
 NEVER_PASSED = sys.maxsize
 
-LAYERS_WITHOUT_CAF = ("base", "mailbox", "access", "persist")
-LAYERS = (*LAYERS_WITHOUT_CAF, "actors", "net", "broker", "cluster", "gateway", "client", "management", "posthorn", "node", "cli",
-          "simulator", "bench")
-THREADED_LAYERS = ("persist", "actors", "net", "broker", "cluster", "gateway")
-# What else exercises the code of a layer. The benchmarks are only compiled.
-ALSO_TESTED_BY = {"actors": ("bench",), "broker": ("bench",), "cluster": ("simulator",), "client": ("gateway", "node"),
-                  "posthorn": ("node",), "bench": ("actors",)}
+# The unit test programs of tests/meson.build, each with the layers that it tests. The benchmarks are compiled along with `actors`.
+PROGRAMS = {
+    "mailbox": ("base", "mailbox"),
+    "access": ("access",),
+    "persist": ("persist",),
+    "actors": ("actors", "broker", "bench"),
+    "cluster": ("cluster",),
+    "gateway": ("net", "gateway", "client", "management"),
+    "node": ("posthorn", "node", "cli"),
+    "simulator": ("cluster", "simulator"),
+}
+PROGRAMS_WITHOUT_CAF = {"mailbox", "access", "persist"}
 
 
 class Stage(NamedTuple):
@@ -47,7 +52,7 @@ class Stage(NamedTuple):
     minutes: int  # on two slow CPUs with an empty cache, after the normal build
     paths: tuple[str, ...] = ()  # any change to a path that starts with one of these makes it due
     code: tuple[str, ...] = ()  # so does a change to the code of the C++ files there
-    layers: tuple[str, ...] = ()  # of a sanitizer: it is due when the code or the tests of one of these have changed
+    programs: tuple[str, ...] = ()  # of a sanitizer, which is due when the code or the tests of one of their layers have changed
 
 
 BUILD_FILES = ("meson.build", "meson_options.txt", "subprojects/")
@@ -57,7 +62,8 @@ STAGES = (
           paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
                  "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
     Stage("fuzz", 12, paths=("tests/fuzz/",),
-          code=("base/", "mailbox/message/", "access/definitions/", "persist/", "net/", "cluster/links/", "gateway/amqp091/")),
+          code=("base/", "mailbox/message/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
+                "cluster/groups/group_frames", "gateway/amqp091/")),
     Stage("package", 14,
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
                  "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",
@@ -65,8 +71,8 @@ STAGES = (
     Stage("source", 16,
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
-    Stage("tsan", 30, paths=("tests/tsan.supp",), layers=THREADED_LAYERS),
-    Stage("asan", 32, layers=LAYERS),
+    Stage("tsan", 30, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
+    Stage("asan", 32, programs=tuple(PROGRAMS)),
 )
 
 
@@ -75,14 +81,14 @@ class State(NamedTuple):
     stage: Stage
     age: int  # in commits
     reasons: tuple[str, ...] = ()  # the inputs that changed; the stage is due if there are any
-    layers: tuple[str, ...] = ()  # those to test, for a sanitizer; empty for all
+    programs: tuple[str, ...] = ()  # those to run, for a sanitizer; empty for all
 
     def minutes(self) -> int:
-        """A sanitizer builds the libraries below the changed layers, and one test program for each layer."""
-        if not self.layers:
+        """A sanitizer builds the libraries that its test programs need, and then builds and runs each program."""
+        if not self.programs:
             return self.stage.minutes
-        libraries = 4 if set(self.layers) <= set(LAYERS_WITHOUT_CAF) else 14
-        return min(self.stage.minutes, libraries + 3 * len(self.layers))
+        libraries = 4 if set(self.programs) <= PROGRAMS_WITHOUT_CAF else 14
+        return min(self.stage.minutes, libraries + 4 * len(self.programs))
 
     def why(self) -> str:
         if self.age == NEVER_PASSED:
@@ -91,16 +97,17 @@ class State(NamedTuple):
         return f"passed {self.age} commits ago; " + (f"{self.reasons[0]}{more} changed" if self.reasons else "its inputs are the same")
 
 
-def layer_of(path: str) -> str:
-    return path.removeprefix("tests/").split("/")[0]
+def programs_for(stage: Stage, path: str) -> set[str]:
+    layer = path.removeprefix("tests/").split("/")[0]
+    return {program for program in stage.programs if layer in PROGRAMS[program]}
 
 
 def state_of(stage: Stage, age: int, paths: Collection[str], code: Collection[str]) -> State:
     """`paths` are all changed paths, and `code` the C++ files whose code has changed."""
     by_path = {path for path in paths if path.startswith(stage.paths) and (path in code or not path.endswith(SUFFIXES))}
-    by_code = {path for path in code if path.startswith(stage.code) or layer_of(path) in stage.layers}
-    layers = {each for layer in map(layer_of, by_code) for each in (layer, *ALSO_TESTED_BY.get(layer, ())) if each in stage.layers}
-    return State(stage, age, tuple(sorted(by_path | by_code)), () if by_path else tuple(sorted(layers)))
+    by_code = {path for path in code if path.startswith(stage.code) or programs_for(stage, path)}
+    programs = {program for path in by_code for program in programs_for(stage, path)}
+    return State(stage, age, tuple(sorted(by_path | by_code)), () if by_path else tuple(sorted(programs)))
 
 
 def states_of(repository: Repository, records: Records, stages: Sequence[Stage] = STAGES) -> list[State]:
@@ -118,11 +125,11 @@ def next_stage(states: Sequence[State], done: Collection[str], elapsed: int, war
 
     A run that has had no stage but a sanitizer then takes one that is not due, in the same order, if it ends before the target.
     """
-    had_sanitizer = any(state.stage.layers for state in states if state.stage.name in done)
-    had_other = any(not state.stage.layers for state in states if state.stage.name in done)
-    waiting = [state for state in states if state.stage.name not in done and not (state.stage.layers and had_sanitizer)]
+    had_sanitizer = any(state.stage.programs for state in states if state.stage.name in done)
+    had_other = any(not state.stage.programs for state in states if state.stage.name in done)
+    waiting = [state for state in states if state.stage.name not in done and not (state.stage.programs and had_sanitizer)]
     due = [state for state in waiting if state.reasons and elapsed + state.minutes() <= LIMIT]
-    rotating = [state for state in waiting if not (state.reasons or state.stage.layers or had_other)
+    rotating = [state for state in waiting if not (state.reasons or state.stage.programs or had_other)
                 and elapsed + state.minutes() <= (TARGET_WARM if warm else TARGET_COLD)]
     return max(due or rotating, key=lambda state: state.age) if due or rotating else None
 
@@ -133,8 +140,8 @@ def plan(states: Sequence[State], done: Collection[str], elapsed: int, warm: boo
 
 
 def describe(verdict: str, state: State) -> str:
-    layers = f" (layers: {' '.join(state.layers)})" if state.layers else ""
-    return f"{verdict:9}{state.stage.name:8}{state.minutes():3} min  {state.why()}{layers}"
+    programs = f" (programs: {' '.join(state.programs)})" if state.programs else ""
+    return f"{verdict:9}{state.stage.name:8}{state.minutes():3} min  {state.why()}{programs}"
 
 
 def self_test() -> int:
@@ -142,7 +149,7 @@ def self_test() -> int:
 
     def due(paths: Sequence[str], code: Sequence[str] = ()) -> dict[str, tuple[str, ...]]:
         states = [state_of(stage, 1, [*paths, *code], code) for stage in STAGES]
-        return {state.stage.name: state.layers for state in states if state.reasons}
+        return {state.stage.name: state.programs for state in states if state.reasons}
 
     def chosen(elapsed: int, warm: bool = False, **ages: int) -> list[str]:
         """A negative age is that of a stage that is not due."""
@@ -153,9 +160,9 @@ def self_test() -> int:
         ("a page", due(["docs/cluster.md"]), {}),
         ("a comment in C++", due(["mailbox/queue/a.cpp", "tests/fuzz/a_fuzz.cpp"]), {}),
         ("packaging", due(["debian/control"]), {"package": ()}),
-        ("code without threads", due([], ["cli/a.cpp"]), {"asan": ("cli",)}),
+        ("code without threads", due([], ["cli/a.cpp"]), {"asan": ("node",)}),
         ("a test with threads", due([], ["tests/cluster/a_test.cpp"]), {"tsan": ("cluster",), "asan": ("cluster", "simulator")}),
-        ("suppressions select all layers", due(["tests/tsan.supp"], ["broker/a.cpp"])["tsan"], ()),
+        ("suppressions select all programs", due(["tests/tsan.supp"], ["broker/a.cpp"])["tsan"], ()),
         ("the longest overdue first", chosen(30, fuzz=1, package=5, install=3), ["package", "install", "fuzz"]),
         ("one sanitizer", chosen(0, asan=2, tsan=9), ["tsan"]),
         ("the other sanitizer if the first does not fit", chosen(LIMIT - 30, asan=9, tsan=2), ["tsan"]),
@@ -195,7 +202,7 @@ def self_test() -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, usage=argparse.SUPPRESS)
     parser.add_argument("command", nargs="?", default="show",
-                        choices=("show", "next", "deferred", "changed", "layers", "turn", "clean", "record"))
+                        choices=("show", "next", "deferred", "changed", "programs", "turn", "clean", "record"))
     parser.add_argument("stage", nargs="?")
     parser.add_argument("commit", nargs="?")
     parser.add_argument("--elapsed", type=int)
@@ -205,7 +212,7 @@ def main() -> int:
     options = parser.parse_args()
     if options.self_test:
         return self_test()
-    if (options.command in ("changed", "layers", "turn") and not options.stage) or (options.command == "record" and not options.commit):
+    if (options.command in ("changed", "programs", "turn") and not options.stage) or (options.command == "record" and not options.commit):
         parser.error(f"too few arguments for {options.command}")
     repository = Repository()
     records = Records(repository)
@@ -222,9 +229,9 @@ def main() -> int:
         lines = repository.changed_paths(last_pass.commit) if last_pass else repository.files()
     elif options.command == "turn":
         lines = [repository.git("rev-list", "--count", last_pass.commit) if last_pass else "0"]
-    elif options.command == "layers":
+    elif options.command == "programs":
         states = states_of(repository, records, [stage for stage in STAGES if stage.name == options.stage])
-        lines = [layer for state in states for layer in state.layers]
+        lines = [program for state in states for program in state.programs]
     elif options.command == "next":
         lines = [state.stage.name for state in plan(states_of(repository, records), options.done, elapsed, options.warm)[:1]]
     elif options.command == "deferred":

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tries Debian packages on a small system without compilers: installed, started, upgraded with its messages, removed, purged.
 
-usage: packages.py ROOT NEWER     as root, in name spaces of its own; tests/stages.sh calls it
+usage: packages.py ROOT NEWER     as root, in name spaces of its own; tests/stages/install.sh calls it
 
 ROOT is a system with apt, where older ones and amqp-tools are installed; NEWER is a folder. The node runs as the unit says, as
 there is no systemd; that of the container as deploy/Containerfile says.

@@ -14,12 +14,17 @@ node_modules() {
   cp "$dir/package-lock.json" "$dir/installed-lock.json"
 }
 
+scheduler() {
+  # Debian's Python is the one that has Debian's packages.
+  local python=python3
+  [[ ! -x /usr/bin/python3 ]] || python=/usr/bin/python3
+  "$python" tests/run.py "$@"
+}
+
 # schedule ARGUMENT...: runs the scheduler against the tree of install_tree, and counts what its last line says.
 schedule() {
-  local tests=$build_dir/tests log=${install_root:?}/scheduler.log python=python3 status=0 passed failed
-  # Debian's Python is the one that has Debian's packages.
-  [[ ! -x /usr/bin/python3 ]] || python=/usr/bin/python3
-  "$python" tests/run.py "$@" --prefix "${installed:?}" \
+  local tests=$build_dir/tests log=${install_root:?}/scheduler.log status=0 passed failed
+  scheduler "$@" --prefix "${installed:?}" \
     --examples "$build_dir/examples" --faulty-node "$build_dir/node/faulty_node" --loader "$tests/e2e/loader" \
     --stored-actors "$tests/stores/stored_actors" --clockshift "$tests/clockshift/clockshift.so" \
     --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" 2>&1 | tee "$log" || status=$?
@@ -34,7 +39,7 @@ stage_smoke() {
 }
 
 stage_system() {
-  local kind turn
+  local kind turn smoke_tests name
   local -a kinds=() options=()
   install_tree
   for kind in e2e cluster suites; do
@@ -53,6 +58,11 @@ stage_system() {
     else
       skip 'the browser tests need Node.js 20 or newer'
     fi
+  fi
+  # The smoke tests are also part of e2e and cluster.
+  if has_run smoke; then
+    smoke_tests=$(scheduler smoke --list)
+    for name in $smoke_tests; do options+=(--skip "^$name"); done
   fi
   if only_changed; then
     plan changed system >"$install_root/changed"

@@ -44,20 +44,20 @@ stage_models() {
 # sanitize STAGE SANITIZER SUITE [BENCHMARK...]: with --changed, builds and runs only the test programs of the layers that changed.
 # The benchmarks are not run, but they have to compile.
 sanitize() {
-  local stage=$1 sanitizer=$2 suite=$3 dir=$build_dir-$1 changed='' programs name target
+  local stage=$1 sanitizer=$2 suite=$3 dir=$build_dir-$1 changed='' listed name target
   shift 3
-  local -a layers tests=() targets=()
+  local -a programs tests=() targets=()
   configure "$dir" "-Dsanitize=$sanitizer" "${sanitizer_options[@]}"
-  if only_changed; then changed=$(plan layers "$stage"); fi
-  read -ra layers <<<"${changed//$'\n'/ }"
-  programs=$(python3 tests/stages/unit_programs.py "$dir" "$suite" "${layers[@]}")
-  if [[ -n $programs ]]; then
-    say "Only the layers that changed: ${layers[*]}"
+  if only_changed; then changed=$(plan programs "$stage"); fi
+  read -ra programs <<<"${changed//$'\n'/ }"
+  if ((${#programs[@]} > 0)); then
+    say "Only the test programs of the layers that changed: ${programs[*]}"
+    listed=$(python3 tests/stages/unit_programs.py "$dir" "$suite" "${programs[@]}")
     while read -r name target; do
       tests+=("$name")
       targets+=("$target")
-    done <<<"$programs"
-    if is_among bench "${layers[@]}"; then targets+=("$@"); fi
+    done <<<"$listed"
+    if is_among actors "${programs[@]}"; then targets+=("$@"); fi
   else
     targets=("${suite}_tests" "$@")
   fi

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Prints `TEST TARGET` for each of Meson's tests in a suite that belongs to one of the layers.
+"""Prints `TEST TARGET` for each of Meson's tests in a suite that runs one of the programs, such as `mailbox` for mailbox_test.
 
-usage: unit_programs.py BUILD_DIR SUITE LAYER...
+usage: unit_programs.py BUILD_DIR SUITE PROGRAM...
 """
 import json
 import os
@@ -9,13 +9,18 @@ import pathlib
 import sys
 
 
-def main() -> None:
-    build_dir, suite, *layers = sys.argv[1:]
-    for test in json.loads(pathlib.Path(build_dir, "meson-info", "intro-tests.json").read_text(encoding="utf-8")):
-        program = os.path.relpath(os.path.realpath(test["cmd"][0]), os.path.realpath(build_dir))
-        if f"posthorn:{suite}" in test["suite"] and os.path.basename(program).removesuffix("_test") in layers:
-            print(test["name"], program)
+def main() -> int:
+    build_dir, suite, *programs = sys.argv[1:]
+    tests = json.loads(pathlib.Path(build_dir, "meson-info", "intro-tests.json").read_text(encoding="utf-8"))
+    for program in programs:
+        found = [test for test in tests if f"posthorn:{suite}" in test["suite"] and os.path.basename(test["cmd"][0]) == f"{program}_test"]
+        if not found:
+            print(f"the suite {suite} has no {program}_test: tests/checks/plan.py and tests/meson.build disagree", file=sys.stderr)
+            return 1
+        for test in found:
+            print(test["name"], os.path.relpath(os.path.realpath(test["cmd"][0]), os.path.realpath(build_dir)))
+    return 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
