@@ -9,8 +9,6 @@
 
 #include "actors/node_clock.hpp"
 
-#include <caf/fwd.hpp>
-
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -20,6 +18,9 @@
 #include <string_view>
 #include <vector>
 
+namespace caf {
+class actor_system;
+}
 namespace caf::scheduler {
 class test_coordinator;
 }

@@ -37,7 +37,7 @@ class supervisor;
 
 // A supervisor that has less than half of its restarts left.
 struct low_restarts {
-  std::string path;
+  std::string path;    // of the supervisor
   std::string reason;  // how many are left, and which child used the last one
 };
 

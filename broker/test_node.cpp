@@ -2,10 +2,12 @@
 
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <unistd.h>
 
@@ -257,6 +259,16 @@ void raw_test_node::at_start(std::function<void(posthorn::broker&)> prepare) {
 posthorn::broker& raw_test_node::broker() {
   if (!broker_) must_run();
   return *broker_;
+}
+
+caf::actor_system& raw_test_node::system() { return broker().system(); }
+supervisor& raw_test_node::tree() { return broker().tree(); }
+
+void raw_test_node::add_router(const router_definition& definition) {
+  at_start([definition](posthorn::broker& b) {
+    if (auto added = b.context().actors->routers().add(definition); !added)
+      throw test_failure{added.error().text};
+  });
 }
 
 posthorn::client& raw_test_node::client() {

@@ -6,10 +6,12 @@
 #pragma once
 
 #include "actors/simulation.hpp"
-#include "broker/broker.hpp"
 #include "broker/durable/actor_kind.hpp"
 #include "broker/durable/client.hpp"
+#include "broker/durable/router_definition.hpp"
 #include "broker/durable/turn.hpp"
+#include "broker/fault_plan.hpp"
+#include "broker/log_severity.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <chrono>
@@ -30,6 +32,8 @@
 
 namespace posthorn {
 
+class supervisor;
+
 // Something is not as the test says, or the test asks for what cannot be. Any test framework reports its text.
 class test_failure : public std::runtime_error {
 public:
@@ -42,9 +46,9 @@ struct test_settings {
   std::filesystem::path directory{};  // empty: one of its own, which goes with the node
   // Virtual time begins here, in milliseconds since 1970: in the year 2030.
   std::int64_t start_at = 1'893'456'000'000;
-  bool keep_trace = false;                                                // every event, for `trace`
-  std::function<void(node_context::severity, const std::string&)> log{};  // none: nothing is told
-  fault_plan defects{};  // for tests of the tests: see broker/node_context.hpp
+  bool keep_trace = false;                                      // every event, for `trace`
+  std::function<void(log_severity, const std::string&)> log{};  // none: nothing is told
+  fault_plan defects{};  // for tests of the tests: see broker/fault_plan.hpp
 };
 
 // The outcome of a message that the test has sent.
@@ -122,9 +126,9 @@ public:
   // The broker that runs now: after a restart, it is another one.
   [[nodiscard]] posthorn::broker& broker();
   // The same.
-  [[nodiscard]] caf::actor_system& system() { return broker().system(); }
+  [[nodiscard]] caf::actor_system& system();
   // The same.
-  [[nodiscard]] supervisor& tree() { return broker().tree(); }
+  [[nodiscard]] supervisor& tree();
 
   // As in the settings: with it, a failing test fails again.
   [[nodiscard]] std::uint64_t seed() const noexcept { return simulation_.seed(); }
@@ -134,6 +138,8 @@ public:
   [[nodiscard]] std::uint64_t fingerprint() const noexcept { return simulation_.fingerprint(); }
 
 protected:
+  // Adds a router now, and again after each restart.
+  void add_router(const router_definition& definition);
   // To an actor, a probe or a queue.
   sent_message send_raw(std::string_view to, const typed_message& m, std::string_view reply_to = {},
                         std::string_view correlation = {});

@@ -46,7 +46,7 @@ endif
 if is_variable('actors_dep')
   posthorn_parts = [base, mailbox, mailbox_schema, access, persist, persist_schema, actors, net, broker, lease_schema,
     cluster_messages, cluster_core, cluster, amqp091_codec, gateway, amqp_client, client, management_schema, management_api,
-    management]
+    management, posthorn_api]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'cluster', 'gateway', 'client', 'management',
     'posthorn']
   foreach folder : header_folders
@@ -64,7 +64,7 @@ if is_variable('actors_dep')
   endif
   posthorn_library = shared_library('posthorn',
     link_whole: posthorn_parts,
-    dependencies: [resolver_dep, capnp_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, threads_dep, caf_dep.partial_dependency(compile_args: true)],
+    dependencies: [resolver_dep, capnp_dep, capnp_json_dep, lmdb_dep, openssl_dep, sodium_dep, re2_dep, threads_dep, caf_dep.partial_dependency(compile_args: true)],
     version: meson.project_version(),
     soversion: '0',
     install: true)

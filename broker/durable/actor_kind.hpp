@@ -7,8 +7,8 @@
 // Threads     handlers run in the actor's own handlers, one at a time for each actor, on any of the node's threads.
 #pragma once
 
-#include "actors/supervisor_state.hpp"
-#include "mailbox/queue/mailbox.hpp"
+#include "actors/supervisor_rules.hpp"
+#include "mailbox/queue/mailbox_rules.hpp"
 
 #include <chrono>
 #include <cstddef>

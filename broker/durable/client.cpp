@@ -3,11 +3,13 @@
 #include "actors/simulation.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/schema_log.hpp"
+#include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 
 #include <caf/logger.hpp>

@@ -7,9 +7,9 @@
 //             deadline passed.
 #pragma once
 
-#include "broker/broker.hpp"
 #include "broker/durable/turn.hpp"
-#include "mailbox/routing/topology.hpp"
+#include "mailbox/queue/mailbox_rules.hpp"
+#include "mailbox/routing/exchange_type.hpp"
 
 #include <chrono>
 #include <functional>
@@ -20,6 +20,8 @@
 #include <string_view>
 
 namespace posthorn {
+
+class broker;
 
 class client {
 public:

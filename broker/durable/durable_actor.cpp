@@ -8,6 +8,7 @@
 #include "broker/durable/trace_context.hpp"
 #include "broker/durable/turn.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -2,6 +2,7 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/durable/crash_log.hpp"
+#include "broker/messages.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/delivery_permit.hpp"
 #include "broker/queues/queue_port.hpp"
@@ -148,6 +149,10 @@ held_message::~held_message() { give_back(); }
 held_message::held_message(held_message&& other) noexcept
     : queue_{std::exchange(other.queue_, nullptr)}, by_{other.by_}, what_{std::move(other.what_)} {}
 
+void held_message::acknowledge() { answer(outcome::acknowledged); }
+void held_message::reject() { answer(outcome::discarded); }
+void held_message::give_back() { answer(outcome::returned); }
+
 void held_message::answer(outcome how) {
   const auto queue = std::exchange(queue_, nullptr);
   if (!queue) return;
@@ -155,6 +160,12 @@ void held_message::answer(outcome how) {
   answer.answers.push_back({by_, how, {{what_.at, what_.at}}});
   queue->post(std::move(answer));
 }
+
+struct queue_consumer::actor_handle {
+  connection_actor handle;
+};
+
+queue_consumer::queue_consumer() : actor_{std::make_unique<actor_handle>()} {}
 
 result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node, std::string_view queue,
                                                               std::uint32_t credit,
@@ -173,10 +184,10 @@ result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node
   request.consumer.id = out->id_;
   request.consumer.prefetch = credit;
   request.consumer.credit = any_size;
-  out->actor_ = node.system.spawn<connection_actor::stateful_impl<consumer_shell>>(
+  out->actor_->handle = node.system.spawn<connection_actor::stateful_impl<consumer_shell>>(
       consumer_parts{out->queue_, request, std::move(take), started, &node});
   caf::logger::set_current_actor_system(nullptr);  // see client.cpp
-  request.from = out->actor_;
+  request.from = out->actor_->handle;
   out->queue_->post(std::move(request));
   if (auto answered = is_started.get(); !answered) return answered.error();
   return out;
@@ -184,7 +195,7 @@ result<std::unique_ptr<queue_consumer>> queue_consumer::start(node_context& node
 
 queue_consumer::~queue_consumer() {
   // The queue watches the actor, and takes back what it holds.
-  if (actor_) caf::anon_send_exit(actor_, caf::exit_reason::user_shutdown);
+  if (actor_->handle) caf::anon_send_exit(actor_->handle, caf::exit_reason::user_shutdown);
 }
 
 }  // namespace posthorn

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/result.hpp"
-#include "broker/messages.hpp"
+#include "mailbox/queue/delivery.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -16,7 +16,9 @@
 
 namespace posthorn {
 
+enum class outcome : std::uint8_t;
 struct node_context;
+struct queue_port;
 
 // A message that the program holds. Without an answer, it goes back when this ends.
 class held_message {
@@ -33,11 +35,11 @@ public:
   [[nodiscard]] bool redelivered() const noexcept { return what_.redelivered; }
 
   // It is done with. Any of these counts once; later ones do nothing.
-  void acknowledge() { answer(outcome::acknowledged); }
+  void acknowledge();
   // It goes to the queue's dead letters, or away.
-  void reject() { answer(outcome::discarded); }
+  void reject();
   // It goes back to where it stood, as a failed delivery.
-  void give_back() { answer(outcome::returned); }
+  void give_back();
   [[nodiscard]] bool is_answered() const noexcept { return queue_ == nullptr; }
 
 private:
@@ -60,11 +62,12 @@ public:
   queue_consumer& operator=(const queue_consumer&) = delete;
 
 private:
-  queue_consumer() = default;
+  struct actor_handle;
+  queue_consumer();
 
   std::shared_ptr<queue_port> queue_;
   consumer_id id_{};
-  connection_actor actor_;
+  std::unique_ptr<actor_handle> actor_;
 };
 
 }  // namespace posthorn

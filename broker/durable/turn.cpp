@@ -2,9 +2,13 @@
 
 #include "base/cron_schedule.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
+#include "broker/node_context.hpp"
+#include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/field_table.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -74,6 +78,8 @@ bool is_stored_actor(const node_context& node, std::string_view name) {
 }
 
 }  // namespace
+
+std::int64_t raw_turn::now() const noexcept { return p_.node.clock.date_of(p_.when.now); }
 
 std::string raw_turn::idempotency_key() const {
   if (!p_.when.timer.empty()) {

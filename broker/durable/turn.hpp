@@ -10,11 +10,9 @@
 #pragma once
 
 #include "broker/durable/actor_kind.hpp"
-#include "broker/durable/message_handler.hpp"
+#include "broker/durable/timer_change.hpp"
 #include "broker/durable/trace_context.hpp"
-#include "broker/node_context.hpp"
-#include "broker/queues/outgoing.hpp"
-#include "mailbox/message/properties.hpp"
+#include "mailbox/queue/delivery.hpp"
 
 #include <chrono>
 #include <cstddef>
@@ -27,6 +25,12 @@
 #include <vector>
 
 namespace posthorn {
+
+class journal;
+class topology;
+struct node_context;
+struct occasion;
+struct outgoing;
 
 class turn_error : public std::runtime_error {
 public:
@@ -82,7 +86,7 @@ public:
     return std::string_view{p_.name}.substr(p_.name.find('/') + 1);
   }
   // The time of the turn by the wall clock, in milliseconds since 1970. A turn that asks no clock can be repeated.
-  [[nodiscard]] std::int64_t now() const noexcept { return p_.node.clock.date_of(p_.when.now); }
+  [[nodiscard]] std::int64_t now() const noexcept;
   // How often this message has failed before.
   [[nodiscard]] std::uint32_t attempts() const noexcept { return p_.message.attempts; }
   // The same for each attempt at this message, and for no other message: for effects outside of the node.

@@ -5,6 +5,7 @@
 // meanwhile is not counted twice.
 #pragma once
 
+#include "broker/durable/timer_change.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/ids.hpp"
 
@@ -19,13 +20,6 @@
 #include <utility>
 
 namespace posthorn {
-
-struct timer_change {
-  std::string name;
-  envelope_ptr message;     // null: it is cancelled
-  std::int64_t due = 0;     // milliseconds since 1970
-  std::int64_t period = 0;  // milliseconds; 0: once
-};
 
 class volatile_timers {
 public:

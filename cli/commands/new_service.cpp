@@ -35,7 +35,7 @@ struct Counter { sum @0 :Int64; }
 
 #include "messages.capnp.h"
 
-#include <posthorn/durable.hpp>
+#include <posthorn/slim/durable.hpp>
 
 inline auto counters() {
   return posthorn::durable<messages::Counter>("counter")
@@ -50,7 +50,7 @@ inline auto counters() {
     {"main.cpp", R"(// NAME: adds 1 to a durable counter, and prints it. Run it twice.
 #include "service.hpp"
 
-#include <posthorn/node.hpp>
+#include <posthorn/slim/node.hpp>
 
 #include <chrono>
 #include <iostream>
@@ -83,7 +83,7 @@ int main() {
      R"(// On a node with virtual time, which crashes when it is told to. What is not as it should be throws.
 #include "service.hpp"
 
-#include <posthorn/testing.hpp>
+#include <posthorn/slim/testing.hpp>
 
 #include <iostream>
 
@@ -101,8 +101,8 @@ int main() try {
   return 1;
 }
 )"},
-    {"pch/posthorn.hpp", R"(#include <posthorn/node.hpp>
-#include <posthorn/testing.hpp>
+    {"pch/posthorn.hpp", R"(#include <posthorn/slim/node.hpp>
+#include <posthorn/slim/testing.hpp>
 )"},
     {"meson.build", R"(project('NAME', 'cpp', default_options: ['cpp_std=c++20', 'buildtype=debugoptimized'])
 posthorn = dependency('posthorn')

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "mailbox/message/ids.hpp"
+#include "mailbox/queue/balance_algorithm.hpp"
 
 #include <array>
 #include <chrono>
@@ -31,32 +32,6 @@ namespace posthorn {
 // Whoever can be chosen. The number is the caller's; a consistent hash puts members on its ring by it, so that it has to be
 // the same wherever the same keys are to go to the same member (see `member_named`).
 using member_id = strong_id<struct member_tag>;
-
-enum class balance_algorithm : std::uint8_t {
-  // Members are chosen one after the other, in the order in which they joined. Weights do not count.
-  round_robin,
-  // Members are chosen by `choice::random`, as often as the weights say.
-  random,
-  // Members are chosen as often as the weights say, exactly so in every cycle of as many choices as the weights' sum, and
-  // spread over the cycle rather than in bursts. Nobody has two turns in a row unless one weighs more than all of the
-  // others together.
-  weighted_round_robin,
-  // Chooses the member that answers soonest, by the moving average of the latencies that were reported, times what is not
-  // answered yet, divided by the weight. It fades with the time since the member was last chosen, so that one that was slow
-  // once is tried again. Newcomers are tried at once; equals take turns.
-  least_response_time,
-  // `choice::key` chooses the next member on a ring, on which each stands as often as its weight says. One that joins or
-  // leaves moves only the keys that are or were its own.
-  consistent_hash,
-  // Chooses the member with the smallest reported size; equals take turns. Weights do not count.
-  smallest_mailbox,
-  // Chooses all members. Weights do not count.
-  broadcast,
-};
-
-// "round-robin", "random", "weighted", "least-response-time", "hash", "smallest-mailbox", "broadcast".
-[[nodiscard]] std::string_view to_string(balance_algorithm algorithm) noexcept;
-[[nodiscard]] std::optional<balance_algorithm> balance_algorithm_named(std::string_view name) noexcept;
 
 // The same on every machine and in every version: the 64 bits of XXH3.
 [[nodiscard]] std::uint64_t stable_hash(std::string_view key) noexcept;

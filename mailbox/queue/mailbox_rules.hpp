@@ -2,8 +2,8 @@
 #pragma once
 
 #include "mailbox/message/envelope.hpp"
-#include "mailbox/queue/balance.hpp"
-#include "mailbox/queue/stream_segments.hpp"
+#include "mailbox/queue/balance_algorithm.hpp"
+#include "mailbox/queue/stream_rules.hpp"
 
 #include <chrono>
 #include <cstddef>

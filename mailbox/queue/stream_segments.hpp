@@ -13,6 +13,7 @@
 
 #include "base/ring.hpp"
 #include "mailbox/message/ids.hpp"
+#include "mailbox/queue/stream_rules.hpp"
 
 #include <chrono>
 #include <cstddef>
@@ -21,18 +22,6 @@
 #include <vector>
 
 namespace posthorn {
-
-// The arguments of a stream ask for these; see stream_arguments.hpp.
-struct stream_rules {
-  static constexpr std::uint64_t segment_size_default = 500'000'000;
-  static constexpr std::uint64_t segment_size_most = 3'000'000'000;
-
-  std::optional<std::uint64_t> size_max{};             // x-max-length-bytes
-  std::optional<std::chrono::milliseconds> age_max{};  // x-max-age
-  std::uint64_t segment_size_max = segment_size_default;
-
-  friend bool operator==(const stream_rules&, const stream_rules&) = default;
-};
 
 struct stream_segment {
   sequence first{}, last{};

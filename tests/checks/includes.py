@@ -26,7 +26,7 @@ LAYERS = {
     "gateway": ["core", "amqp091"],
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
-    "posthorn": [],
+    "posthorn": ["slim"],
     "node": ["config"],
     "cli": ["terminal", "bench", "cluster", "rabbitmq", "commands"],
 }

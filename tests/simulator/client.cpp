@@ -2,6 +2,7 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/durable/turn.hpp"
+#include "mailbox/message/properties.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
 
 namespace posthorn::cluster::simulated {

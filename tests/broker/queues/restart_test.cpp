@@ -1,5 +1,6 @@
 // The broker while its actors are killed and restarted, and the rules of its queues: what is settled, answered and
 // delivered stays as if nothing had happened.
+#include "mailbox/message/properties.hpp"
 #include "tests/broker/probed_broker.hpp"
 #include "tests/broker/virtual_broker.hpp"
 

@@ -4,6 +4,7 @@
 
 #include "bank.capnp.h"
 #include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/test_node.hpp"
 #include "mailbox/message/properties.hpp"

@@ -1,0 +1,18 @@
+// A timer that a turn sets or cancels. The actor applies the change when the turn has succeeded.
+#pragma once
+
+#include "mailbox/message/envelope.hpp"
+
+#include <cstdint>
+#include <string>
+
+namespace posthorn {
+
+struct timer_change {
+  std::string name;
+  envelope_ptr message;     // null: it is cancelled
+  std::int64_t due = 0;     // milliseconds since 1970
+  std::int64_t period = 0;  // milliseconds; 0: once
+};
+
+}  // namespace posthorn

@@ -1,0 +1,20 @@
+#include "posthorn/slim/answer.hpp"
+
+#include "mailbox/message/properties.hpp"
+
+namespace posthorn::detail {
+
+std::optional<error> check_answer(std::string_view from, const result<envelope_ptr>& answer,
+                                  const std::string& type) {
+  if (!answer) return answer.error();
+  const auto found = text_property((*answer)->properties(), property::type);
+  if (found == type) return std::nullopt;
+  return refused("'" + std::string{from} + "' replied with a message of type '" +
+                 std::string{found.value_or("")} + "', not " + type);
+}
+
+error unreadable_answer(std::string_view from, const unreadable_message& why) {
+  return refused("'" + std::string{from} + "' sent an unreadable reply: " + why.what());
+}
+
+}  // namespace posthorn::detail

@@ -1,0 +1,106 @@
+#include "posthorn/slim/durable.hpp"
+
+#include "broker/durable/equal_values.hpp"
+#include "broker/durable/message_tree.hpp"
+#include "broker/durable/schema_fields.hpp"
+
+#include <capnp/any.h>
+#include <capnp/compat/json.h>
+#include <capnp/dynamic.h>
+
+#include <algorithm>
+
+namespace posthorn::detail {
+
+namespace {
+
+// Copies the root of a flat message into `to`. Without bytes, the root has the defaults of its schema.
+capnp::DynamicStruct::Reader load_struct(capnp::StructSchema schema, capnp::MessageBuilder& to,
+                                         std::span<const std::byte> stored) {
+  if (stored.empty()) return to.initRoot<capnp::DynamicStruct>(schema).asReader();
+  const auto words = aligned_words(stored);
+  capnp::FlatArrayMessageReader reader{words, without_limits()};
+  to.setRoot(reader.getRoot<capnp::DynamicStruct>(schema));
+  return to.getRoot<capnp::DynamicStruct>(schema).asReader();
+}
+
+actor_kind::printer json_printer(capnp::StructSchema schema) {
+  return [schema](std::span<const std::byte> stored) -> std::string {
+    if (const auto checked = stored.empty() ? result<void>{} : check_tree(stored, json_nesting_max); !checked)
+      throw unreadable_message{"it " + checked.error().text};
+    capnp::MallocMessageBuilder builder;
+    const capnp::DynamicValue::Reader root = load_struct(schema, builder, stored);
+    return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
+  };
+}
+
+}  // namespace
+
+std::shared_ptr<actor_kind> make_kind(std::string name, capnp::StructSchema state) {
+  auto kind = std::make_shared<actor_kind>();
+  kind->name = std::move(name);
+  kind->state_type = state.getProto().getId();
+  kind->print_state = json_printer(state);
+  kind->journal.load_state = [state](capnp::MessageBuilder& to, std::span<const std::byte> stored) {
+    load_struct(state, to, stored);
+  };
+  kind->journal.same_state = [state](std::span<const std::byte> a, std::span<const std::byte> b) {
+    if (std::ranges::equal(a, b)) return true;
+    capnp::MallocMessageBuilder of_a;
+    capnp::MallocMessageBuilder of_b;
+    return equal_values(load_struct(state, of_a, a), load_struct(state, of_b, b));
+  };
+  return kind;
+}
+
+void add_type(actor_kind& kind, const std::string& type, capnp::StructSchema schema) {
+  kind.type_names[type] = name_of(schema);
+  kind.message_printers[type] = json_printer(schema);
+}
+
+void add_handler(actor_kind& kind, const std::string& type, capnp::StructSchema schema,
+                 const actor_kind::handler& run) {
+  add_type(kind, type, schema);
+  const auto name = name_of(schema);
+  kind.type_names[name] = name;
+  kind.forms[name] = {describe_fields(schema), [schema](std::span<const std::byte> body) {
+                        capnp::MallocMessageBuilder unused;
+                        read_json(schema, body, unused);
+                      }};
+  kind.handlers[type] = run;
+  kind.handlers[name] = run;
+}
+
+void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to) {
+  const std::string_view text{reinterpret_cast<const char*>(body.data()), body.size()};
+  if (const auto checked = check_json_depth(text); !checked) {
+    throw unreadable_message{"the body, JSON for '" + name_of(schema) + "', " + checked.error().text};
+  }
+  try {
+    capnp::JsonCodec json;
+    json.setRejectUnknownFields(true);
+    json.setMaxNestingDepth(json_nesting_max + 1);
+    json.decode(kj::ArrayPtr<const char>{text.data(), text.size()},
+                to.initRoot<capnp::DynamicStruct>(schema));
+  } catch (const std::exception& e) {
+    throw unreadable_message{"the body is not valid JSON for '" + name_of(schema) + "': " + e.what()};
+  }
+}
+
+std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(capnp::StructSchema schema,
+                                                         const kj::Array<capnp::word>& words) {
+  std::unique_ptr<capnp::FlatArrayMessageReader> reader;
+  try {
+    reader = std::make_unique<capnp::FlatArrayMessageReader>(words, without_limits());
+    (void)reader->getRoot<capnp::AnyStruct>();
+  } catch (const std::exception& e) {
+    throw unreadable_message{"the body is not a Cap'n Proto message of type '" + name_of(schema) +
+                             "': " + e.what()};
+  }
+  if (const auto checked = check_tree(bytes_of(words)); !checked) {
+    throw turn_error{"the message of type '" + name_of(schema) + "' " + checked.error().text};
+  }
+  return reader;
+}
+
+}  // namespace posthorn::detail

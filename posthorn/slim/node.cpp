@@ -1,0 +1,163 @@
+#include "posthorn/slim/node.hpp"
+
+#include "actors/event_bus.hpp"
+#include "actors/supervisor.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/durable/router.hpp"
+#include "cluster/actors/remote_actors.hpp"
+#include "cluster/cluster_node.hpp"
+#include "management/local/http_door.hpp"
+#include "posthorn/supervision.hpp"
+
+namespace posthorn {
+
+result<std::unique_ptr<node>> node::start(broker_settings settings) {
+  return start_with(nullptr, std::move(settings));
+}
+
+result<std::unique_ptr<node>> node::start(broker_settings settings, cluster_settings among) {
+  if (among.is_standby)
+    return refused("a program cannot run on a standby: follow with posthornd --cluster-standby");
+  auto part = cluster::cluster_node::prepare(std::move(among), settings);
+  return start_with(std::move(part), std::move(settings));
+}
+
+result<std::unique_ptr<node>> node::start_with(std::shared_ptr<cluster::cluster_node> part,
+                                               broker_settings settings) {
+  auto started = broker::start(std::move(settings));
+  if (!started) return started.error();
+  auto inner = part ? http_door::for_other_nodes(**started, *part) : nullptr;
+  if (part) part->serve(**started);
+  std::unique_ptr<node> out{new node{std::move(part), std::move(*started)}};
+  out->inner_door_ = std::move(inner);
+  out->broker_->context().log(node_context::severity::info,
+                              "node '" + out->broker_->node_name() + "' runs; messages that wait: " +
+                                  std::to_string(out->broker_->message_count_at_start()));
+  return out;
+}
+
+node::node(std::shared_ptr<cluster::cluster_node> part, std::unique_ptr<posthorn::broker> b)
+    : part_{std::move(part)},
+      broker_{std::move(b)},
+      others_{part_ ? &part_->actors() : nullptr},
+      client_{std::make_unique<client>(*broker_)},
+      own_{std::make_unique<plain_actors>(broker_->system(), broker_->tree(),
+                                          broker_->context().on_supervision_event, others_)} {}
+
+node::~node() { stop(); }
+
+void node::stop() {
+  inner_door_.reset();
+  own_.reset();
+  if (others_) others_->stop();
+  others_ = nullptr;
+  client_.reset();
+  if (broker_) broker_->stop();
+  broker_.reset();
+  part_.reset();
+}
+
+result<void> node::add_kinds(const std::vector<std::shared_ptr<const actor_kind>>& kinds) {
+  return broker_->context().actors->add(kinds);
+}
+
+result<void> node::add(const router& which) {
+  return broker_->context().actors->routers().add(which.definition());
+}
+
+result<void> node::resize_router(std::string_view name, std::vector<router_member> members) {
+  return broker_->context().actors->routers().resize(name, std::move(members));
+}
+
+result<router_report> node::show_router(std::string_view name) const {
+  return broker_->context().actors->routers().show(name);
+}
+
+result<envelope_ptr> node::ask_and_wait(std::string_view to, const typed_message& question,
+                                        std::chrono::milliseconds deadline) {
+  return client_->ask_raw(to, question, deadline).get();
+}
+
+result<void> node::declare_exchange(std::string_view name, exchange_type type) {
+  return client_->declare_exchange(name, type).get();
+}
+
+result<void> node::declare_queue(std::string_view name, const mailbox_rules& rules) {
+  return client_->declare_queue(name, rules).get();
+}
+
+result<void> node::delete_exchange(std::string_view name) { return client_->delete_exchange(name).get(); }
+
+result<void> node::bind(std::string_view to, std::string_view exchange, std::string_view routing_key) {
+  return client_->bind(to, exchange, routing_key).get();
+}
+
+result<void> node::unbind(std::string_view from, std::string_view exchange, std::string_view routing_key) {
+  return client_->unbind(from, exchange, routing_key).get();
+}
+
+result<envelope_ptr> node::take(std::string_view queue) { return client_->take(queue).get(); }
+
+result<std::unique_ptr<queue_consumer>> node::consume_type(std::string_view queue, std::uint32_t credit,
+                                                           std::string type, std::string type_name,
+                                                           std::function<void(held_message&)> take) {
+  auto& context = broker_->context();
+  auto take_if_of_type = [&context, type = std::move(type), type_name = std::move(type_name),
+                          take = std::move(take)](held_message& held) {
+    const auto found = text_property(held.message().properties(), property::type);
+    if (found == type) return take(held);
+    context.log(log_severity::warning, "a message of type '" + std::string{found.value_or("")} +
+                                           "' was rejected: its consumer takes " + type_name);
+    held.reject();
+  };
+  return queue_consumer::start(context, queue, credit, std::move(take_if_of_type));
+}
+
+result<std::vector<std::string>> node::find_actors(std::string_view prefix, std::size_t count_max,
+                                                   std::string_view after) const {
+  if (others_) return others_->names(prefix, after, count_max);
+  return broker_->context().actors->names(prefix, after, count_max);
+}
+
+result<std::vector<std::byte>> node::stored_state(std::string_view name, capnp::StructSchema schema) const {
+  auto found =
+      others_ ? others_->state(name) : broker_->context().store.read_state(actor_registry::path_of(name));
+  if (!found) return found.error();
+  if (!*found || (*found)->state.empty())
+    return error{errc::unreachable, "actor '" + std::string{name} + "' has no state"};
+  if ((*found)->type != 0 && (*found)->type != schema.getProto().getId())
+    return refused("the state of '" + std::string{name} + "' is not of type " + detail::name_of(schema));
+  return std::move((*found)->state);
+}
+
+result<supervised_group> node::supervise(const group& which) { return own_->supervise(which.definition()); }
+
+result<actor_reference> node::find_actor(std::string_view path) const {
+  return others_ ? others_->find(path) : own_->find(path);
+}
+
+result<void> node::offer_child(const std::string& name, const child& starter) {
+  if (!others_)
+    return refused("this node is not in a cluster: start it with cluster_settings to offer '" + name + "'");
+  return others_->offer(name, starter.definition().start);
+}
+
+subscription node::on_event(std::function<void(const event&)> tell) { return on_event(std::move(tell), {}); }
+
+subscription node::on_event(std::function<void(const event&)> tell, event_filter filter) {
+  if (others_) return others_->watch(std::move(filter), std::move(tell));
+  return broker_->bus().subscribe(std::move(filter), std::move(tell));
+}
+
+void node::on_span(std::function<void(const trace_span&)> tell) {
+  broker_->context().on_span = std::move(tell);
+}
+
+std::vector<problem> node::problems() const { return broker_->problems(); }
+
+supervisor& node::tree() noexcept { return broker_->tree(); }
+
+caf::actor_system& node::system() noexcept { return broker_->system(); }
+
+}  // namespace posthorn
