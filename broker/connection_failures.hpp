@@ -17,7 +17,7 @@ namespace posthorn {
 inline caf::telemetry::int_counter* connection_failure_counter(caf::actor_system& system) {
   return system.metrics().counter_singleton(
       "posthorn", "connection-failures",
-      "AMQP, HTTP and WebSocket connections that were closed after an internal error.", "1", true);
+      "Internal errors that closed a connection, or that the cluster's thread has contained.", "1", true);
 }
 
 // `which` names the connection, as in "connection 10.0.0.1:50000".
@@ -26,13 +26,17 @@ inline caf::telemetry::int_counter* connection_failure_counter(caf::actor_system
 }
 
 // Counts the failure, and logs it unless the log has had too many failures in this second.
-inline void report_connection_failure(node_context& node, const std::string& which, const std::string& what) {
+inline void report_contained_exception(node_context& node, const std::string& line) {
   connection_failure_counter(node.system)->inc();
   const auto omitted = node.failures.take(node.now());
   if (!omitted) return;
-  node.log(node_context::severity::error,
-           connection_failure_line(which, what) +
-               (*omitted == 0 ? "" : " (" + std::to_string(*omitted) + " earlier failures were not logged)"));
+  node.log(
+      node_context::severity::error,
+      line + (*omitted == 0 ? "" : " (" + std::to_string(*omitted) + " earlier failures were not logged)"));
+}
+
+inline void report_connection_failure(node_context& node, const std::string& which, const std::string& what) {
+  report_contained_exception(node, connection_failure_line(which, what));
 }
 
 }  // namespace posthorn

@@ -1,6 +1,7 @@
 #include "cluster/links/connection.hpp"
 
 #include "base/exception_text.hpp"
+#include "base/fault_injection.hpp"
 #include "cluster/links/loop.hpp"
 #include "cluster/links/stranger.hpp"
 
@@ -27,14 +28,15 @@ connection::connection(connection_context& context, tcp::socket socket,
       tls_{context.proof, lane_wanted.has_value()} {}
 
 template <class Work>
-void connection::guarded(Work&& work) {
+void connection::guarded(direction during, Work&& work) {
   try {
     std::forward<Work>(work)();
   } catch (...) {
     // The owner failed while it cleaned up after this connection, so there is nothing left to close.
     if (phase_ == phase::closed) throw;
-    const auto why = "an internal error: " + current_exception_text();
-    fail(phase_ == phase::carrying ? corrupted(why) : refused(why));
+    if (phase_ != phase::carrying) return fail(refused("an internal error: " + current_exception_text()));
+    close();
+    context_.owner.on_exception(*this, during, arrived_);
   }
 }
 
@@ -44,19 +46,21 @@ void connection::dial(const tcp::endpoint& to) {
   socket_.open(to.protocol(), ignored);
   socket_.set_option(tcp::socket::reuse_address{true}, ignored);
   socket_.async_connect(to, [self = shared_from_this(), to](boost::system::error_code failure) {
-    if (self->phase_ == phase::closed) return;
-    // TCP may connect a socket with itself where nobody listens.
-    if (!failure && self->socket_.local_endpoint(failure) == to)
-      failure = boost::asio::error::connection_refused;
-    if (failure == boost::asio::error::connection_refused)
-      return self->fail({errc::unreachable, nobody_listens});
-    if (failure) return self->fail({errc::unreachable, failure.message()});
-    self->begin();
+    self->guarded(direction::reading, [&] { self->on_connected(to, failure); });
   });
 }
 
+void connection::on_connected(const tcp::endpoint& to, boost::system::error_code failure) {
+  if (phase_ == phase::closed) return;
+  // TCP may connect a socket with itself where nobody listens.
+  if (!failure && socket_.local_endpoint(failure) == to) failure = boost::asio::error::connection_refused;
+  if (failure == boost::asio::error::connection_refused) return fail({errc::unreachable, nobody_listens});
+  if (failure) return fail({errc::unreachable, failure.message()});
+  begin_handshake();
+}
+
 void connection::begin() {
-  guarded([this] { begin_handshake(); });
+  guarded(direction::reading, [this] { begin_handshake(); });
 }
 
 void connection::begin_handshake() {
@@ -75,8 +79,10 @@ void connection::begin_handshake() {
 void connection::wait_for_octets() {
   if (phase_ == phase::closed) return;
   socket_.async_wait(tcp::socket::wait_read, [self = shared_from_this()](boost::system::error_code) {
-    self->guarded([&] { self->receive(); });
-    self->wait_for_octets();
+    self->guarded(direction::reading, [&] {
+      self->receive();
+      self->wait_for_octets();
+    });
   });
 }
 
@@ -131,6 +137,7 @@ result<void> connection::decode(std::span<const std::byte> wire) {
     }
     if (*size == 0) break;
     const auto plain = std::span{context_.plain}.first(*size);
+    if (phase_ == phase::carrying) fault_site("link.reading", other().node.name);
     auto taken = phase_ == phase::carrying ? lane_->read(plain, now, arrived_) : read_greetings(plain);
     if (!taken || wire.empty()) return taken;
   }
@@ -160,8 +167,9 @@ void connection::say(const greeting& message) {
 
 void connection::flush_soon() {
   if (std::exchange(will_flush_, true)) return;
-  boost::asio::post(socket_.get_executor(),
-                    [self = shared_from_this()] { self->guarded([&] { self->flush(); }); });
+  boost::asio::post(socket_.get_executor(), [self = shared_from_this()] {
+    self->guarded(direction::writing, [&] { self->flush(); });
+  });
 }
 
 void connection::flush() {
@@ -176,6 +184,7 @@ void connection::flush() {
          output.size() < connection_context::transfer_size)
     written = tls_.write(std::span{context_.plain}.first(lane_->write(context_.plain, now)));
   if (!written) return fail(written.error());
+  if (lane_ != nullptr) fault_site("link.writing", other().node.name);
 
   boost::system::error_code failure;
   const auto size = socket_.write_some(boost::asio::buffer(output) + output_sent_, failure);
@@ -189,7 +198,7 @@ void connection::flush() {
   if (output_sent_ < output.size()) {
     will_flush_ = true;
     socket_.async_wait(tcp::socket::wait_write, [self = shared_from_this()](boost::system::error_code) {
-      self->guarded([&] { self->flush(); });
+      self->guarded(direction::writing, [&] { self->flush(); });
     });
     return;
   }
@@ -204,7 +213,7 @@ void connection::pass_time(std::chrono::microseconds passed, std::chrono::micros
   age_ += passed;
   silence_ += passed;
   // The other side is not judged by what this side has not read yet.
-  if (silence_ > silence_max && has_begun_) guarded([this] { receive(); });
+  if (silence_ > silence_max && has_begun_) guarded(direction::reading, [this] { receive(); });
   if (silence_ > silence_max || (is_shaking_hands() && age_ > handshake_time_max))
     fail({errc::unreachable, "it does not respond"});
 }

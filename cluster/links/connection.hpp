@@ -5,8 +5,7 @@
 //
 // A connection that lingers has said its last words and reads on, because a close with unread octets could destroy them.
 //
-// An exception, also one that the owner throws, closes the connection. If the connection carried a lane, the session ends
-// with it, because frames may have been lost.
+// An exception, also one that the owner throws, closes the connection.
 //
 // Ownership   shared with its waits for the socket. It tells its owner nothing after `linger` or `close`.
 // Threads     the cluster's.
@@ -22,16 +21,22 @@ namespace posthorn::cluster::linking {
 class connection;
 using connection_ptr = std::shared_ptr<connection>;
 
+enum class direction : std::uint8_t { reading, writing };
+
 class connection_owner {
 public:
   virtual ~connection_owner() = default;
 
   virtual void on_secure(connection& from) = 0;
   virtual void on_greeting(connection& from, const greeting& message) = 0;
-  // Is called after each read of a connection that carries a lane, also if no frame is complete.
+  // Is called after each read of a connection that carries a lane, also if no frame is complete. It throws only before
+  // it has handled any frame.
   virtual void on_frames(connection& from, std::vector<addressed_frame>& arrived) = 0;
   // A connection that carried a lane is closed. `corrupted`: the lane cannot go on.
   virtual void on_cut(connection& from, const error& why) = 0;
+  // Replaces `on_cut` after an exception, and is called in the catch block. The lane has counted the frames in
+  // `unhandled`, so the other side does not send them again.
+  virtual void on_exception(connection& from, direction during, std::vector<addressed_frame>& unhandled) = 0;
 };
 
 // All connections of a thread share this.
@@ -82,7 +87,8 @@ private:
   enum class phase : std::uint8_t { securing, agreeing, lingering, carrying, closed };
 
   template <class Work>
-  void guarded(Work&& work);
+  void guarded(direction during, Work&& work);
+  void on_connected(const tcp::endpoint& to, boost::system::error_code failure);
   void begin_handshake();
   void wait_for_octets();
   void receive();

@@ -98,7 +98,6 @@ void dialer::look_up(const target_ptr& at) {
 
 void dialer::dial(const target_ptr& at, std::size_t lane_index) {
   auto& tried = at->lanes.at(lane_index);
-  tried.is_under_way = true;
   // Connections that end as soon as they are made do not keep the thread busy.
   tried.not_before = time_since_boot() + dial_pause_min;
   const auto told = [this, weak = std::weak_ptr{at}, lane_index](const result<store_id>& outcome) {
@@ -106,6 +105,7 @@ void dialer::dial(const target_ptr& at, std::size_t lane_index) {
   };
   handshakes_.push_back(std::make_shared<connection>(context_, tcp::socket{loop_.io()}, lane_index, told));
   handshakes_.back()->dial(at->endpoints[at->endpoint_index % at->endpoints.size()]);
+  tried.is_under_way = true;
 }
 
 void dialer::on_outcome(const target_ptr& at, std::size_t lane_index, const result<store_id>& outcome) {

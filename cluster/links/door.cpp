@@ -42,8 +42,8 @@ void door::accept() {
                       time_since_boot());
       return loop_.after(std::chrono::milliseconds{100}, [this] { accept(); });
     }
-    admit(std::move(socket));
     accept();
+    admit(std::move(socket));
   });
 }
 

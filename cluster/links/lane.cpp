@@ -165,6 +165,11 @@ void lane::connect() {
   clock_offset_.reset();
 }
 
+void lane::discard_partial_frame() {
+  reader_ = frame_reader{};
+  octets_received_ = 0;
+}
+
 std::size_t lane::write(std::span<std::byte> space, std::chrono::microseconds now) {
   expects(space.size() >= piece_size_min, "a piece has room for more than its header");
   std::size_t size = sizeof(piece_header);

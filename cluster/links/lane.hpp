@@ -81,6 +81,9 @@ public:
 
   // A new connection takes over. Nothing of the old one may be read afterwards.
   void connect();
+  // Discards the part of a frame that has arrived. The other side sends that frame again on the next connection.
+  void discard_partial_frame();
+  [[nodiscard]] std::uint64_t acknowledged_count() const noexcept { return acknowledged_; }
   // A piece is due even if there is no frame for it.
   void beat() noexcept { is_piece_due_ = true; }
   [[nodiscard]] bool wants_to_write() const noexcept {

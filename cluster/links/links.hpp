@@ -14,6 +14,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <optional>
 #include <string>
@@ -124,6 +125,15 @@ public:
   virtual void drop(node_number node, const std::string& reason) = 0;
 
   [[nodiscard]] virtual std::vector<link_figures> figures() const = 0;
+
+  // --- exceptions (docs/supervision.md) ---
+
+  // A part that recovers by itself calls this first in its catch block. It logs and counts the exception, with
+  // `consequence` as the start of the line. Simulated links rethrow it instead, so that a test sees every bug.
+  // If an exception escapes from work or a listener, real links end their sessions, because frames may be lost.
+  virtual void contain_exception(const std::string& /*consequence*/) {
+    std::rethrow_exception(std::current_exception());
+  }
 };
 
 }  // namespace posthorn::cluster

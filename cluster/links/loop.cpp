@@ -24,12 +24,21 @@ void loop::post(work one) {
   boost::asio::post(io_, [this] { run_posted(); });
 }
 
+template <class Work>
+void loop::run(const Work& one) {
+  try {
+    one();
+  } catch (...) {
+    on_exception_();
+  }
+}
+
 void loop::run_posted() {
   {
     const std::lock_guard lock{mutex_};
     running_.swap(posted_);
   }
-  for (auto& one : running_) std::exchange(one, nullptr)();
+  for (auto& one : running_) run(std::exchange(one, nullptr));
   running_.clear();
 }
 
@@ -48,15 +57,16 @@ void loop::set_timer() {
 
 void loop::run_due() {
   const auto now = std::chrono::steady_clock::now();
-  while (!timed_.empty() && timed_.begin()->first <= now) timed_.extract(timed_.begin()).mapped()();
+  while (!timed_.empty() && timed_.begin()->first <= now) run(timed_.extract(timed_.begin()).mapped());
   if (!timed_.empty()) set_timer();
 }
 
-void loop::start() {
+void loop::start(work on_exception) {
+  on_exception_ = std::move(on_exception);
   thread_ = std::thread{[this] {
     ::pthread_setname_np(::pthread_self(), "cluster");
     const auto busy = boost::asio::make_work_guard(io_);
-    io_.run();
+    while (!io_.stopped()) run([this] { io_.run(); });
     drop_work();
   }};
 }

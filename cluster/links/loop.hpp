@@ -1,5 +1,7 @@
 // The cluster's thread: it runs sockets, timers, and the work that other threads post.
 //
+// An exception ends only the handler that has thrown it. All other work keeps its order.
+//
 // Threads   `post` may be called from any, `start` and `join` from the owner's; all else on the loop's own.
 #pragma once
 
@@ -26,12 +28,15 @@ public:
   void post(work one);
   void after(std::chrono::microseconds delay, work one);
 
-  void start();
+  // `on_exception` is called in the catch block, before any other work runs.
+  void start(work on_exception);
   void quit() { io_.stop(); }
   // Waits for the thread, if there is one, and destroys all work that has not run. Later work is dropped.
   void join();
 
 private:
+  template <class Work>
+  void run(const Work& one);
   void run_posted();
   void run_due();
   void set_timer();
@@ -41,6 +46,7 @@ private:
   boost::asio::steady_timer timer_{io_};
   std::multimap<std::chrono::steady_clock::time_point, work> timed_;
   std::vector<work> running_;
+  work on_exception_;
   std::thread thread_;
 
   std::mutex mutex_;

@@ -5,8 +5,20 @@
 #include "cluster/links/loop.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 namespace posthorn::cluster::linking {
+
+namespace {
+
+// Leaves both as they are if it throws.
+void append_frames(std::vector<addressed_frame>& to, std::vector<addressed_frame>& from) {
+  to.reserve(to.size() + from.size());
+  std::move(from.begin(), from.end(), std::back_inserter(to));
+  from.clear();
+}
+
+}  // namespace
 
 void peer::send(std::size_t lane_index, addressed_frame what) {
   auto& frames = shared.lane_at(lane_index);
@@ -104,28 +116,64 @@ void peers::follow(peer& with, connection& from, const choice& chosen) {
   if (const auto old = std::exchange(with.now.connections.at(index), from.shared_from_this())) old->close();
   if (chosen.connection > 1) ++with.reconnects;
   with.shared.follow(index, chosen);
-  from.carry(with.shared.lane_at(index), with.counted);
-  if (is_new) {
-    with.who = from.other();
-    log_(with.has_failed ? severity::debug : severity::info,
-         "the link to " + described(with.who.node) + " is up");
-    with.has_failed = false;
-    told_.on_begun(with);
+  try {
+    from.carry(with.shared.lane_at(index), with.counted);
+    if (is_new) {
+      with.who = from.other();
+      log_(with.has_failed ? severity::debug : severity::info,
+           "the link to " + described(with.who.node) + " is up");
+      with.has_failed = false;
+      told_.on_begun(with);
+    }
+    told_.on_connections_changed(with);
+  } catch (...) {
+    end_after_exception(with);
   }
-  told_.on_connections_changed(with);
 }
 
 void peers::on_frames(connection& from, std::vector<addressed_frame>& arrived) {
   auto& with = peers_.at(from.other().node.store);
   const auto index = from.lane_index();
   with.now.silence.at(index) = {};
-  if (!arrived.empty()) fault_site("link.frames", with.who.node.name);
-  for (auto& one : arrived) {
-    if (!with.shared.is_open() || with.now.is_dropped) return;
-    told_.on_frame(with, one);
+  if (auto& earlier = with.now.unhandled.at(index); !earlier.empty()) {
+    append_frames(earlier, arrived);
+    arrived.swap(earlier);
   }
-  if (with.shared.lane_at(index).has_room() && std::exchange(with.now.was_full.at(index), false))
-    told_.on_room(with, index);
+  if (!arrived.empty()) {
+    fault_site("link.frames", with.who.node.name);
+    with.now.failures.at(index).reading = 0;
+  }
+  try {
+    for (auto& one : arrived) {
+      if (!with.shared.is_open() || with.now.is_dropped) return;
+      told_.on_frame(with, one);
+    }
+    if (with.shared.lane_at(index).has_room() && std::exchange(with.now.was_full.at(index), false))
+      told_.on_room(with, index);
+  } catch (...) {
+    end_after_exception(with);
+  }
+}
+
+// The next connection reads from the start of a frame, and writes from the position that the other side reports. So the lane
+// does not depend on the step that the exception has interrupted.
+void peers::on_exception(connection& from, direction during, std::vector<addressed_frame>& unhandled) {
+  auto& with = peers_.at(from.other().node.store);
+  auto& frames = with.shared.lane_at(from.lane_index());
+  auto& failures = with.now.failures.at(from.lane_index());
+  if (std::exchange(failures.acknowledged, frames.acknowledged_count()) != frames.acknowledged_count())
+    failures.writing = 0;
+  if (++(during == direction::reading ? failures.reading : failures.writing) == failures_max)
+    return end_after_exception(with);
+  frames.discard_partial_frame();
+  append_frames(with.now.unhandled.at(from.lane_index()), unhandled);
+  told_.on_exception("a connection to " + described(with.who.node) + " closed");
+  on_cut(from, {errc::unreachable, "an internal error"});
+}
+
+void peers::end_after_exception(peer& with) {
+  told_.on_exception("the session with " + described(with.who.node) + " ends");
+  end_for_fault(with, "an internal error");
 }
 
 void peers::on_cut(connection& from, const error& why) {
@@ -163,12 +211,12 @@ void peers::end_for_fault(peer& with, const std::string& reason) {
 
 void peers::end(peer& with, severity level, const std::string& reason) {
   if (!with.shared.is_open()) return;
+  log_(level, "the link to " + described(with.who.node) + " is down: " + one_line(reason));
   const auto last = std::exchange(with.now, {});
   for (const auto& carrier : last.connections) {
     if (carrier != nullptr) carrier->close();
   }
   with.shared.end();
-  log_(level, "the link to " + described(with.who.node) + " is down: " + one_line(reason));
   told_.on_ended(with.who.node.store, last);
 }
 

@@ -13,6 +13,12 @@ namespace posthorn::cluster::linking {
 // Within one session it only moves on.
 enum class service : std::uint8_t { not_yet, given, withdrawn };
 
+// The exceptions in the connections of one lane since it last made progress in that direction.
+struct lane_failures {
+  unsigned reading = 0, writing = 0;
+  std::uint64_t acknowledged = 0;  // the lane's count at the last failure
+};
+
 struct peer {
   // These last as long as the other node's process.
   hello who;
@@ -26,6 +32,9 @@ struct peer {
     std::array<connection_ptr, lane_count> connections{};
     std::array<std::chrono::microseconds, lane_count> silence{};
     std::array<bool, lane_count> was_full{};
+    std::array<lane_failures, lane_count> failures{};
+    // A connection that failed had received these frames. They are handled before those of the next connection.
+    std::array<std::vector<addressed_frame>, lane_count> unhandled{};
     service ours = service::not_yet, theirs = service::not_yet;
     std::optional<node_number> number{};  // is set from when this node serves it
     bool is_up = false, is_dropped = false;
@@ -45,13 +54,17 @@ struct peer {
 
 class peers final : public connection_owner {
 public:
+  // The session ends when this many connections of a lane have failed in a row without progress.
+  static constexpr unsigned failures_max = 5;
+
   struct hooks {
     std::function<void(peer&)> on_begun;
     std::function<void(store_id, const peer::session_state& last)> on_ended;
     std::function<void(peer&, addressed_frame&)> on_frame;
     std::function<void(peer&, std::size_t lane_index)> on_room;
     std::function<void(peer&)> on_connections_changed;
-    std::function<void(const node_identity&)> on_mismatch{};  // it was turned away at its hello
+    std::function<void(const node_identity&)> on_mismatch{};             // it was turned away at its hello
+    std::function<void(const std::string& consequence)> on_exception{};  // is called in the catch block
   };
 
   peers(const hello& self, std::chrono::milliseconds down_after, const logger& log, hooks told)
@@ -78,7 +91,9 @@ private:
   void on_greeting(connection& from, const greeting& message) override;
   void on_frames(connection& from, std::vector<addressed_frame>& arrived) override;
   void on_cut(connection& from, const error& why) override;
+  void on_exception(connection& from, direction during, std::vector<addressed_frame>& unhandled) override;
 
+  void end_after_exception(peer& with);
   void on_hello(connection& from);
   bool turns_rival_away(peer& known, connection& from);
   void follow(peer& with, connection& from, const choice& chosen);

@@ -34,6 +34,7 @@ private:
   // A probe never carries a lane.
   void on_frames(connection&, std::vector<addressed_frame>&) override {}
   void on_cut(connection&, const error&) override {}
+  void on_exception(connection&, direction, std::vector<addressed_frame>&) override {}
 };
 
 result<credentials> load_quietly(const cluster_settings& settings) {

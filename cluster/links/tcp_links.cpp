@@ -1,5 +1,8 @@
 #include "cluster/links/tcp_links.hpp"
 
+#include "base/exception_text.hpp"
+#include "base/fault_injection.hpp"
+#include "base/readable_text.hpp"
 #include "cluster/links/dialer.hpp"
 #include "cluster/links/door.hpp"
 #include "cluster/links/link.capnp.h"
@@ -25,11 +28,10 @@ constexpr auto stop_bulk_time = 400ms, stop_time_max = 480ms;
 
 std::size_t lane_of(topic which) { return is_bulk(which) ? bulk_lane : small_lane; }
 
-// An exception that interrupts Raft may leave a vote, a log or the applied state half changed. Like a broken invariant of the
-// store, it ends the process, which recovers from disk. Any other exception only ends the session.
-template <class Listener, class Sender>
-void pass_to_raft(const Listener& listener, Sender from, frame what) noexcept {
-  listener(from, std::move(what));
+// The sender repeats the frames of these topics, or its request times out, so the receiver may skip one.
+bool tolerates_loss(topic which) {
+  return which == topic::status || which == topic::management || which == topic::groups ||
+         which == topic::copies || which == topic::standby || which == topic::clocks;
 }
 
 std::uint64_t draw_process() {
@@ -44,6 +46,7 @@ public:
       : self_{std::move(self), draw_process()},
         down_after_{down_after},
         beat_interval_{std::clamp<std::chrono::microseconds>(down_after / 25, 2ms, 200ms)},
+        log_{log},
         peers_{self_,
                down_after,
                log,
@@ -52,7 +55,8 @@ public:
                 [this](peer& from, addressed_frame& what) { on_frame(from, what); },
                 [this](peer& to, std::size_t index) { on_room(to, index); },
                 [this](peer& with) { on_connections_changed(with); },
-                [this](const node_identity& who) { on_mismatch(who); }}},
+                [this](const node_identity& who) { on_mismatch(who); },
+                [this](const std::string& consequence) { contain_exception(consequence); }}},
         context_{std::move(proof), peers_},
         door_{loop_, context_, log},
         dialer_{loop_,
@@ -94,7 +98,7 @@ public:
 
   void start() override {
     beat(time_since_boot());
-    loop_.start();
+    loop_.start([this] { on_work_lost(); });
   }
 
   void stop() override {
@@ -151,12 +155,15 @@ public:
   }
 
   void drop(node_number node, const std::string& reason) override {
-    const auto found = up_.extract(node);
-    if (found.empty()) return;
-    found.mapped()->now.is_dropped = true;
-    loop_.post([this, with = found.mapped(), reason] {
-      if (with->now.is_dropped) peers_.end_for_fault(*with, reason);
-    });
+    if (const auto found = up_.find(node); found != up_.end()) drop_session(*found->second, reason);
+  }
+
+  void listen_to_failures(const failure_listener& told) override { failure_listener_ = told; }
+
+  void contain_exception(const std::string& consequence) override {
+    const auto line = consequence + " after an internal error: " + one_line(current_exception_text());
+    if (failure_listener_.on_exception) return failure_listener_.on_exception(line);
+    log_(severity::error, line);
   }
 
   std::vector<link_figures> figures() const override {
@@ -179,14 +186,48 @@ private:
     }
   }
 
+  // No frame passes from now on, and the listeners hear of the end a moment later.
+  void drop_session(peer& with, const std::string& reason) {
+    if (with.now.is_up) up_.erase(*with.now.number);
+    if (std::exchange(with.now.is_dropped, true)) return;
+    loop_.post([this, &with, reason] {
+      if (with.now.is_dropped) peers_.end_for_fault(with, reason);
+    });
+  }
+
+  // Is called in a catch block. The end of a session makes both nodes discard or resend all that was under way.
+  void on_work_lost() {
+    contain_exception("this node restarts its cluster sessions and Raft groups");
+    if (failure_listener_.on_work_lost) failure_listener_.on_work_lost();
+    for_each_session([this](peer& with) { drop_session(with, "an internal error"); });
+    quit_if_alone();
+  }
+
+  // Returns false if the listener has thrown. The other listeners still hear of the event then.
+  template <class Listener, class... Arguments>
+  bool tell(const Listener& told, const Arguments&... arguments) {
+    try {
+      if (told) told(arguments...);
+      return true;
+    } catch (...) {
+      on_work_lost();
+      return false;
+    }
+  }
+
   // Time in which this node did not run is not held against the others.
   void beat(std::chrono::microseconds before) {
     loop_.after(beat_interval_, [this, before] {
       const auto at = time_since_boot();
       const auto passed = std::min(at - before, 2 * beat_interval_);
-      peers_.pass_time(passed);
-      dialer_.pass_time(passed, peers_.silence_max());
-      door_.pass_time(passed, down_after_);
+      try {
+        peers_.pass_time(passed);
+        fault_site("timer.tick", "the links");
+        dialer_.pass_time(passed, peers_.silence_max());
+        door_.pass_time(passed, down_after_);
+      } catch (...) {
+        contain_exception("a timer of the links is skipped once");
+      }
       beat(at);
     });
   }
@@ -230,15 +271,14 @@ private:
     if (std::exchange(state.is_up, is_served) == is_served) return;
     if (!is_served) return tell_down(*state.number);
     up_[*state.number] = &with;
-    for (const auto& [which, told] : listeners_) {
-      if (told.on_up) told.on_up(*state.number);
-    }
+    for (const auto& [which, told] : listeners_) tell(told.on_up, *state.number);
   }
 
   void tell_down(node_number node) {
     up_.erase(node);
     for (const auto& [which, told] : listeners_) {
-      if (told.on_down) told.on_down(node);
+      // Clients wait for what the listener releases here, so it gets a second attempt.
+      if (!tell(told.on_down, node)) tell(told.on_down, node);
     }
   }
 
@@ -250,7 +290,7 @@ private:
 
   void on_ended(store_id store, const peer::session_state& last) {
     if (last.is_up) tell_down(*last.number);
-    if (peer_listener_.on_down) peer_listener_.on_down(store);
+    tell(peer_listener_.on_down, store);
     dialer_.look_soon();
     quit_if_alone();
   }
@@ -258,15 +298,21 @@ private:
   void on_frame(peer& from, addressed_frame& what) {
     if (what.channel == notice_channel) return on_notice(from, what.content);
     if (what.channel == peer_channel) {
-      if (peer_listener_.on_frame)
-        pass_to_raft(peer_listener_.on_frame, from.who.node.store, std::move(what.content));
+      if (peer_listener_.on_frame) peer_listener_.on_frame(from.who.node.store, std::move(what.content));
       return;
     }
     const auto found = listeners_.find(static_cast<topic>(what.channel));
     if (!from.now.is_up || found == listeners_.end() || !found->second.on_frame) return;
-    if (found->first == topic::groups || found->first == topic::copies)
-      return pass_to_raft(found->second.on_frame, *from.now.number, std::move(what.content));
-    found->second.on_frame(*from.now.number, std::move(what.content));
+    try {
+      found->second.on_frame(*from.now.number, std::move(what.content));
+    } catch (...) {
+      // A part of the frame may have had its effect, so it is never handled again.
+      if (tolerates_loss(found->first))
+        return contain_exception("a frame from " + described(from.who.node) + " is skipped");
+      // This listener also releases the frames of other nodes that have waited for the metadata.
+      if (found->first == topic::schema) return on_work_lost();
+      throw;
+    }
   }
 
   // The notices of two lanes may overtake each other, so none takes back what another has said.
@@ -291,9 +337,7 @@ private:
   void on_refused(store_id store) {
     const auto* with = peers_.find(store);
     if (with == nullptr || !with->now.is_up || with->has_connection()) return;
-    for (const auto& [which, told] : listeners_) {
-      if (told.on_refused) told.on_refused(*with->now.number);
-    }
+    for (const auto& [which, told] : listeners_) tell(told.on_refused, *with->now.number);
   }
 
   void on_mismatch(const node_identity& who) {
@@ -336,6 +380,7 @@ private:
 
   hello self_;
   const std::chrono::microseconds down_after_, beat_interval_;
+  logger log_;
   loop loop_;
   peers peers_;
   connection_context context_;
@@ -343,6 +388,7 @@ private:
   dialer dialer_;
   std::atomic<std::int64_t> certificate_expires_at_{context_.proof.expires_at};
 
+  failure_listener failure_listener_;
   peer_listener peer_listener_;
   std::map<topic, listener> listeners_;
   std::vector<numbered_store> members_;

@@ -26,6 +26,15 @@ public:
   // Sends what still waits, for half a second at most, takes leave of the other nodes, and ends the thread. Listeners have
   // heard `on_down` of every node by then, and all work that was posted is destroyed. Called from another thread.
   virtual void stop() = 0;
+
+  struct failure_listener {
+    // Receives the log line for each contained exception. Without it, the links write the line to their log.
+    std::function<void(const std::string&)> on_exception{};
+    // No part has handled an exception, so any part may have lost work. All sessions end after this call. It may come
+    // from within another listener, and must not throw.
+    std::function<void()> on_work_lost{};
+  };
+  virtual void listen_to_failures(const failure_listener& /*listener*/) {}
 };
 
 }  // namespace posthorn::cluster
