@@ -127,7 +127,35 @@ result<std::shared_ptr<cluster_directory>> cluster_directory::open(std::shared_p
 result<void> cluster_directory::write(const directory_write& what) {
   auto written = write_all(what);
   is_waiting_ = !written;
-  return written;
+  return written ? refresh_reloaded() : written;
+}
+
+void cluster_directory::reload(group_id group) {
+  const std::lock_guard lock{reloaded_mutex_};
+  reloaded_[group].reset();
+}
+
+group_state cluster_directory::take_reloaded(group_id group) {
+  const std::lock_guard lock{reloaded_mutex_};
+  auto found = reloaded_.extract(group);
+  expects(found && found.mapped(), "a write follows the request to reload a group");
+  return std::move(*found.mapped());
+}
+
+// Earlier writes of the group may still wait when it asks, so every write reads the state again. The lock is free while the
+// log reads a snapshot's file.
+result<void> cluster_directory::refresh_reloaded() {
+  std::unique_lock held{reloaded_mutex_};
+  for (auto next = reloaded_.begin(); next != reloaded_.end();) {
+    const auto group = next->first;
+    held.unlock();
+    auto state = log_.state_of(group);
+    if (!state) return state.error();
+    held.lock();
+    if (const auto still = reloaded_.find(group); still != reloaded_.end()) still->second = std::move(*state);
+    next = reloaded_.upper_bound(group);
+  }
+  return {};
 }
 
 result<void> cluster_directory::write_all(const directory_write& what) {

@@ -1,6 +1,7 @@
 // The folder `cluster` of a data directory: who the store is, and the log of its groups (docs/store.md).
 //
-// Threads   `as_opened`, `is_short`, `is_waiting` and `announce` from any; all else on one at a time, and it waits for the disk.
+// Threads   `as_opened`, `is_short`, `is_waiting`, `announce`, `reload` and `take_reloaded` from any; all else on one at a time,
+//           and it waits for the disk.
 #pragma once
 
 #include "cluster/consensus/flat_log.hpp"
@@ -65,8 +66,13 @@ public:
   [[nodiscard]] bool is_waiting() const noexcept { return is_waiting_; }
   // A write with this compaction of a journal group will come. A log without room uses it at once, to free a file.
   void announce(group_id group, group_snapshot_ptr compaction);
+  // A replica restarts in a running process by these two. It stops writing, calls `reload`, and starts a write, which may
+  // be empty. When that write is done, `take_reloaded` returns the group's durable state.
+  void reload(group_id group);
+  [[nodiscard]] group_state take_reloaded(group_id group);
 
 private:
+  result<void> refresh_reloaded();
   result<void> write_all(const directory_write& what);
   result<void> append(const std::vector<group_write>& writes);
   result<void> append_block(const std::vector<group_write>& block);
@@ -82,6 +88,8 @@ private:
   std::atomic<bool> is_short_{false}, is_waiting_{false};
   std::mutex announced_mutex_;
   std::map<group_id, group_snapshot_ptr> announced_;
+  std::mutex reloaded_mutex_;
+  std::map<group_id, std::optional<group_state>> reloaded_;  // nullopt until a write has succeeded
 };
 
 // Reads who the store in a data directory is, and changes nothing.

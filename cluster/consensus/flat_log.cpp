@@ -324,6 +324,12 @@ void flat_log::tidy() {
 
 // --- reading ---
 
+result<group_state> flat_log::state_of(group_id group) {
+  const auto head = heads_.find(group);
+  if (head == heads_.end()) return group_state{};
+  return state_of(head->second, needed_[group]);
+}
+
 result<group_state> flat_log::state_of(const record& head, const entries_by_index& entries) {
   group_state state{head.change.marks};
   auto last = head.snapshot.index;

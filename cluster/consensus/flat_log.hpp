@@ -29,6 +29,9 @@ public:
   [[nodiscard]] result<void> create();
   [[nodiscard]] result<group_states> recover();
 
+  // Returns what `recover` would find of the group after the last successful write.
+  [[nodiscard]] result<group_state> state_of(group_id group);
+
   // All become durable with one sync, or none does. After `overloaded`, the next call brings the same writes.
   [[nodiscard]] result<void> append(const std::vector<group_write>& writes);
   // The disk had no room for the next file. `make_room` tries again, also by emptying the oldest file.

@@ -1,5 +1,7 @@
 #include "cluster/consensus/schema_replica.hpp"
 
+#include "base/exception_text.hpp"
+#include "base/fault_injection.hpp"
 #include "base/random.hpp"
 #include "cluster/links/dial_errors.hpp"
 
@@ -39,17 +41,23 @@ schema_replica::schema_replica(parts with, directory_writer writer, std::uint64_
       desk_(with_.settings.down_after),
       proposals_(self_.store, self_.run, settings.batch_size) {
   with_.network.listen_to_peers(
-      {.on_up = [this](const node_identity& peer) { on_up(peer); },
-       .on_down = [this](store_id store) { on_down(store); },
-       .on_frame = [this](store_id from, frame what) { on_frame(from, what); },
+      {.on_up = [this](const node_identity& peer) { guarded([&] { on_up(peer); }); },
+       .on_down = [this](store_id store) { guarded([&] { on_down(store); }); },
+       .on_frame = [this](store_id from, frame what) { guarded([&] { on_frame(from, what); }); },
        .on_dialed = [this](const std::string& address,
-                           const result<store_id>& to) { on_dialed(address, to); }});
+                           const result<store_id>& to) { guarded([&] { on_dialed(address, to); }); }});
   with_.network.post([this] { begin(); });
 }
 
 void schema_replica::begin() {
   report_at_ = now() + first_report_after;
-  auto stored = with_.directory->take(schema_group_id);
+  guarded([this] { enter(with_.directory->take(schema_group_id)); });
+  tick();
+  guarded([this] { dial(); });
+  if (standing_.is_removed) on_own_removal();
+}
+
+void schema_replica::enter(group_state stored) {
   if (stored.marks.doubted_term != 0)
     with_.log(
         severity::warning,
@@ -67,9 +75,56 @@ void schema_replica::begin() {
   } else {
     run(std::move(stored));
   }
-  on_tick();
-  dial();
-  if (standing_.is_removed) on_own_removal();
+}
+
+// --- exceptions ---
+
+void schema_replica::guarded(const std::function<void()>& work) {
+  try {
+    work();
+  } catch (...) {
+    on_exception();
+  }
+}
+
+// To the other replicas, this looks like a crash and a fast start. The table and the machine keep what they have applied.
+void schema_replica::on_exception() {
+  if (std::exchange(is_applying_, false)) {
+    // The entry can be neither skipped nor applied again, so only a new start can rebuild the metadata.
+    with_.network.contain_exception("the node stops");
+    return on_broken("the cluster's log cannot be carried out: " + current_exception_text());
+  }
+  with_.network.contain_exception("the Raft group of the metadata restarts from its log");
+  if (std::holds_alternative<ended>(phase_) || std::holds_alternative<restarting>(phase_)) return;
+  ++exception_count_;
+  if (auto* state = std::get_if<forming>(&phase_); state != nullptr && standing_.cluster == cluster_id{}) {
+    // There is no log yet, only a promise that has to be durable before others hear of it. The next tick goes on.
+    state->is_saving = true;
+    state->told.reset();
+    return write({standing_}, [this] {
+      if (auto* still = std::get_if<forming>(&phase_)) still->is_saving = false;
+    });
+  }
+  phase_ = restarting{};
+  wake_at_ = time::max();
+  have_members_changed_ = true;
+  with_.network.after(backoff_.on_failure(now()), [this] { reload(); });
+}
+
+void schema_replica::reload() {
+  with_.directory->reload(schema_group_id);
+  write({standing_}, [this] {
+    if (!std::holds_alternative<restarting>(phase_)) return;
+    phase_ = std::monostate{};
+    enter(with_.directory->take_reloaded(schema_group_id));
+    settle();
+  });
+}
+
+void schema_replica::write(directory_write what, std::function<void()> done) {
+  write_(std::move(what), [this, before = exception_count_, done = std::move(done)] {
+    if (before == exception_count_) guarded(done);
+  });
 }
 
 // --- events ---
@@ -94,7 +149,7 @@ void schema_replica::on_refused(node_number who) {
   const auto all = members();
   const auto* found = all ? all->find(who) : nullptr;
   if (raft == nullptr || found == nullptr || found->store != raft->leader()) return;
-  raft->on_lost(found->store, now());
+  guarded([&] { raft->on_lost(found->store, now()); });
   settle_soon();
 }
 
@@ -108,7 +163,7 @@ void schema_replica::on_discovered(std::vector<std::string> addresses) {
   std::erase_if(dial_failures_, [this](const auto& one) {
     return !std::binary_search(dialed_.begin(), dialed_.end(), one.first);
   });
-  settle();
+  guarded([this] { settle(); });
 }
 
 void schema_replica::on_dialed(const std::string& address, const result<store_id>& found) {
@@ -138,6 +193,7 @@ void schema_replica::on_frame(store_id from, const frame& what) {
     hear_forming(*state, peer->second, std::move(*message));
   } else if (auto* raft = std::get_if<consensus>(&phase_)) {
     hear_running(*raft, from, std::move(*message));
+    fault_site("raft.note", "the metadata");
   }
   settle();
 }
@@ -156,7 +212,7 @@ void schema_replica::hear_forming(forming& state, const node_identity& from, pee
   if (!std::holds_alternative<group_note>(message.what)) return;
   // A leader has admitted this store. The disk knows the cluster before it has any of its log.
   standing_.cluster = message.cluster;
-  write_({standing_}, [] {});
+  write({standing_}, [] {});
   run({});
   hear_running(std::get<consensus>(phase_), from.store, std::move(message));
 }
@@ -190,14 +246,19 @@ void schema_replica::hear_running(consensus& raft, store_id from, peer_message m
   }
 }
 
+void schema_replica::tick() {
+  with_.network.after(replica_tick, [this] { tick(); });
+  guarded([this] { on_tick(); });
+}
+
 void schema_replica::on_tick() {
-  with_.network.after(replica_tick, [this] { on_tick(); });
   const error silence{errc::unreachable, "no majority of the cluster's nodes has responded for five seconds"};
   for (const auto ticket : proposals_.expire(now())) with_.machine.on_unanswered(ticket, silence);
   answer_removals([this](const removal& one) { return now() >= one.give_up_at; }, silence);
   for (const auto& [store, peer] : peers_) introduce(store);
   if (auto* raft = std::get_if<consensus>(&phase_)) {
     raft->keep_commit();
+    fault_site("raft.tick", "the metadata");
     give_way(*raft);
     if (raft->is_in_doubt()) note_replaced_voters(*raft, table_, peers_);
   }
@@ -248,7 +309,7 @@ void schema_replica::settle_soon() {
   if (std::exchange(is_settle_posted_, true)) return;
   with_.network.post([this] {
     is_settle_posted_ = false;
-    settle();
+    guarded([this] { settle(); });
   });
 }
 
@@ -268,7 +329,7 @@ void schema_replica::settle_forming(forming& state) {
     standing_.promised_to = status.promised_to;
     standing_.promised_round = status.promised_round;
     state.is_saving = true;
-    return write_({standing_}, [this] {
+    return write({standing_}, [this] {
       if (auto* still = std::get_if<forming>(&phase_)) still->is_saving = false;
       settle();
     });
@@ -285,7 +346,7 @@ void schema_replica::found() {
       group_entry{1, member_table::command(self_), {{self_.store, true}}});
   const group_write change{
       .group = schema_group_id, .marks = {.term = 1, .commit = 1}, .first = 1, .entries = {first}};
-  write_({standing_, {change}}, [this, change] {
+  write({standing_, {change}}, [this, change] {
     with_.log(severity::info, "this node has founded a cluster");
     run({.marks = change.marks, .entries = change.entries});
     settle();
@@ -352,7 +413,7 @@ void schema_replica::end(const error& why) {
 void schema_replica::on_own_removal() {
   phase_ = ended{};
   standing_.is_removed = true;
-  write_({standing_}, [this] {
+  write({standing_}, [this] {
     if (roster_) answer_removals([this](const removal& one) { return one.who == roster_->self; }, {});
     end(refused(std::string{"this node was removed from its cluster"} +
                 (roster_ ? "" : std::string{". "} + start_empty_advice)));
@@ -363,7 +424,7 @@ void schema_replica::on_own_removal() {
 void schema_replica::on_outdated() {
   phase_ = ended{};
   standing_.is_outdated = true;
-  write_({standing_}, [this] {
+  write({standing_}, [this] {
     on_broken(
         std::string{
             "this node lacks entries that it once acknowledged, so its data directory may be an old copy. "} +

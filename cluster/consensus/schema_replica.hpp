@@ -3,6 +3,7 @@
 //
 //   forming --found--> founding --run--> running --end--> ended
 //   forming --the leader's first note--> running
+//   founding or running --an exception--> restarting --the log is reloaded--> founding or running
 //
 // Threads   the cluster's, except for `members`.
 #pragma once
@@ -12,6 +13,7 @@
 #include "cluster/consensus/leader_desk.hpp"
 #include "cluster/consensus/member_table.hpp"
 #include "cluster/consensus/proposal_queue.hpp"
+#include "cluster/consensus/restart_backoff.hpp"
 #include "cluster/consensus/schema_group.hpp"
 
 #include <mutex>
@@ -49,6 +51,7 @@ public:
 private:
   using time = std::chrono::milliseconds;
   struct founding {};
+  struct restarting {};
   struct ended {};
   struct forming {
     formation rules;
@@ -64,12 +67,20 @@ private:
 
   // These are in schema_replica.cpp: events, and the way into a cluster and out of it.
   void begin();
+  void enter(group_state stored);
+  // Every event runs in this.
+  void guarded(const std::function<void()>& work);
+  void on_exception();
+  void reload();
+  // `done` is not called if an exception comes first.
+  void write(directory_write what, std::function<void()> done);
   void on_up(const node_identity& peer);
   void on_down(store_id store);
   void on_dialed(const std::string& address, const result<store_id>& found);
   void on_frame(store_id from, const frame& what);
   void hear_forming(forming& state, const node_identity& from, peer_message message);
   void hear_running(consensus& raft, store_id from, peer_message message);
+  void tick();
   void on_tick();
   void give_way(consensus& raft);
   void report_waiting();
@@ -112,7 +123,7 @@ private:
   member_start self_;
 
   store_standing standing_;
-  std::variant<std::monostate, forming, founding, consensus, ended> phase_;
+  std::variant<std::monostate, forming, founding, consensus, restarting, ended> phase_;
   std::map<store_id, node_identity> peers_;
   std::vector<std::string> discovered_, dialed_;
   std::string leader_address_;
@@ -120,12 +131,15 @@ private:
   std::set<std::string> refusing_;  // the last connection to each of these addresses was refused
   time wake_at_ = time::max(), report_at_{0};
   bool is_settle_posted_ = false;
+  std::uint64_t exception_count_ = 0;
+  restart_backoff backoff_;
 
   // These are rebuilt from the log.
   member_table table_;
   std::uint64_t applied_ = 0;
   std::size_t log_size_ = 0;
   bool have_members_changed_ = false;
+  bool is_applying_ = false;  // the table and the machine are between two entries unless this is set
 
   std::vector<node_number> drained_;
   time gives_way_at_{0};

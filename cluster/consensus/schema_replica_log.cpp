@@ -1,5 +1,6 @@
 #include "cluster/consensus/schema_replica.hpp"
 
+#include "base/fault_injection.hpp"
 #include "cluster/consensus/log_block.hpp"
 
 #include <algorithm>
@@ -22,7 +23,7 @@ std::uint64_t schema_replica::propose(std::string change) {
 }
 
 void schema_replica::remove(node_number who, std::function<void(const result<void>&)> done) {
-  if (group() == nullptr || table_.find(who) == nullptr) {
+  if ((group() == nullptr && !std::holds_alternative<restarting>(phase_)) || table_.find(who) == nullptr) {
     return with_.network.post([who, told = std::move(done)] {
       told(refused("this node knows no member with the number " + std::to_string(who.value)));
     });
@@ -80,7 +81,8 @@ void schema_replica::settle_running(consensus& raft) {
 void schema_replica::carry_out(consensus& raft) {
   auto effects = raft.take_effects();
   if (const auto count = effects.writes.size(); count > 0) {
-    write_({.groups = std::move(effects.writes)}, [this, count] {
+    fault_site("raft.writing", "the metadata");
+    write({.groups = std::move(effects.writes)}, [this, count] {
       auto* still = std::get_if<consensus>(&phase_);
       for (std::size_t i = 0; still != nullptr && i < count; ++i) still->on_written(now());
       settle();
@@ -95,8 +97,10 @@ void schema_replica::carry_out(consensus& raft) {
   with_.network.after(std::max(wake_at_ - now(), time{0}), [this, at = wake_at_] {
     if (at != wake_at_) return;
     wake_at_ = time::max();
-    if (auto* still = std::get_if<consensus>(&phase_)) still->on_time(now());
-    settle();
+    guarded([this] {
+      if (auto* still = std::get_if<consensus>(&phase_)) still->on_time(now());
+      settle();
+    });
   });
 }
 
@@ -135,6 +139,7 @@ result<void> schema_replica::restore(const group_snapshot& snapshot) {
 }
 
 result<void> schema_replica::apply_committed(consensus& raft) {
+  is_applying_ = true;
   if (applied_ < raft.snapshot().index) {
     if (auto restored = restore(raft.snapshot()); !restored) return restored;
   }
@@ -150,6 +155,7 @@ result<void> schema_replica::apply_committed(consensus& raft) {
     }
     tell_machine(*events);
   }
+  is_applying_ = false;
   if (log_size_ > std::max(settings_.compact_after_size, raft.snapshot().data.size()) &&
       raft.can_compact(applied_)) {
     raft.compact(applied_, table_.snapshot() + with_.machine.snapshot());

@@ -1,5 +1,6 @@
 #include "cluster/groups/group_parts.hpp"
 
+#include "cluster/consensus/restart_backoff.hpp"
 #include "cluster/groups/group_replica.hpp"
 #include "cluster/groups/spreading.hpp"
 
@@ -48,14 +49,16 @@ public:
 
   explicit running_groups(group_parts with) : node_{std::move(with)} {
     node_.wake = [this](group_id group) { wake(group); };
-    node_.network.listen(topic::groups,
-                         {.on_frame = [this](node_number from, frame what) { on_frame(from, what); },
-                          .on_up = [this](node_number other) { on_up(other); },
-                          .on_down = [this](node_number other) { on_down(other); },
-                          .on_room = [this](node_number) { wake_all(); },
-                          .on_refused = [this](node_number other) { lose(other); }});
-    node_.network.listen(topic::copies,
-                         {.on_frame = [this](node_number from, frame what) { on_copy(from, what); }});
+    node_.network.listen(
+        topic::groups,
+        {.on_frame = [this](node_number from, frame what) { guard_all([&] { on_frame(from, what); }); },
+         .on_up = [this](node_number other) { on_up(other); },
+         .on_down = [this](node_number other) { on_down(other); },
+         .on_room = [this](node_number) { wake_all(); },
+         .on_refused = [this](node_number other) { lose(other); }});
+    node_.network.listen(topic::copies, {.on_frame = [this](node_number from, frame what) {
+                           guard_all([&] { on_copy(from, what); });
+                         }});
   }
 
   void listen(listener told) override { node_.listeners.push_back(std::move(told)); }
@@ -75,13 +78,11 @@ public:
     auto ended = std::exchange(defined_, {});
     for (auto& one : all) {
       expects(!one.founders.empty(), "a group has a founder");
-      if (auto* known = find(one.id)) known->redefine(one);
+      if (const auto known = groups_.find(one.id); known != groups_.end()) known->second.redefine(one);
       defined_[one.id] = one;
       ended.erase(one.id);
     }
-    for (const auto& [id, one] : ended) {
-      if (auto* known = find(id)) known->on_ended();
-    }
+    for (const auto& [id, one] : ended) with_replica(id, [](group_replica& its) { its.on_ended(); });
     start_defined();
   }
 
@@ -102,7 +103,7 @@ public:
   void submit(group_id group, std::string change) override {
     auto* leader = leading(group);
     if (leader == nullptr) return;
-    leader->submit(std::move(change));
+    guard(group, [&] { leader->submit(std::move(change)); });
     wake(group);
   }
 
@@ -137,20 +138,20 @@ public:
   }
 
   void hand_over(group_id group, std::optional<node_number> to, group_context::outcome done) override {
-    auto* known = find(group);
-    if (known == nullptr) return node_.answer(std::move(done), refused("there is no such group"));
+    if (!groups_.contains(group)) return node_.answer(std::move(done), refused("there is no such group"));
     const auto store = to ? node_.nodes.store_of(*to) : store_id{};
     if (to && store == store_id{}) return node_.answer(std::move(done), refused("there is no such member"));
-    known->hand_over(store, std::move(done));
+    if (!with_replica(group, [&](group_replica& one) { one.hand_over(store, done); }))
+      node_.answer(std::move(done), overloaded("the group restarts on this node: ask again in a moment"));
   }
 
   void lead_anew(group_id group) override {
-    if (auto* leader = leading(group)) leader->lead_anew();
+    if (auto* leader = leading(group)) guard(group, [leader] { leader->lead_anew(); });
   }
 
   replica_end end_of(group_id group) const override {
     const auto found = groups_.find(group);
-    if (found == groups_.end()) return {};
+    if (found == groups_.end() || restarting_.contains(group)) return {};
     auto out = found->second.end();
     out.is_hopeless =
         !has_majority(found->second.claim().replicas, [&all = node_.nodes.members()](store_id store) {
@@ -161,7 +162,7 @@ public:
 
   void retire(std::function<void()> done) override {
     is_retired_ = true;
-    for (auto& [id, one] : groups_) one.retire();
+    with_each_replica([](group_replica& one) { one.retire(); });
     const auto is_over = [this] {
       return std::none_of(groups_.begin(), groups_.end(),
                           [](const auto& one) { return one.second.is_handing_over(); });
@@ -225,15 +226,20 @@ public:
     return figures_;
   }
 
+  void restart_all() override {
+    for (const auto& [id, one] : groups_) restart_soon(id);
+  }
+
 private:
+  // Returns null while the replica restarts, too.
   group_replica* find(group_id group) {
     const auto found = groups_.find(group);
-    return found != groups_.end() ? &found->second : nullptr;
+    return found != groups_.end() && !restarting_.contains(group) ? &found->second : nullptr;
   }
 
   group_leader* leading(group_id group) const {
     const auto found = groups_.find(group);
-    return found != groups_.end() ? found->second.leading() : nullptr;
+    return found != groups_.end() && !restarting_.contains(group) ? found->second.leading() : nullptr;
   }
 
   bool is_vacant() const {
@@ -251,6 +257,76 @@ private:
     });
   }
 
+  // --- exceptions ---
+
+  // Returns false after an exception.
+  template <class Work>
+  bool guard(group_id group, const Work& work) {
+    try {
+      work();
+      return true;
+    } catch (...) {
+      node_.network.contain_exception("Raft group " + std::to_string(group.value) + " restarts from its log");
+      restart_soon(group);
+      return false;
+    }
+  }
+
+  // Guards code that all groups share, which may lose the writes of any.
+  template <class Work>
+  void guard_all(const Work& work) {
+    try {
+      work();
+    } catch (...) {
+      node_.network.contain_exception("all Raft groups restart from their logs");
+      restart_all();
+    }
+  }
+
+  // Returns false if the replica does not run, or has thrown.
+  template <class Work>
+  bool with_replica(group_id group, const Work& work) {
+    auto* one = find(group);
+    return one != nullptr && guard(group, [&] { work(*one); });
+  }
+
+  template <class Work>
+  void with_each_replica(const Work& work) {
+    for (const auto& [id, one] : groups_) with_replica(id, work);
+  }
+
+  // The replica's memory may be half changed, so nothing more of it is written or sent. To the other replicas, this looks
+  // like a crash and a fast start. The caller may be inside the replica or a listener, so the rest is posted.
+  void restart_soon(group_id group) {
+    if (!restarting_.insert(group).second) return;
+    node_.network.post([this, group] {
+      node_.network.after(backoffs_[group].on_failure(node_.network.now()), [this, group] { reload(group); });
+      if (const auto found = groups_.find(group); found != groups_.end()) found->second.step_down();
+      node_.has_news = true;
+      tell_others();
+    });
+  }
+
+  // Writes end in order, so all that the replica has started is durable when the empty one ends.
+  void reload(group_id group) {
+    if (!node_.writes.empty()) start_write();
+    node_.directory->reload(group);
+    node_.writer({}, [this, group] {
+      restarting_.erase(group);
+      guard(group, [&] { restart(group, node_.directory->take_reloaded(group)); });
+    });
+  }
+
+  void restart(group_id group, group_state state) {
+    if (auto* one = find(group)) {
+      one->restart(std::move(state));
+      if (!defined_.contains(group)) one->on_ended();
+      on_started(group, *one);
+    } else if (const auto defined = defined_.find(group); defined != defined_.end()) {
+      start(defined->second, std::move(state));
+    }
+  }
+
   // --- the start of a group ---
 
   void start_defined() {
@@ -264,13 +340,13 @@ private:
       if (node_.has_defect("wiped_voter") && state.marks.term != 0 && !group.adopts) {
         node_.store.erase(id, [this, wiped = group] { start(wiped, {}); });
       } else {
-        start(group, std::move(state));
+        guard(id, [&, &defined = group] { start(defined, std::move(state)); });
       }
     }
     // A cluster without groups may have members that do not know their frames.
     if (defined_.empty() || std::exchange(is_ticking_, true)) return;
     node_.nodes.excuse_silence();
-    node_.network.post([this] { on_tick(); });
+    node_.network.post([this] { tick(); });
   }
 
   void start(const group_definition& group, group_state state) {
@@ -286,13 +362,16 @@ private:
       return fail(group.id,
                   "the store and the folder 'cluster' are from different points in time, or the end of the "
                   "log is damaged");
-    auto& made = groups_.try_emplace(group.id, node_, group, std::move(state)).first->second;
+    on_started(group.id, groups_.try_emplace(group.id, node_, group, std::move(state)).first->second);
+  }
+
+  void on_started(group_id group, group_replica& made) {
     if (is_retired_) made.retire();
-    if (auto asked = early_asks_.extract(group.id)) made.on_note(std::move(asked.mapped()));
+    if (auto asked = early_asks_.extract(group)) made.on_note(std::move(asked.mapped()));
     // Its leader may have spoken already, and clients are served by it before it speaks again.
     for (const auto& [store, claims] : last_claims_) made.on_claims(store, claims);
     node_.has_news = true;
-    wake(group.id);
+    wake(group);
   }
 
   void fail(group_id group, const std::string& why) {
@@ -309,7 +388,7 @@ private:
   void on_up(node_number other) {
     node_.nodes.on_up(other);
     if (is_serving_) node_.nodes.set_roster(node_.members());
-    for (auto& [id, one] : groups_) one.on_reached();
+    with_each_replica([](group_replica& one) { one.on_reached(); });
     node_.has_news = true;
     wake_all();
   }
@@ -317,9 +396,9 @@ private:
   void on_down(node_number other) {
     lose(other);
     node_.nodes.on_down(other);
-    for (auto& [id, one] : groups_) {
+    with_each_replica([](const group_replica& one) {
       if (auto* leader = one.leading()) leader->on_session_ended();
-    }
+    });
   }
 
   void lose(node_number other) {
@@ -327,7 +406,7 @@ private:
     last_claims_.erase(store);
     if (!is_ticking_ || !node_.nodes.hears(store)) return;
     node_.nodes.lose(other);
-    for (auto& [id, one] : groups_) one.on_lost(store);
+    with_each_replica([store](group_replica& one) { one.on_lost(store); });
     publish();
   }
 
@@ -342,7 +421,7 @@ private:
     for (auto& [id, note] : read->notes) {
       if (auto* one = find(id)) {
         const auto before = one->leader();
-        one->on_note(std::move(note));
+        guard(id, [one, &sent = note] { one->on_note(std::move(sent)); });
         if (one->leader() != before) publish();
         wake(id);
       } else if (note.what == raft_note::kind::ask_vote && early_asks_.size() < early_asks_max) {
@@ -350,25 +429,24 @@ private:
         early_asks_[id] = std::move(note);
       }
     }
-    for (const auto& check : read->checks) {
-      if (auto* one = find(check.group)) one->on_check(store, check);
-    }
+    for (const auto& check : read->checks)
+      with_replica(check.group, [&](group_replica& one) { one.on_check(store, check); });
     if (!read->claims) return;
-    for (auto& [id, one] : groups_) {
+    with_each_replica([&](group_replica& one) {
       const auto before = one.leader();
       one.on_claims(store, *read->claims);
       if (one.leader() != before) publish();
-    }
+    });
     last_claims_[store] = std::move(*read->claims);
   }
 
   void on_copy(node_number from, const frame& what) {
     auto read = read_copy_frame(what);
     if (!read) return node_.network.drop(from, read.error().text);
-    auto* one = find(read->group);
-    if (one == nullptr) return;
-    wake(read->group);
-    one->on_copy(node_.nodes.store_of(from), std::move(*read));
+    with_replica(read->group, [&](group_replica& one) {
+      wake(read->group);
+      one.on_copy(node_.nodes.store_of(from), std::move(*read));
+    });
   }
 
   void follow_store_damage() {
@@ -379,13 +457,16 @@ private:
       damaged.push_back(id);
     }
     node_.nodes.set_damaged(std::move(damaged));
-    for (const auto& check : node_.store.take_checks()) {
-      if (auto* one = find(check.group)) one->on_own_check(check);
-    }
+    for (const auto& check : node_.store.take_checks())
+      with_replica(check.group, [&](group_replica& one) { one.on_own_check(check); });
+  }
+
+  void tick() {
+    node_.network.after(group_tick, [this] { tick(); });
+    guard_all([this] { on_tick(); });
   }
 
   void on_tick() {
-    node_.network.after(group_tick, [this] { on_tick(); });
     follow_store_damage();
     start_defined();
     for (const auto other : node_.nodes.newly_silent()) lose(other);
@@ -399,10 +480,10 @@ private:
     node_.window = node_.settings.in_flight_size_max / std::max<std::size_t>(busy_count, 2);
     // A group has its share, and what the others do not use.
     const auto limit = node_.settings.trailing_size_max;
-    for (auto& [id, one] : groups_) {
+    with_each_replica([&](group_replica& one) {
       one.on_tick(std::max(limit / groups_.size(), limit - std::min(limit, trailing - one.trailing_size())));
-      woken_.insert(id);
-    }
+      woken_.insert(one.definition().id);
+    });
     spreading_.on_tick();
     node_.has_news = true;
     run_round();
@@ -415,7 +496,7 @@ private:
     if (std::exchange(is_round_posted_, true)) return;
     node_.network.post([this] {
       is_round_posted_ = false;
-      run_round();
+      guard_all([this] { run_round(); });
     });
   }
 
@@ -426,7 +507,8 @@ private:
   void run_round() {
     const auto woken = std::exchange(woken_, {});
     for (const auto id : woken) {
-      const auto fault = groups_.at(id).raft().failure();
+      const auto* one = find(id);
+      const auto fault = one != nullptr ? one->raft().failure() : consensus::fault::none;
       if (fault == consensus::fault::has_lost_entries)
         fail(id, "this node lacks entries that it once acknowledged");
       if (fault == consensus::fault::is_contradicted)
@@ -434,13 +516,15 @@ private:
     }
     if (has_failed_) return;
     // The disk begins before this thread spends time on what is committed.
-    for (const auto id : woken) groups_.at(id).send();
+    for (const auto id : woken) with_replica(id, [](group_replica& one) { one.send(); });
     write();
     for (const auto id : woken) {
-      auto& one = groups_.at(id);
-      one.work();
-      one.send();
-      set_alarm(one.deadline());
+      // These are two steps, because a listener's call may fail within the first.
+      with_replica(id, [](group_replica& one) { one.work(); });
+      with_replica(id, [this](group_replica& one) {
+        one.send();
+        set_alarm(one.deadline());
+      });
     }
     write();
     tell_others();
@@ -457,22 +541,27 @@ private:
             ? !(is_short && is_idle)
             : !is_short && !is_idle && std::none_of(node_.writes.begin(), node_.writes.end(), is_awaited))
       return;
+    start_write();
+  }
+
+  void start_write() {
+    const auto now = node_.nodes.awake_time();
     std::vector<group_id> writers;
     for (auto& one : node_.writes) {
       writers.push_back(one.group);
       if (node_.has_defect("forget_vote")) one.marks.vote = {};
     }
     written_at_ = now;
-    writing_since_.push_back(now);
     std::function<void()> done = [this, all = std::move(writers)] {
       writing_since_.pop_front();
       for (const auto id : all) {
-        groups_.at(id).on_written();
+        with_replica(id, [](group_replica& one) { one.on_written(); });
         wake(id);
       }
     };
     if (node_.has_defect("count_before_write")) node_.network.post(std::exchange(done, [] {}));
     node_.writer({.groups = std::exchange(node_.writes, {})}, std::move(done));
+    writing_since_.push_back(now);
   }
 
   void tell_others() {
@@ -484,7 +573,7 @@ private:
     if (!std::exchange(node_.has_news, false) && !has_changed) return node_.nodes.flush();
     std::vector<leader_claim> claims;
     for (const auto& [id, one] : groups_) {
-      if (one.leading() != nullptr) claims.emplace_back(one.claim()).mobility = spreading_.mobility_of(one);
+      if (leading(id) != nullptr) claims.emplace_back(one.claim()).mobility = spreading_.mobility_of(one);
     }
     node_.nodes.flush(std::move(claims));
     publish();
@@ -505,7 +594,10 @@ private:
   void publish() {
     std::vector<group_figures> all;
     for (const auto& [id, one] : groups_) {
-      if (defined_.contains(id)) all.emplace_back(one.figures()).is_spreading = spreading_.is_due(id);
+      if (!defined_.contains(id)) continue;
+      auto& its = all.emplace_back(one.figures());
+      its.is_spreading = spreading_.is_due(id);
+      if (restarting_.contains(id) && one.leader() == node_.nodes.self()) its.leader.reset();
     }
     const std::lock_guard lock{figures_mutex_};
     figures_.swap(all);
@@ -515,7 +607,8 @@ private:
   std::map<group_id, group_definition> defined_;
   std::map<group_id, group_replica> groups_;  // none is ever removed
   spreading spreading_{node_, groups_};
-  std::set<group_id> begun_, woken_;
+  std::set<group_id> begun_, woken_, restarting_;
+  std::map<group_id, restart_backoff> backoffs_;
   std::map<group_id, raft_note> early_asks_;
   std::map<store_id, std::vector<leader_claim>> last_claims_;  // of the nodes that are heard
   bool is_serving_ = false, is_ticking_ = false, is_retired_ = false, has_failed_ = false,

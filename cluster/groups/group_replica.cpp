@@ -1,5 +1,7 @@
 #include "cluster/groups/group_replica.hpp"
 
+#include "base/exception_text.hpp"
+#include "base/fault_injection.hpp"
 #include "base/random.hpp"
 
 namespace posthorn::cluster {
@@ -45,6 +47,32 @@ group_replica::group_replica(group_context& node, group_definition definition, g
   raft_.learn_commit(carried_);
 }
 
+void group_replica::step_down() {
+  if (leader_) std::exchange(leader_, nullptr)->end();
+}
+
+void group_replica::restart(group_state from) {
+  expects(!leader_, "a replica steps down before it restarts");
+  raft_ = consensus{group_.id,
+                    node_.nodes.self(),
+                    std::move(from),
+                    node_.nodes.awake_time(),
+                    next_random(node_.seed),
+                    raft_settings_of(node_)};
+  claimant_ = {};
+  joiner_ = {};
+  joined_ = carried_;
+  if (raft_.lacks_store()) {
+    if (!copy_) copy_.emplace(node_, group_.id, raft_);
+    return copy_->restart();
+  }
+  // A copy erases nothing until the log has the mark.
+  copy_.reset();
+  expects(carried_ >= raft_.snapshot().index && carried_ <= raft_.last_index(),
+          "the log goes on where the store ends");
+  raft_.learn_commit(carried_);
+}
+
 // --- events ---
 
 void group_replica::on_note(raft_note note) {
@@ -52,9 +80,13 @@ void group_replica::on_note(raft_note note) {
     note.index_term = note.term;
   if (node_.has_defect("wiped_voter")) note.acknowledged = 0;
   if (note.what == raft_note::kind::append && note.term >= raft_.term()) needed_from_ = note.needed_from;
-  if (note.what != raft_note::kind::appended) return raft_.on_note(std::move(note), node_.nodes.awake_time());
-  raft_.on_note(note, node_.nodes.awake_time());
-  if (leader_) leader_->on_appended(note);
+  if (note.what != raft_note::kind::appended) {
+    raft_.on_note(std::move(note), node_.nodes.awake_time());
+  } else {
+    raft_.on_note(note, node_.nodes.awake_time());
+    if (leader_) leader_->on_appended(note);
+  }
+  fault_site("raft.note", role());
 }
 
 void group_replica::on_claims(store_id from, const std::vector<leader_claim>& claims) {
@@ -119,6 +151,7 @@ void group_replica::on_tick(std::size_t trailing_max) {
     for (const auto store : node_.nodes.members().removed) raft_.on_gone(store);
   }
   raft_.beat(node_.nodes.awake_time());
+  fault_site("raft.tick", role());
   if (leader_) leader_->on_tick(trailing_max);
   if (!copy_) repair_.on_tick(claim_.replicas, leading() != nullptr);
 }
@@ -172,6 +205,7 @@ void group_replica::send() {
   for (auto& one : effects.writes) {
     if (one.snapshot && !one.replaces_log && !one.marks.lacks_store)
       node_.directory->announce(group_.id, one.snapshot);
+    fault_site("raft.writing", role());
     node_.writes.push_back(std::move(one));
   }
   for (auto& note : effects.notes) {
@@ -224,8 +258,21 @@ void group_replica::carry_out() {
     carried_size_ += entry->data.size();
     if (entry->rest != 0) continue;
     carried_ = joined_;
-    node_.store.carry_out(group_.id, carried_, std::move(change));
+    give_to_store(std::move(change));
+    fault_site("raft.applied", role());
     if (leader_) leader_->on_carried_out(carried_, *entry);
+  }
+}
+
+// After an exception in the store, only a new start can tell how much of the change it has.
+void group_replica::give_to_store(change_ptr change) {
+  try {
+    node_.store.carry_out(group_.id, carried_, std::move(change));
+  } catch (...) {
+    node_.network.contain_exception("the node stops");
+    node_.on_fatal("the store cannot take a change of group " + std::to_string(group_.id.value) + ": " +
+                   current_exception_text());
+    throw;
   }
 }
 

@@ -3,7 +3,7 @@
 // A replica that is taken out erases its content, and keeps its term, its vote and the end of its log for ever: a candidate
 // that has not heard of the change may still ask it. For the same reason it never founds the group again.
 //
-// Threads   the cluster's. Only `work` and `send` call listeners.
+// Threads   the cluster's. Only `work`, `send` and `step_down` call listeners.
 #pragma once
 
 #include "cluster/groups/group_leader.hpp"
@@ -37,6 +37,11 @@ public:
   // The schema has the group no more.
   void on_ended();
   void hand_over(store_id to, group_context::outcome done);
+
+  // After an exception, the replica gets no event but these two. The first ends its lead. The second replaces Raft's
+  // memory with the durable state; the store keeps what it was given.
+  void step_down();
+  void restart(group_state from);
 
   // Gives the writes and notes that wait to the node.
   void send();
@@ -73,9 +78,11 @@ private:
   void give_up_store(const std::string& why);
   void work_on_copy();
   void carry_out();
+  void give_to_store(change_ptr change);
   void compact();
   void answer_hand_overs();
   [[nodiscard]] time stands_at() const;
+  [[nodiscard]] std::string_view role() const noexcept { return leader_ ? "a leader" : "a follower"; }
 
   group_context& node_;
   group_definition group_;

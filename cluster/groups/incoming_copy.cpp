@@ -20,8 +20,9 @@ void incoming_copy::work(bool is_wanted) {
   if (phase_ == phase::stale && raft_.is_all_written()) {
     so_far_ = {};
     slice_ = {};
+    node_.store.erase(group_, [this] { enter(phase::ready); });
     phase_ = phase::storing;
-    return node_.store.erase(group_, [this] { enter(phase::ready); });
+    return;
   }
   if (phase_ != phase::ready || !is_wanted || !node_.nodes.hears(leader)) return;
   if (node_.nodes.awake_time() < ask_at_ || !node_.store.has_room()) return;
@@ -60,7 +61,6 @@ void incoming_copy::on_piece(store_id from, std::uint64_t serial, copy_piece pie
   add_piece(slice_, std::exchange(piece.data, {}), piece.rest);
   if (piece.rest != 0) return ask();
   if (piece.base.term == 0 || piece.base.index < raft_.snapshot().index) return ask_again(group_tick);
-  phase_ = phase::storing;
   node_.store.write_slice(
       group_, std::exchange(slice_, {}), [this, last = std::move(piece)](bool is_written) {
         if (is_written) return on_written(last);
@@ -68,9 +68,11 @@ void incoming_copy::on_piece(store_id from, std::uint64_t serial, copy_piece pie
           node_.say(severity::warning, group_, "cannot store the snapshot, retrying: is the disk full?");
         ask_again(std::chrono::seconds{1});
       });
+  phase_ = phase::storing;
 }
 
 void incoming_copy::on_written(const copy_piece& piece) {
+  phase_ = phase::stale;  // holds only if an exception interrupts this
   auto& reached = so_far_.reached;
   if (so_far_.received == 0) {
     reached = piece.base;
@@ -90,6 +92,7 @@ void incoming_copy::on_written(const copy_piece& piece) {
   node_.store.when_readable(group_, [this] {
     node_.store.end_copy(group_, so_far_.reached.index, [this] { enter(phase::whole); });
   });
+  phase_ = phase::storing;
 }
 
 }  // namespace posthorn::cluster

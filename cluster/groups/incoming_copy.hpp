@@ -20,6 +20,10 @@ public:
   void work(bool is_wanted);
   void on_piece(store_id from, std::uint64_t serial, copy_piece piece);
   void on_lost(store_id other);
+  // The copy begins again, unless the store is working on it.
+  void restart() noexcept {
+    if (phase_ != phase::storing) phase_ = phase::stale;
+  }
 
   [[nodiscard]] bool is_whole() const noexcept { return phase_ == phase::whole; }
   // The store stands for this, once the copy is whole.

@@ -128,6 +128,10 @@ public:
   // Any thread may call these two.
   [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
   [[nodiscard]] virtual std::vector<group_figures> figures() const = 0;
+
+  // Work on the cluster's thread was lost. No lead of this node commits anything from now on, and every replica restarts
+  // from its log, as it does after an exception of its own.
+  virtual void restart_all() = 0;
 };
 
 }  // namespace posthorn::cluster
