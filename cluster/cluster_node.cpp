@@ -1,8 +1,10 @@
 #include "cluster/cluster_node.hpp"
 
 #include "access/access_record.hpp"
+#include "base/exception_text.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/connection_failures.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/adoption/adoptions.hpp"
 #include "cluster/clock/clock_watch.hpp"
@@ -10,6 +12,7 @@
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/failover/failover.hpp"
 #include "cluster/leads/node_leads.hpp"
+#include "cluster/links/periodic_work.hpp"
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
 #include "cluster/recovery/recoveries.hpp"
@@ -86,18 +89,12 @@ public:
     actors_ = remote_actors::start(*links_, *group_, *groups_, running);
     links_->post([this, &running, told = std::move(on_ready)] {
       on_ready_ = told;
-      queues_->attach(running);
-      adoptions_->attach(running);
-      schema_->attach(running, [this] { end_waiting(); });
-      clocks_->serve();
-      links_->serve();
-      leads_->serve();
-      groups_->serve();
-      recoveries_->serve(running);
-      standbys_->serve(running);
-      if (is_removed_) end_waiting();
-      watch_log(running.context());
-      if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
+      try {
+        attach_parts(running);
+      } catch (...) {
+        links_->contain_exception("the start fails");
+        node_->on_fatal("the cluster's parts cannot start: " + current_exception_text());
+      }
     });
   }
 
@@ -198,6 +195,9 @@ private:
     auto opened = around_->open_links(settings_, identity_of(**directory), log_);
     if (!opened) return opened.error();
     links_ = std::move(*opened);
+    links_->listen_to_failures(
+        {.on_exception = [&node](const std::string& line) { report_contained_exception(node, line); },
+         .on_work_lost = [this] { on_work_lost(); }});
     schema_ = shared_schema::make(*links_, log_, settings_);
     queues_ = std::make_unique<remote_queues>(node, *links_, *schema_);
     const auto writer = around_->start_writer(*directory, *links_, log_, node.on_fatal);
@@ -271,13 +271,39 @@ private:
     const auto done = std::make_shared<std::promise<result<void>>>();
     auto answer = done->get_future();
     links_->post([this, done] {
+      handed_over_ = done;
       schema_->release_lease();
-      failover_->finish([this, done] { groups_->retire([done] { done->set_value({}); }); });
+      failover_->finish([this] { groups_->retire([this] { end_hand_over(); }); });
     });
     (void)around_->await(std::move(answer));
   }
 
   // The following run on the cluster's thread.
+
+  void attach_parts(broker& running) {
+    queues_->attach(running);
+    adoptions_->attach(running);
+    schema_->attach(running, [this] { end_waiting(); });
+    clocks_->serve();
+    links_->serve();
+    leads_->serve();
+    groups_->serve();
+    recoveries_->serve(running);
+    standbys_->serve(running);
+    if (is_removed_) end_waiting();
+    run_periodically(*links_, std::chrono::seconds{1}, "the log check", [this] { watch_log(*node_); });
+    watch_log(*node_);
+    if (was_member_) links_->after(majority_wait_max, [this] { go_on_without_majority(); });
+  }
+
+  void on_work_lost() {
+    groups_->restart_all();
+    end_hand_over();
+  }
+  // `stop` waits for this, also if an exception has interrupted the hand-over.
+  void end_hand_over() {
+    if (const auto done = std::exchange(handed_over_, nullptr)) done->set_value({});
+  }
 
   // Until the log has its write, neither acknowledgements nor votes of this node are durable.
   void watch_log(node_context& node) {
@@ -288,7 +314,6 @@ private:
       node.problems.begin(problem_kind::journal, path,
                           "the disk is full, and the cluster's log cannot be written", node.clock.date());
     }
-    links_->after(std::chrono::seconds{1}, [this, &node] { watch_log(node); });
   }
 
   void on_removed() {
@@ -335,6 +360,7 @@ private:
   bool has_waited_ = false, is_removed_ = false;
   std::promise<result<void>> is_member_;
   std::function<void()> on_ready_;
+  std::shared_ptr<std::promise<result<void>>> handed_over_;
 
   std::shared_ptr<cluster_directory> log_directory_;
   std::unique_ptr<tcp_links> links_;

@@ -54,6 +54,16 @@ void adoptions::on_groups(const std::vector<group_definition>& all) {
 }
 
 void adoptions::go_on(group_id group) {
+  try {
+    take_step(group);
+  } catch (...) {
+    with_.network.contain_exception("a step of the adoption by Raft group " + std::to_string(group.value) +
+                                    " is repeated");
+    if (open_.contains(group)) with_.network.after(std::chrono::seconds{1}, [this, group] { go_on(group); });
+  }
+}
+
+void adoptions::take_step(group_id group) {
   auto& one = open_.at(group);
   const auto look_again = [&](std::chrono::milliseconds delay) {
     with_.network.after(delay, [this, group] { go_on(group); });
@@ -73,7 +83,7 @@ void adoptions::go_on(group_id group) {
     if (!one.kinds.empty()) return look_again({});
     const auto news = "Raft group " + std::to_string(group.value) + " has adopted " +
                       std::to_string(one.mailboxes.size()) + " of this node's queues or actors";
-    with_.store.adopt(group, std::move(one.mailboxes),
+    with_.store.adopt(group, one.mailboxes,
                       [this, news] { with_.node.log(node_context::severity::info, news); });
   }
   open_.erase(group);

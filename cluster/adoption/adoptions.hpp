@@ -61,6 +61,7 @@ private:
 
   void on_groups(const std::vector<group_definition>& all);
   void go_on(group_id group);
+  void take_step(group_id group);
   void enter(adoption& one, phase next) const;
   [[nodiscard]] bool is_calm(adoption& one) const;
   result<void> list_actors(adoption& one) const;

@@ -1,6 +1,7 @@
 #include "cluster/clock/clock_watch.hpp"
 
 #include "cluster/clock/clock.capnp.h"
+#include "cluster/links/periodic_work.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -31,10 +32,12 @@ clock_watch::clock_watch(links& network, const schema_group& group, node_clock& 
                    .on_down = [this](node_number member) { on_down(member); }});
 }
 
-void clock_watch::serve() { on_tick(); }
+void clock_watch::serve() {
+  run_periodically(network_, comparison_interval, "the clock check", [this] { on_tick(); });
+  on_tick();
+}
 
 void clock_watch::on_tick() {
-  network_.after(comparison_interval, [this] { on_tick(); });
   const auto all = group_.members();
   const bool has_older = std::any_of(all->members.begin(), all->members.end(), [&all](const member& one) {
     return one.number != all->self && one.protocol < cluster_time_protocol;

@@ -3,6 +3,7 @@
 #include "actors/run_here.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/lead_guests.hpp"
+#include "cluster/queues/guarded_forwarding.hpp"
 #include "cluster/queues/schema_gate.hpp"
 
 #include <map>
@@ -56,13 +57,16 @@ private:
 
   void on_posted(std::vector<posted>& all) {
     std::set<group_id> touched;
+    const auto to_proxy = [&](proxied_message& one) {
+      touched.insert(one.to->group);
+      proxy_of(one.to->group).forward(one);
+    };
+    guarded_forwarding guarded;
     for (auto& messages : all) {
-      for (auto& one : messages) {
-        touched.insert(one.to->group);
-        proxy_of(one.to->group).forward(one);
-      }
+      for (auto& one : messages) guarded.forward(one, to_proxy);
     }
     for (const auto group : touched) proxy_of(group).send_gathered();
+    guarded.finish();
   }
 
   void send(node_number to, traffic what) {

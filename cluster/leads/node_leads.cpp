@@ -4,6 +4,7 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/port_factory.hpp"
+#include "cluster/links/periodic_work.hpp"
 #include "cluster/schema/shared_schema.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
@@ -56,7 +57,10 @@ node_leads::node_leads(const lead_journal::parts& with, const shared_schema& sch
                        .on_ended = [this](group_id group) { end(group); }});
 }
 
-void node_leads::serve() { erase_orphans(); }
+void node_leads::serve() {
+  run_periodically(with_.network, orphan_interval, "the search for orphans", [this] { erase_orphans(); });
+  erase_orphans();
+}
 
 void node_leads::detach() {
   listeners_.clear();
@@ -193,7 +197,6 @@ bool node_leads::has_port_for(group_id group, mailbox_id id) const {
 
 // A queue may be deleted while its group has no leader, and other journals may have outboxes for it.
 void node_leads::erase_orphans() {
-  with_.network.after(orphan_interval, [this] { erase_orphans(); });
   // An outbox whose receiver has a successor is not an orphan.
   addresses_.set_successors(schema_.successors());
   const std::lock_guard guard{mutex_};

@@ -3,6 +3,7 @@
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_passage.hpp"
+#include "cluster/queues/guarded_forwarding.hpp"
 
 #include <algorithm>
 #include <type_traits>
@@ -76,8 +77,13 @@ void proxies::take(const port_ptr& to, release_holders& message) {
 }
 
 void proxies::forward(std::vector<proxied_message>& messages) {
-  for (auto& one : messages) std::visit([&](auto& message) { this->take(one.to, message); }, one.what);
+  const auto take_any = [this](proxied_message& one) {
+    std::visit([&](auto& message) { this->take(one.to, message); }, one.what);
+  };
+  guarded_forwarding guarded;
+  for (auto& one : messages) guarded.forward(one, take_any);
   send_gathered();
+  guarded.finish();
 }
 
 queue_call& proxies::call(queue_port& to, const connection_actor& from, call_message what) {

@@ -47,8 +47,9 @@ void schema_gate::on_frame(node_number from, const frame& come) {
 }
 
 void schema_gate::on_down(node_number node) {
-  for (auto& come : early_[node]) take_(node, come);
-  early_.erase(node);
+  const auto waiting = early_.extract(node);
+  if (waiting.empty()) return;
+  for (auto& come : waiting.mapped()) take_(node, come);
 }
 
 bool schema_gate::waits(const traffic& come) {
@@ -64,9 +65,14 @@ bool schema_gate::waits(const traffic& come) {
   return true;
 }
 
+// A frame leaves its list first, so that it is not taken again after an exception.
 void schema_gate::take_early() {
   for (auto& [from, early] : early_) {
-    for (; !early.empty() && !waits(early.front()); early.pop_front()) take_(from, early.front());
+    while (!early.empty() && !waits(early.front())) {
+      auto come = std::move(early.front());
+      early.pop_front();
+      take_(from, come);
+    }
   }
 }
 

@@ -6,6 +6,7 @@
 #include "broker/broker.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
+#include "cluster/links/periodic_work.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
@@ -48,11 +49,10 @@ recoveries::recoveries(parts with) : with_{with}, back_{std::make_shared<way_bac
 void recoveries::serve(broker& running) {
   broker_ = &running;
   if (with_.members.members()->is_standby(with_.node.number)) return;
-  with_.network.after(recovery_tick, [this] { on_tick(); });
+  run_periodically(with_.network, recovery_tick, "the queue recovery", [this] { on_tick(); });
 }
 
 void recoveries::on_tick() {
-  with_.network.after(recovery_tick, [this] { on_tick(); });
   go_on();
   watch_stalled();
 }

@@ -1,6 +1,7 @@
 #include "cluster/standby/standby_watch.hpp"
 
 #include "broker/broker.hpp"
+#include "cluster/links/periodic_work.hpp"
 #include "cluster/standby/standby.capnp.h"
 #include "persist/lmdb/file_system.hpp"
 
@@ -82,7 +83,10 @@ standby_watch::standby_watch(parts with) : with_{std::move(with)}, point_{kept_p
 void standby_watch::serve(broker& running) {
   broker_ = &running;
   keep_promoted();
-  if (is_standby()) on_tick();
+  if (is_standby()) {
+    run_periodically(with_.network, question_interval, "the standby", [this] { on_tick(); });
+    on_tick();
+  }
 }
 
 // --- questions and answers ---
@@ -187,7 +191,6 @@ void standby_watch::keep_promoted() const {
 // --- the standby's own lag ---
 
 void standby_watch::on_tick() {
-  with_.network.after(question_interval, [this] { on_tick(); });
   const auto own = measure();
   const auto all = with_.group.members();
   for (const auto& one : all->members) {
