@@ -4,6 +4,7 @@
 
 #include "cluster/consensus/schema_replica.hpp"
 #include "tests/cluster/checked_machine.hpp"
+#include "tests/cluster/injected_exceptions.hpp"
 #include "tests/cluster/simulated_folder.hpp"
 
 #include <algorithm>
@@ -44,6 +45,11 @@ public:
     void set_members(cluster_id id, std::vector<numbered_store>) override {
       if (all.cluster == cluster_id{}) all.cluster = id;
       demand(all.cluster == id, "exactly one cluster is founded");
+    }
+    void contain_exception(const std::string&) override {
+      rethrow_unless_injected();
+      ++all.contained_count;
+      seen = {};
     }
     // The group uses none of these.
     void listen(topic, listener) override {}
@@ -103,6 +109,7 @@ public:
   // One frame in so many is lost, as many are repeated, and as many are overtaken. With 0, none is.
   std::size_t mishap_odds = 0;
   std::size_t delay_max = 1;
+  std::size_t contained_count = 0;
   defect lie = defect::none;
   bool expects_fatal = false;
   logger trace;

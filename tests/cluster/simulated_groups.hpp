@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster/groups/group_parts.hpp"
+#include "tests/cluster/injected_exceptions.hpp"
 #include "tests/cluster/simulated_folder.hpp"
 #include "tests/cluster/simulated_store.hpp"
 
@@ -46,6 +47,7 @@ public:
       all.carry(*this, to, which, std::move(what));
     }
     void drop(node_number, const std::string& reason) override { demand(false, reason.c_str()); }
+    void contain_exception(const std::string&) override { rethrow_unless_injected(); }
     // The groups use none of these.
     void listen_to_peers(peer_listener) override {}
     void dial(std::vector<std::string>) override {}

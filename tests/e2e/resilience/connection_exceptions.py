@@ -108,15 +108,21 @@ def test_a_websocket_is_closed(t):
     equal(node.terminate()[0], 0)
 
 
-def test_a_cluster_link_starts_anew(t):
+def test_a_cluster_link_reconnects_and_its_consumers_stay(t):
     environment, throw = injector(t)
     nodes = cluster(t, 2, environment=environment, start=False)
     mq1, mq2 = nodes
     mq1.binary = t.suite.options.faulty_node
     nodes.start()
-    throw("link.frames", "mq2")
-    poll("the log has the reason", lambda: "was reset: an internal error: injected at link.frames" in mq1.log())
-    poll("the link is up again", lambda: mq1.log().count("the link to 'mq2'") >= 2 and mq1.sees(mq2) and mq2.sees(mq1))
-    nodes.wait_formed()
-    mq1.api("PUT", "queues/%2F/after", {"durable": True}, status=201)
-    poll("the other node has the queue", lambda: [each["name"] for each in mq2.api("GET", "queues")] == ["after"])
+    sender, reader = mq2.connect().channel(), mq1.connect().channel()
+    sender.queue("work", durable=True)
+    reader.consume("work", no_ack=True)
+    for number, site in enumerate(("link.reading", "link.frames", "link.writing"), 1):
+        throw(site, "mq2")
+        publish(sender, "work", site.encode())
+        equal(bodies(reader.deliveries(1)), [site.encode()])
+        poll("the log has the reason", lambda site=site: f"closed after an internal error: injected at {site}" in mq1.log())
+        equal(metric(mq1, FAILURES), number)
+    publish(sender, "work", b"last")
+    equal(bodies(reader.deliveries(1)), [b"last"])
+    require("was reset" not in mq1.log() + mq2.log(), "the session has ended")

@@ -6,9 +6,6 @@ Each lane of the load is a publisher and a reader with a connection each. The le
 - every publish gets exactly one ack or nack, and every acknowledged one reaches the reader whole;
 - the reader of a stream gets each offset once and in order;
 - in a lane whose queue never fails, nothing is rejected, repeated, marked as redelivered or out of order.
-
-A link that fails takes with it the consumers of queues without replicas on its other side. So only the link between the first and
-the third node is made to fail, and only clients of replicated queues cross it.
 """
 import collections
 import http.client
@@ -17,7 +14,6 @@ import os
 import random
 import re
 import threading
-import time
 
 import amqp_raw
 import fire
@@ -28,12 +24,25 @@ from management import door
 
 WITHIN = 60.0
 # An actor's failures count as one series until it has worked for a second.
-HEALTHY_AFTER = 1.1
+HEALTHY_AFTER_MS = 1000
 
 PUBLISH_SITES = ["mailbox.received", "mailbox.accepted", "mailbox.dispatched", "mailbox.batch_taken", "mailbox.batch_sent",
                  "mailbox.written", "rebuild.reading"]
 QUEUE_SITES = [*PUBLISH_SITES, "mailbox.answered", "mailbox.sending", "mailbox.loaded"]
+LINK_SITES = ["link.reading", "link.frames", "link.writing"]
+TIMERS = ["the links", "the clock check", "the queue recovery", "the search for orphans", "the log check"]
+RAFT_SITES = [*itertools.product(["raft.note", "raft.tick", "raft.writing", "raft.applied"], ["a leader", "a follower"]),
+              *itertools.product(["raft.note", "raft.tick", "raft.writing"], ["the metadata"])]
 QUORUM, STREAM = {"x-queue-type": "quorum"}, {"x-queue-type": "stream"}
+
+
+def not_yet_healthy(nodes):
+    """Call it when the actors that failed work again. It returns a function that lists the nodes on whose own clocks a further
+    failure would still belong to the same series."""
+    def uptime(node):
+        return door(node).ask("GET", "overview")["uptime"]
+    marks = [(node, uptime(node) + HEALTHY_AFTER_MS) for node in nodes]
+    return lambda: [node for node, mark in marks if uptime(node) <= mark]
 
 
 class injector:
@@ -219,18 +228,15 @@ class storm:
         if len(self.nodes) > 1:
             targets[""] = ["outbox.arrived", "outbox.sent", "outbox.receipt"]
         self.sites = {subject: itertools.cycle(self.chance.sample(sites, len(sites))) for subject, sites in targets.items()}
+        self.cluster_sites = [itertools.cycle(self.chance.sample(sites, len(sites))) for sites in (
+            [(site, "") for site in LINK_SITES], [("timer.tick", name) for name in TIMERS], RAFT_SITES)]
         self.cookies = {node: live.browser(node).sign_in().cookie for node in self.nodes}
-        self.clients = [declarer(self, "the declarer", self.at(1)), administrator(self, "the administrator", self.at(1))]
+        self.clients = [declarer(self, "the declarer", self.at(1)), administrator(self, "the administrator", self.at(2))]
         self.repeaters = list(self.clients)
         self.declare()
         for at, each in enumerate(self.lanes):
             reader = visitor if each.name.startswith("visited") else consumer
-            reads_at, publishes_at = at + 1, at
-            if each.is_spared and each.arguments:
-                reads_at = publishes_at = 1
-            elif not each.arguments:
-                reads_at = 2 if at % 3 == 1 else 1
-            self.clients += [reader(self, each, self.at(reads_at)), publisher(self, each, self.at(publishes_at))]
+            self.clients += [reader(self, each, self.at(at + 1)), publisher(self, each, self.at(at))]
 
     def at(self, index):
         return self.nodes[index % len(self.nodes)]
@@ -271,7 +277,7 @@ class storm:
         return [one for each in self.injectors for one in each.thrown()]
 
     def fail_connections(self, inject):
-        """Makes an AMQP connection, an HTTP connection and a WebSocket fail, and with several nodes, a link."""
+        """Makes an AMQP connection, an HTTP connection and a WebSocket fail."""
         node = inject.node
         victim = node.connect()
         channel = victim.channel()
@@ -292,13 +298,18 @@ class storm:
         while socket.hear() is not None:
             pass
         socket.socket.close()
-        if len(self.nodes) > 1:
-            near, far = self.chance.sample([0, 2], 2)
-            self.injectors[near].throw("link.frames", self.nodes[far].name)
+
+    def fail_cluster_thread(self):
+        """Makes a link, a timer and a Raft replica fail on each node."""
+        for each in self.injectors:
+            for sites in self.cluster_sites:
+                each.throw(*next(sites))
 
     def one_round(self, number):
         """Each actor fails twice at most, since its request is tried again twice. Then it gets the time to count as healthy."""
         self.fail_connections(self.injectors[number % len(self.injectors)])
+        if len(self.nodes) > 1:
+            self.fail_cluster_thread()
         for subject, sites in self.sites.items():
             for site in (next(sites), next(sites)):
                 for each in self.injectors:
@@ -308,13 +319,15 @@ class storm:
         for each in self.injectors:
             each.clear()
         self.wait_for_progress()
-        time.sleep(HEALTHY_AFTER)
+        self.wait("the actors count as healthy", not_yet_healthy(self.nodes))
 
     def run(self, count):
         """Injects at least `count` exceptions, with some in every kind of actor and connection. Returns a summary."""
         kinds = ["mailbox.* in queue 'classic'", "mailbox.* in queue 'quorum'", "mailbox.* in queue 'stream'",
                  "mailbox.* in exchange 'delaying'", "mailbox.* in exchange 'deduplicating'", "vhost.", "directory.", "amqp.",
-                 "http.", "websocket.", *(["outbox.", "link."] if len(self.nodes) > 1 else [])]
+                 "http.", "websocket."]
+        if len(self.nodes) > 1:
+            kinds += ["outbox.", *LINK_SITES, "timer.", "raft.* in a leader", "raft.* in a follower", "raft.* in the metadata"]
         for each in self.clients:
             each.start()
         self.wait_for_progress()

@@ -1,6 +1,4 @@
 """Exceptions in the actors and connections of three nodes. exceptions.py has those of a node alone."""
-import time
-
 import replicas
 from behaviours_stage import get_soon
 from cluster_harness import cluster
@@ -8,7 +6,7 @@ from directories import logged
 from exceptions import WORK, WORK_PATH, answer_to, confirming, restart, stopped
 from flow import declare
 from harness import closes, equal, poll
-from injection import HEALTHY_AFTER, injector, storm
+from injection import injector, not_yet_healthy, storm
 
 
 def faulty_cluster(t):
@@ -25,6 +23,21 @@ def test_exceptions_under_load(t):
     t.note(storm(t, injectors).run(t.rounds(80)))
 
 
+def test_an_exception_in_a_proxy_closes_its_client_and_the_node_goes_on(t):
+    group, (_, inject, _) = faulty_cluster(t)
+    mq1, mq2, mq3 = group
+    replicas.declare(group, "work", mq1)
+    victim, other = confirming(mq2, arguments=replicas.QUORUM), confirming(mq2, arguments=replicas.QUORUM)
+    equal(answer_to(other, b"before"), "basic.ack")
+    inject.throw("proxy.forwarding", WORK)
+    with closes(320, "CONNECTION_FORCED - an internal error: the node's log has the reason", "connection"):
+        answer_to(victim, b"lost")
+    logged(mq2, "restarts its cluster sessions and Raft groups after an internal error: injected at proxy.forwarding")
+    equal(answer_to(other, b"after"), "basic.ack")
+    reader = mq3.connect().channel()
+    equal([reader.get("work", no_ack=True).body for _ in range(3)], [b"before", b"after", b""])
+
+
 def test_a_replicated_queue_takes_each_publish_once_and_stops_alone(t):
     group, (inject, _, _) = faulty_cluster(t)
     mq1, mq2, mq3 = group
@@ -33,7 +46,8 @@ def test_a_replicated_queue_takes_each_publish_once_and_stops_alone(t):
     for site in sites:
         inject.throw(site, WORK)
         equal(answer_to(channel, site), "basic.ack")
-        time.sleep(HEALTHY_AFTER)
+        pending = not_yet_healthy([mq1])
+        poll("the queue counts as healthy", lambda pending=pending: not pending())
     equal(len(inject.thrown()), 3, "exceptions")
     inject.throw("mailbox.received", WORK, 1000)
     equal(answer_to(channel, b"poison"), "basic.nack")
