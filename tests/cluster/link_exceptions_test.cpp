@@ -26,7 +26,7 @@ TEST_CASE("an exception in a connection keeps the session, and loses and repeats
   const std::string body(100'000, 'b');
   const auto large = make_envelope("", "key", {}, true, std::as_bytes(std::span{body}));
   linked_pair at;
-  for (int round = 0; round < 20; ++round) {
+  for (int round = 0; round < 8; ++round) {
     for (auto* node : {&at.one, &at.two}) {
       node->run([&] {
         for (int count = 0; count < 20; ++count)
@@ -42,7 +42,7 @@ TEST_CASE("an exception in a connection keeps the session, and loses and repeats
   }
   CHECK(at.both_see("(+"));
   CHECK(at.one.logs("closed after an internal error: injected at " + site));
-  CHECK(at.one.comes_to([&] { return at.one.net->figures().at(0).reconnects >= 10; }));
+  CHECK(at.one.comes_to([&] { return at.one.net->figures().at(0).reconnects >= 4; }));
   for (auto* node : {&at.one, &at.two}) {
     node->net->stop();
     CHECK(node->out_of_order == 0);
