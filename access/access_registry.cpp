@@ -367,7 +367,7 @@ result<access_answer> access_registry::apply(const begin_passes& c, touched& out
   if (!passes_->key().empty()) return access_answer::changed;
   auto next = *passes_;
   next.begin(c.key);
-  passes_ = std::make_shared<const pass_book>(std::move(next));
+  passes_ = std::make_shared<const session_token_registry>(std::move(next));
   out.insert(record_name(record_kind::node, ""));
   return access_answer::created;
 }
@@ -377,7 +377,7 @@ result<access_answer> access_registry::apply(const end_passes& c, touched& out) 
   if (c.signed_in_at) {
     auto next = *passes_;
     next.end_one(c.user, *c.signed_in_at, c.now);
-    passes_ = std::make_shared<const pass_book>(std::move(next));
+    passes_ = std::make_shared<const session_token_registry>(std::move(next));
     out.insert(record_name(record_kind::node, ""));
   } else {
     end_passes_of(c.user, out);
@@ -388,7 +388,7 @@ result<access_answer> access_registry::apply(const end_passes& c, touched& out) 
 void access_registry::end_passes_of(const std::string& user, touched& out) {
   auto next = *passes_;
   if (!next.end_all_of(user)) return;
-  passes_ = std::make_shared<const pass_book>(std::move(next));
+  passes_ = std::make_shared<const session_token_registry>(std::move(next));
   out.insert(record_name(record_kind::node, ""));
 }
 

@@ -17,10 +17,10 @@
 // Threads   a copy may be read by any number of threads.
 #pragma once
 
-#include "access/browser_pass.hpp"
 #include "access/definitions/definitions.hpp"
 #include "access/definitions/unread_definitions.hpp"
 #include "access/policy.hpp"
+#include "access/session_token.hpp"
 #include "access/user_accounts.hpp"
 #include "base/persistent_map.hpp"
 #include "mailbox/message/ids.hpp"
@@ -194,7 +194,7 @@ public:
   [[nodiscard]] std::vector<vhost_entry_ptr> vhosts() const;
 
   // These passes belong to those who have signed in to the dashboard. A new password ends a user's passes, and so does the user's end.
-  [[nodiscard]] const pass_book& passes() const noexcept { return *passes_; }
+  [[nodiscard]] const session_token_registry& passes() const noexcept { return *passes_; }
 
   // Nothing: no node has claimed this kind of durable actors.
   [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
@@ -261,7 +261,7 @@ private:
   persistent_map<group_id> kind_groups_;                        // derived from the groups
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
-  std::shared_ptr<const pass_book> passes_ = std::make_shared<const pass_book>();
+  std::shared_ptr<const session_token_registry> passes_ = std::make_shared<const session_token_registry>();
   std::uint64_t version_ = 1;
 };
 

@@ -205,7 +205,7 @@ access_registry::touched access_registry::record_names() const {
 result<void> access_registry::replace(std::string_view name, const std::optional<std::string>& text) {
   if (name.starts_with(record_kind::user)) users_.erase(name.substr(1));
   if (name.starts_with(record_kind::vhost)) vhosts_.erase(name.substr(1));
-  if (name.starts_with(record_kind::node)) passes_ = std::make_shared<const pass_book>();
+  if (name.starts_with(record_kind::node)) passes_ = std::make_shared<const session_token_registry>();
   if (const auto* group = groups_.find(name)) {
     for (const auto& kind : (*group)->kinds) kind_groups_.erase(kind);
     groups_.erase(name);
@@ -257,8 +257,8 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       kind_homes_.set(std::string{its_kind}, node_number{static_cast<std::uint64_t>(home.get_int64())});
     }
     unread_ = std::make_shared<const json::object>(std::move(unread));
-    if (auto book = pass_book::of_text(json_text(passes)))
-      passes_ = std::make_shared<const pass_book>(std::move(*book));
+    if (auto book = session_token_registry::of_text(json_text(passes)))
+      passes_ = std::make_shared<const session_token_registry>(std::move(*book));
     return {};
   }
   if (kind != record_kind::user) return damaged("its type is unknown to this version");

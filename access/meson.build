@@ -2,7 +2,7 @@
 re2_dep = dependency('re2', include_type: 'system')
 
 access = static_library('access',
-  'access_registry.cpp', 'access_registry_records.cpp', 'browser_pass.cpp', 'group_record.cpp', 'json_term.cpp', 'limits.cpp',
+  'access_registry.cpp', 'access_registry_records.cpp', 'session_token.cpp', 'group_record.cpp', 'json_term.cpp', 'limits.cpp',
   'password.cpp', 'pattern.cpp', 'permissions.cpp', 'policy.cpp', 'policy_index.cpp', 'policy_json.cpp', 'policy_key.cpp',
   'promotion.cpp', 'quota.cpp', 'recovery_record.cpp', 'replica_count.cpp', 'topology_rules.cpp', 'user.cpp', 'user_accounts.cpp',
   'definitions/definitions.cpp', 'definitions/definitions_entry.cpp', 'definitions/topology_definitions.cpp',

@@ -6,7 +6,7 @@
 #include "broker/broker_events.hpp"
 #include "broker/failure_streak.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "broker/snapshot_owner.hpp"
 
 #include <chrono>

@@ -2,7 +2,7 @@
 
 #include "actors/supervisor.hpp"
 #include "broker/access_registry.hpp"
-#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/durable/crash_log.hpp"
 #include "broker/durable/durable_actor.hpp"
 #include "broker/durable/history.hpp"
@@ -27,7 +27,7 @@ std::function<bool(queue_message&)> way_to(node_context& node, const std::string
 }
 
 // The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
-handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_figures& figures,
+handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_stats& figures,
                                 actor_state first) {
   return [kind = std::move(kind), figures,
           unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
@@ -77,7 +77,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
   node_.on_reminders = [port = reminders_] { port->post(look_at_reminders{}); };
   clients_ = supervisor::make(node.system, {.how = strategy::dynamic}, {}, node.on_supervision_event).value();
   if (node.others != nullptr) {
-    homes_ = std::make_unique<actor_homes>(node, *clients_, mailboxes_);
+    homes_ = std::make_unique<actor_owners>(node, *clients_, mailboxes_);
     // Each lead reads the messages of its actors anew.
     with_messages_.clear();
     mailboxes_.clear();
@@ -128,7 +128,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     for (std::size_t n = 0; n < kinds.size(); ++n) {
       const auto& name = kinds[n]->name;
       const auto [entry, is_new] = kinds_.try_emplace(
-          name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(), kind_figures{node_.system, name}});
+          name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(), kind_stats{node_.system, name}});
       if (!is_new) {
         for (const auto* earlier : added) kinds_.erase(kinds_.find(earlier->kind->name));
         return refused("a kind of actors named '" + name + "' already exists");
@@ -402,8 +402,7 @@ std::shared_ptr<const actor_kind> actor_registry::find_kind(std::string_view kin
   return found == kinds_.end() ? nullptr : found->second.kind;
 }
 
-void actor_registry::each_kind(
-    const std::function<void(const actor_kind&, const kind_figures&)>& visit) const {
+void actor_registry::each_kind(const std::function<void(const actor_kind&, const kind_stats&)>& visit) const {
   const std::lock_guard guard{mutex_};
   for (const auto& [name, entry] : kinds_) visit(*entry.kind, entry.figures);
 }

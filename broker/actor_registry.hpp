@@ -8,7 +8,7 @@
 #pragma once
 
 #include "broker/durable/actor_kind.hpp"
-#include "broker/durable/kind_figures.hpp"
+#include "broker/durable/kind_stats.hpp"
 #include "broker/durable/router.hpp"
 #include "broker/queues/queue.hpp"
 
@@ -25,7 +25,7 @@
 namespace posthorn {
 
 class supervisor;
-class actor_homes;
+class actor_owners;
 class crash_log;
 struct reminder_port;
 
@@ -113,7 +113,7 @@ public:
 
   // Null: this program has no kind of this name.
   [[nodiscard]] std::shared_ptr<const actor_kind> find_kind(std::string_view kind) const;
-  void each_kind(const std::function<void(const actor_kind&, const kind_figures&)>& visit) const;
+  void each_kind(const std::function<void(const actor_kind&, const kind_stats&)>& visit) const;
 
   // Actors that are awake.
   [[nodiscard]] std::size_t awake_count() const;
@@ -127,7 +127,7 @@ private:
     std::shared_ptr<const actor_kind> kind;
     std::shared_ptr<supervisor> members;
     mailbox_rules rules;  // of its actors' mailboxes
-    kind_figures figures;
+    kind_stats figures;
   };
   struct lead_entry {
     std::shared_ptr<journal> writes;
@@ -147,7 +147,7 @@ private:
   std::shared_ptr<reminder_port> reminders_;
   router_table routers_;
   std::shared_ptr<crash_log> crashes_;
-  std::unique_ptr<actor_homes> homes_;  // null: the node is alone
+  std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, kind_entry, std::less<>> kinds_;

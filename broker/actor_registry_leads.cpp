@@ -2,7 +2,7 @@
 #include "broker/actor_registry.hpp"
 
 #include "broker/access_registry.hpp"
-#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/durable/reminders.hpp"
 #include "persist/replicas/replicas.hpp"
 

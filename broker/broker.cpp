@@ -15,13 +15,13 @@
 #include "broker/health_history.hpp"
 #include "broker/journal/committer.hpp"
 #include "broker/node_events.hpp"
-#include "broker/node_numbers.hpp"
+#include "broker/node_totals.hpp"
 #include "broker/password_checker.hpp"
 #include "broker/queue_problems.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/unread_queues.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replica_writer.hpp"
@@ -108,10 +108,10 @@ struct broker::runtime {
   node_config config;
   std::unique_ptr<caf::actor_system> system;
   node_context context;
-  node_numbers numbers{context};
+  node_totals numbers{context};
   health_history history;
   queue_problems piles;
-  quota_book quotas;
+  quota_registry quotas;
   unread_queues unread{context};
   event_bus bus;
   std::shared_ptr<supervisor> root;
@@ -149,7 +149,7 @@ node_context& broker::context() const noexcept { return runtime_->context; }
 const health_history& broker::history() const noexcept { return runtime_->history; }
 queue_problems& broker::piles() const noexcept { return runtime_->piles; }
 std::size_t broker::unread_queue_count() const noexcept { return runtime_->unread.count(); }
-const node_numbers& broker::numbers() const noexcept { return runtime_->numbers; }
+const node_totals& broker::numbers() const noexcept { return runtime_->numbers; }
 
 result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (auto known = make_own_types_known(); !known) return known.error();

@@ -29,7 +29,7 @@ namespace posthorn {
 
 class event_bus;
 class health_history;
-class node_numbers;
+class node_totals;
 class password_checker;
 class queue_problems;
 class supervisor;
@@ -135,7 +135,7 @@ public:
   // Counted since the start, over all queues.
   [[nodiscard]] broker_totals totals() const;
   // The same and more, with how fast it changes.
-  [[nodiscard]] const node_numbers& numbers() const noexcept;
+  [[nodiscard]] const node_totals& numbers() const noexcept;
   // How much of the disk the store takes, and how much is left.
   [[nodiscard]] store_space space() const;
   // All metrics in the Prometheus text format.

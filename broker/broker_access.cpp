@@ -2,9 +2,9 @@
 #include "broker/broker.hpp"
 
 #include "broker/access_registry.hpp"
-#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/password_checker.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "broker/schema_log.hpp"
 
 namespace posthorn {

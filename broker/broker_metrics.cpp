@@ -5,7 +5,7 @@
 #include "broker/metrics_text.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/working_port.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
@@ -108,9 +108,9 @@ struct mailbox_totals {
   }
 };
 
-void add_bin(const message_bin& bin, metric_lines& lines) {
+void add_bin(const message_trash& bin, metric_lines& lines) {
   std::uint64_t count = 0, size = 0;
-  bin.for_each([&](const bin_entry& entry) {
+  bin.for_each([&](const trash_entry& entry) {
     count += entry.count;
     size += entry.size;
   });

@@ -10,7 +10,7 @@
 #include "broker/queues/unread_queues.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "persist/lmdb/lock_file.hpp"
 #include "persist/replicas/replica_writer.hpp"
 

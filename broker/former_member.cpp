@@ -2,7 +2,7 @@
 
 #include "access/access_record.hpp"
 #include "access/access_registry.hpp"
-#include "broker/stranded_letters.hpp"
+#include "broker/stranded_messages.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>

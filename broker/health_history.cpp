@@ -2,7 +2,7 @@
 
 #include "base/memory.hpp"
 #include "broker/broker.hpp"
-#include "broker/node_numbers.hpp"
+#include "broker/node_totals.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -54,7 +54,7 @@ struct message_tracer::running {
   trace_watch watch;
   std::int64_t started_at = 0;
   trace_clock::time_point began;
-  trace_book book;
+  trace_buffer book;
   // A mark is this plus the message's number. Each trace goes on where the last one ended, because marked messages of that one
   // may still wait in queues.
   std::size_t marks_before = 0;
@@ -79,7 +79,7 @@ result<void> message_tracer::start(const trace_watch& watch, std::int64_t date) 
   end();
   now_->marks_before += now_->book.messages().size();
   if (now_->marks_before + trace_watch::messages_max > UINT16_MAX) now_->marks_before = 0;
-  now_->book = trace_book{watch.count};
+  now_->book = trace_buffer{watch.count};
   now_->watch = watch;
   now_->started_at = date;
   now_->began = trace_clock::now();
@@ -196,7 +196,8 @@ void message_tracer::note_arrival(const queue_port& at, const envelope& message,
   if (!is_routed) now_->note(number, station_kind::routed, traced_name_of(at));
   if (number == 0 || stored_at == sequence{}) return;
   now_->note(number, station_kind::synced, traced_name_of(at));
-  if (now_->stored.size() < trace_book::stations_max) now_->stored[{at.id, stored_at}] = message.trace_mark();
+  if (now_->stored.size() < trace_buffer::stations_max)
+    now_->stored[{at.id, stored_at}] = message.trace_mark();
 }
 
 void message_tracer::note_written(const write_batch& batch, bool with_appends) {
@@ -225,7 +226,7 @@ void message_tracer::note_delivered(const delivery& what, std::string_view queue
   const std::lock_guard guard{now_->mutex};
   const auto number = number_of(*what.message);
   now_->note(number, station_kind::delivered, queue, detail);
-  if (number == 0 || !awaits_answer || now_->held.size() >= trace_book::stations_max) return;
+  if (number == 0 || !awaits_answer || now_->held.size() >= trace_buffer::stations_max) return;
   now_->held[{what.to, what.at}] = {number, std::string{queue}};
   awaits_answers_ = true;
 }

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/messages.hpp"
-#include "mailbox/routing/trace_book.hpp"
+#include "mailbox/routing/trace_buffer.hpp"
 
 #include <atomic>
 #include <cstdint>

@@ -70,7 +70,7 @@ struct queue_port;
 class vhost_port;
 class access_port;
 class channel_limit;
-class delivery_permit;
+class delivery_lease;
 struct outgoing;
 
 // A request carries a token of its asker's, and the answer carries it back. Answers are messages of their own rather
@@ -192,10 +192,10 @@ struct ask_exchange {
   std::shared_ptr<exchange_order> order;
 };
 
-// An operator looks into a mailbox, or takes messages out of it: broker/queues/repair_order.hpp.
-struct repair_order;
+// An operator looks into a mailbox, or takes messages out of it: broker/queues/repair_command.hpp.
+struct repair_command;
 struct repair {
-  std::shared_ptr<repair_order> order;
+  std::shared_ptr<repair_command> order;
 };
 
 // Clients of an earlier leader go on with this one: broker/queues/claims.hpp.
@@ -225,7 +225,7 @@ using queue_message =
 
 struct deliver {
   std::vector<delivery> deliveries;
-  std::shared_ptr<delivery_permit> permit{};  // null: their queue is not replicated
+  std::shared_ptr<delivery_lease> permit{};  // null: their queue is not replicated
 };
 struct settled {
   std::vector<settlement> settlements;

@@ -6,18 +6,18 @@
 #include "actors/node_clock.hpp"
 #include "actors/supervisor_state.hpp"
 #include "actors/worker.hpp"
-#include "base/line_budget.hpp"
+#include "base/log_rate_limiter.hpp"
 #include "broker/durable/trace_context.hpp"
 #include "broker/fault_plan.hpp"
 #include "broker/journal.hpp"
 #include "broker/log_severity.hpp"
 #include "broker/message_tracer.hpp"
 #include "broker/messages.hpp"
-#include "broker/node_figures.hpp"
+#include "broker/node_stats.hpp"
 #include "broker/other_nodes.hpp"
 #include "broker/problems.hpp"
-#include "broker/queues/bin.hpp"
 #include "broker/queues/publish_budget.hpp"
+#include "broker/queues/trash.hpp"
 #include "mailbox/queue/mailbox.hpp"
 #include "persist/store.hpp"
 
@@ -73,7 +73,7 @@ class simulation;
 class actor_registry;
 class committer_logic;
 class schema_log;
-class quota_book;
+class quota_registry;
 class replication;
 class unread_queues;
 
@@ -101,7 +101,7 @@ struct node_context {
   posthorn::store& store;                      // only the committer writes to it
   std::unique_ptr<posthorn::journal> journal;  // of every mailbox; fixed before the first one
   node_counters counters;
-  node_figures figures;
+  node_stats figures;
   fault_plan faults;
   mailbox_limits limits;                     // resident_max is for all mailboxes together
   std::atomic<std::int64_t> resident{0};     // bytes of memory that messages take
@@ -128,9 +128,9 @@ struct node_context {
   std::atomic<bool> disk_low{false};
   std::atomic<bool> removals_wait{false};  // acknowledgements and the like found no room on the disk
   std::shared_ptr<committer_port> committer;
-  message_bin bin;
-  unread_queues* unread = nullptr;  // fixed before the first queue
-  quota_book* quotas = nullptr;     // the same
+  message_trash bin;
+  unread_queues* unread = nullptr;   // fixed before the first queue
+  quota_registry* quotas = nullptr;  // the same
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
   // none waits long for another's commit.
   std::atomic<bool> is_store_shared{false};
@@ -220,7 +220,7 @@ struct node_context {
   using severity = log_severity;
   std::function<void(severity, const std::string&)> log;
   // For turns that fail, and for messages that durable actors give up: there may be many at a time.
-  line_budget failures, deaths;
+  log_rate_limiter failures, deaths;
   // The store cannot be trusted any more: logs it and ends the process. Does not return.
   std::function<void(const std::string&)> on_fatal;
   // The disk has become low, or is no longer.

@@ -4,8 +4,8 @@
 #include "base/version.hpp"
 #include "cli/command.hpp"
 #include "cli/own_node.hpp"
-#include "cli/rabbitmq/familiar_nodes.hpp"
-#include "cli/rabbitmq/familiar_words.hpp"
+#include "cli/rabbitmq/rabbitmqctl_nodes.hpp"
+#include "cli/rabbitmq/rabbitmqctl_syntax.hpp"
 #include "cli/terminal/password_prompt.hpp"
 #include "cli/usage_error.hpp"
 #include "node/config/password_text.hpp"
@@ -266,14 +266,14 @@ void add_commands(CLI::App& app, command_context& context) {
   add_verify(app, context);
   add_import_config(app, context);
   add_new(app, context);
-  add_familiar_checks(app, context);
-  add_familiar_cluster(app, context);
-  add_familiar_life(app, context);
-  add_familiar_lists(app, context);
-  add_familiar_orders(app, context);
-  add_familiar_settings(app, context);
-  add_familiar_setup(app, context);
-  add_familiar_plugins(app, context);
+  add_rabbitmqctl_checks(app, context);
+  add_rabbitmqctl_cluster(app, context);
+  add_rabbitmqctl_lifecycle(app, context);
+  add_rabbitmqctl_lists(app, context);
+  add_rabbitmqadmin_commands(app, context);
+  add_rabbitmqctl_settings(app, context);
+  add_rabbitmqctl_setup(app, context);
+  add_rabbitmq_plugins(app, context);
   for (auto* command : app.get_subcommands(nullptr)) {
     if (command->get_group().empty()) continue;  // those who know them need not be told
     const bool is_first =

@@ -1,6 +1,6 @@
 #include "cli/usage_error.hpp"
 
-#include "cli/rabbitmq/familiar_words.hpp"
+#include "cli/rabbitmq/rabbitmqctl_syntax.hpp"
 
 #include <CLI/CLI.hpp>
 

@@ -113,8 +113,8 @@ public:
   }
 
   // The text that the methods point to has to live in `write`, which is called again for each connection.
-  result<standing_orders::order_id> order(std::string described, bool consumes,
-                                          std::function<void(std::uint16_t, amqp091::buffer&)> write) {
+  result<client_subscriptions::order_id> order(std::string described, bool consumes,
+                                               std::function<void(std::uint16_t, amqp091::buffer&)> write) {
     const auto agreed = std::make_shared<std::promise<result<void>>>();
     auto outcome = agreed->get_future();
     std::unique_lock lock{mutex};
@@ -146,7 +146,7 @@ public:
   std::mutex mutex;  // guards all that follows; the thread lets go of it only to wait and to log
   std::condition_variable delivered;
   unconfirmed_messages messages;
-  standing_orders orders;
+  client_subscriptions orders;
   amqp091::buffer out;  // for the connection of now
   std::set<consumer_handle> stopped;
   std::string address;

@@ -5,8 +5,8 @@
 // Threads   any.
 #pragma once
 
+#include "client/client_subscriptions.hpp"
 #include "client/light_settings.hpp"
-#include "client/standing_orders.hpp"
 #include "client/unconfirmed_messages.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/routing/exchange_type.hpp"
@@ -41,7 +41,7 @@ public:
 
 class light_link {
 public:
-  using consumer_handle = standing_orders::order_id;
+  using consumer_handle = client_subscriptions::order_id;
   enum class verdict : std::uint8_t { acknowledged, rejected, given_back };
 
   // Returns when a node has taken it, or each address has failed once.

@@ -11,8 +11,9 @@
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/failover/failover.hpp"
-#include "cluster/leads/node_leads.hpp"
+#include "cluster/leads/node_leaderships.hpp"
 #include "cluster/links/periodic_work.hpp"
+#include "cluster/node_environment.hpp"
 #include "cluster/queues/outbox.hpp"
 #include "cluster/queues/remote_queues.hpp"
 #include "cluster/recovery/recoveries.hpp"
@@ -20,7 +21,6 @@
 #include "cluster/standby/promotion.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "cluster/store/stored_replicas.hpp"
-#include "cluster/surroundings.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -56,7 +56,7 @@ result<void> mark_as_member(const std::filesystem::path& file) {
 class running_member final : public cluster_node, public other_nodes {
 public:
   running_member(cluster_settings cluster, const broker_settings& settings, std::function<void()> on_removed,
-                 std::shared_ptr<surroundings> around)
+                 std::shared_ptr<node_environment> around)
       : settings_{with_address_of_pod(std::move(cluster))},
         name_{settings.node_name},
         directory_{settings.data_directory},
@@ -121,7 +121,7 @@ public:
     });
   }
 
-  [[nodiscard]] recovery_orders& recovery() noexcept override { return *recoveries_; }
+  [[nodiscard]] recovery_commands& recovery() noexcept override { return *recoveries_; }
   void set_standings(std::map<node_number, node_standing> all) override {
     std::vector<node_number> drained;
     for (const auto& [number, one] : all) {
@@ -234,8 +234,8 @@ private:
              },
          .queue_count = [this](group_id group) { return schema_->queue_count(group); }});
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
-    leads_ = std::make_unique<node_leads>(lead_journal::parts{node, *links_, *groups_, *replicas_}, *schema_,
-                                          queues_->addresses(), recovered);
+    leads_ = std::make_unique<node_leaderships>(leader_journal::parts{node, *links_, *groups_, *replicas_},
+                                                *schema_, queues_->addresses(), recovered);
     adoptions_ = std::make_unique<adoptions>(adoptions::parts{node, *links_, *schema_, *groups_, *replicas_});
     recoveries_ = std::make_unique<recoveries>(recoveries::parts{node, *links_, *schema_, *group_, *groups_,
                                                                  *replicas_, *leads_, queues_->addresses()});
@@ -351,7 +351,7 @@ private:
   const std::string name_;
   const std::filesystem::path directory_;
   const std::function<void()> on_removed_;
-  const std::shared_ptr<surroundings> around_;
+  const std::shared_ptr<node_environment> around_;
   logger log_;
   node_context* node_ = nullptr;
   // These belong to the thread that starts and stops the broker.
@@ -371,7 +371,7 @@ private:
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;
   std::unique_ptr<discovery> discovery_;
-  std::unique_ptr<node_leads> leads_;
+  std::unique_ptr<node_leaderships> leads_;
   std::unique_ptr<adoptions> adoptions_;
   std::unique_ptr<recoveries> recoveries_;
   std::unique_ptr<failover> failover_;
@@ -383,8 +383,8 @@ private:
 
 std::shared_ptr<cluster_node> cluster_node::prepare(cluster_settings cluster, broker_settings& settings,
                                                     std::function<void()> on_removed,
-                                                    std::shared_ptr<surroundings> around) {
-  if (!around) around = std::make_shared<surroundings>();
+                                                    std::shared_ptr<node_environment> around) {
+  if (!around) around = std::make_shared<node_environment>();
   auto made = std::make_shared<running_member>(std::move(cluster), settings, std::move(on_removed),
                                                std::move(around));
   settings.others = made;

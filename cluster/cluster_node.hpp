@@ -30,10 +30,10 @@ struct broker_settings;
 namespace cluster {
 
 class journal_groups;
-class recovery_orders;
+class recovery_commands;
 class remote_actors;
 class standby_watch;
-class surroundings;
+class node_environment;
 
 class cluster_node {
 public:
@@ -41,7 +41,7 @@ public:
   // gives `around`.
   static std::shared_ptr<cluster_node> prepare(cluster_settings cluster, broker_settings& settings,
                                                std::function<void()> on_removed = {},
-                                               std::shared_ptr<surroundings> around = {});
+                                               std::shared_ptr<node_environment> around = {});
   cluster_node() = default;
   virtual ~cluster_node() = default;
   cluster_node(const cluster_node&) = delete;
@@ -63,7 +63,7 @@ public:
   [[nodiscard]] virtual standby_watch& standbys() noexcept = 0;
   // Does `journal_groups::vacate` once the schema knows of it. On the cluster's thread.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
-  [[nodiscard]] virtual recovery_orders& recovery() noexcept = 0;
+  [[nodiscard]] virtual recovery_commands& recovery() noexcept = 0;
   [[nodiscard]] virtual const cluster_settings& settings() const noexcept = 0;
   // Tells groups and schema what the members, this one included, have said of themselves. On the cluster's thread.
   virtual void set_standings(std::map<node_number, node_standing> all) = 0;

@@ -18,7 +18,7 @@ mailbox = static_library('mailbox',
   'routing/binding_arguments.cpp', 'routing/binding_choice.cpp', 'routing/consumer_arguments.cpp', 'routing/delayed.cpp',
   'routing/exchange_arguments.cpp', 'routing/exchange_type.cpp', 'routing/headers_index.cpp', 'routing/queue_arguments.cpp',
   'routing/recent_history.cpp', 'routing/stream_arguments.cpp', 'routing/topic_patterns.cpp', 'routing/topology.cpp',
-  'routing/topology_checks.cpp', 'routing/topology_routing.cpp', 'routing/trace_book.cpp',
+  'routing/topology_checks.cpp', 'routing/topology_routing.cpp', 'routing/trace_buffer.cpp',
   'stream/stream_log.cpp',
   include_directories: root_inc, dependencies: [base_dep, mailbox_schema_dep, xxhash_dep],
   override_options: get_option('sanitize') == 'address' ? ['optimization=1'] : [], cpp_pch: core_pch)

@@ -17,7 +17,7 @@ node_base_dep = declare_dependency(link_with: node_base, include_directories: ro
 
 node = static_library('node',
   'admin_socket.cpp', 'announcement.cpp', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'membership.cpp',
-  'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_door.cpp', 'stopped_node.cpp',
+  'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_server.cpp', 'stopped_node.cpp',
   'store_change.cpp',
   'config/part_settings.cpp',
   include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep])

@@ -6,14 +6,14 @@
 #include "gateway/amqp091/server.hpp"
 #include "management/api/management.hpp"
 #include "management/api/pages.hpp"
-#include "management/live/live_door.hpp"
+#include "management/live/live_server.hpp"
 #include "management/local/node_administration.hpp"
 #include "management/local/node_clients.hpp"
 #include "management/local/node_cluster.hpp"
 #include "management/local/node_durable.hpp"
 #include "management/local/node_live.hpp"
-#include "management/local/node_mail.hpp"
 #include "management/local/node_messages.hpp"
+#include "management/local/node_publish_get.hpp"
 #include "management/local/node_status.hpp"
 #include "management/local/node_streams.hpp"
 #include "management/local/node_topology.hpp"
@@ -115,7 +115,7 @@ public:
     shown.cluster = &peers_;
     shown.membership = &membership_;
     shown.frame_max = static_cast<std::uint32_t>(settings_.amqp_frame_max);
-    live_door_ = std::make_unique<http::live_door>(outside_, shown, live_, pages_->version());
+    live_door_ = std::make_unique<http::live_server>(outside_, shown, live_, pages_->version());
     shown.live = live_door_.get();
     if (const auto effective = read_again_()) status_.tell_settings(print_config(*effective));
     const http::allowed_origins origins{settings_.http_allow_origins.sites};
@@ -483,7 +483,7 @@ private:
   node_messages messages_;
   node_topology topology_;
   node_clients clients_;
-  node_mail mail_;
+  node_publish_get mail_;
   node_trace trace_;
   node_durable durable_;
   node_streams streams_;
@@ -512,7 +512,7 @@ private:
   };
   node_membership membership_{settings_, log_, later_, [this] { on_change_of_cluster(); }};
   std::promise<void> stop_asked_;
-  std::unique_ptr<http::live_door> live_door_;
+  std::unique_ptr<http::live_server> live_door_;
   std::unique_ptr<http::server> http_, metrics_;
   std::unique_ptr<admin_socket> admin_;
   std::unique_ptr<broker> broker_;

@@ -5,7 +5,7 @@
 #include "node/config/part_settings.hpp"
 #include "node/exit_code.hpp"
 #include "node/start_watch.hpp"
-#include "node/stopped_door.hpp"
+#include "node/stopped_server.hpp"
 #include "persist/lmdb/directory_lock.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -190,9 +190,9 @@ private:
   boost::asio::io_context outside_{1}, orders_{1};
   boost::asio::signal_set signals_{outside_, SIGTERM, SIGINT, SIGHUP};
   std::atomic<bool> is_busy_ = false, is_signalled_ = false;
-  stopped_door door_{settings_, log_, standing_.access, [this](stopped_order order, http::responder answer) {
-                       take(std::move(order), std::move(answer));
-                     }};
+  stopped_server door_{
+      settings_, log_, standing_.access,
+      [this](stopped_order order, http::responder answer) { take(std::move(order), std::move(answer)); }};
 };
 
 }  // namespace

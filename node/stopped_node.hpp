@@ -1,5 +1,5 @@
 // The program of a node between `stop_app` and `start_app`. The store is closed, there are no clients and no links, and the
-// other members count the node as down. Only the management port answers (node/stopped_door.hpp).
+// other members count the node as down. Only the management port answers (node/stopped_server.hpp).
 //
 // Threads   the one that started the node carries out the orders, one at a time; HTTP and signals have another.
 #pragma once

@@ -51,7 +51,7 @@ public:
   }
   void on_down(const caf::down_msg&) override {}
 
-  void salvage(failure_remains& into) override {
+  void salvage(salvaged_state& into) override {
     mailbox_actor::salvage(into);
     port_.in_turn = nullptr;
     end_problems();

@@ -100,7 +100,7 @@ private:
 class durable_actor final : public message_handler {
 public:
   durable_actor(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
-                kind_figures figures, std::string name, actor_state state)
+                kind_stats figures, std::string name, actor_state state)
       : node_{node},
         port_{port},
         crashes_{node.actors->crashes()},
@@ -277,7 +277,7 @@ public:
   [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
   // Who waits for the end of a turn that takes long is not to wait for the next one, too.
   [[nodiscard]] std::size_t turns_at_once() const override { return kind_->may_wait ? 1 : 256; }
-  [[nodiscard]] const kind_figures* figures() const override { return &figures_; }
+  [[nodiscard]] const kind_stats* figures() const override { return &figures_; }
   [[nodiscard]] std::string name_of_type(std::string_view type) const override {
     const auto known = kind_->type_names.find(type);
     return known == kind_->type_names.end() ? std::string{type} : known->second;
@@ -416,7 +416,7 @@ private:
   queue_port& port_;  // of its mailbox
   std::shared_ptr<crash_log> crashes_;
   std::shared_ptr<const actor_kind> kind_;
-  kind_figures figures_;
+  kind_stats figures_;
   std::string name_;
 
   actor_state state_;         // last_event is what the store will have with the state that was saved last
@@ -431,8 +431,7 @@ private:
 
 std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
                                                     std::shared_ptr<const actor_kind> kind,
-                                                    kind_figures figures, std::string name,
-                                                    actor_state state) {
+                                                    kind_stats figures, std::string name, actor_state state) {
   return std::make_unique<durable_actor>(node, port, std::move(kind), figures, std::move(name),
                                          std::move(state));
 }

@@ -13,7 +13,7 @@ namespace posthorn {
 
 [[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
                                                                   std::shared_ptr<const actor_kind> kind,
-                                                                  kind_figures figures, std::string name,
+                                                                  kind_stats figures, std::string name,
                                                                   actor_state state);
 
 }  // namespace posthorn

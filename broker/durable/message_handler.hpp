@@ -4,7 +4,7 @@
 // is started again.
 #pragma once
 
-#include "broker/durable/kind_figures.hpp"
+#include "broker/durable/kind_stats.hpp"
 #include "broker/durable/volatile_timers.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/queue/mailbox.hpp"
@@ -60,7 +60,7 @@ public:
   // So many turns may stand in one transaction.
   [[nodiscard]] virtual std::size_t turns_at_once() const { return 256; }
   // Those of its kind; null: nobody counts.
-  [[nodiscard]] virtual const kind_figures* figures() const { return nullptr; }
+  [[nodiscard]] virtual const kind_stats* figures() const { return nullptr; }
   // As people know a type of message: "Deposit", where the message says "0x8034662629ab5928".
   [[nodiscard]] virtual std::string name_of_type(std::string_view type) const { return std::string{type}; }
 };

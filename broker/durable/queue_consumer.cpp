@@ -4,7 +4,7 @@
 #include "broker/durable/crash_log.hpp"
 #include "broker/messages.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/delivery_permit.hpp"
+#include "broker/queues/delivery_lease.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
@@ -72,10 +72,10 @@ private:
   void take_permitted() {
     for (; !waiting_.empty(); waiting_.pop_front()) {
       auto& [d, permit] = waiting_.front();
-      switch (permit ? permit->at(parts_.node->now()) : delivery_permit::state::valid) {
-        case delivery_permit::state::valid: take(std::move(d)); break;
-        case delivery_permit::state::expired: return permit->await(caf::actor_cast<connection_actor>(self_));
-        case delivery_permit::state::revoked:
+      switch (permit ? permit->at(parts_.node->now()) : delivery_lease::state::valid) {
+        case delivery_lease::state::valid: take(std::move(d)); break;
+        case delivery_lease::state::expired: return permit->await(caf::actor_cast<connection_actor>(self_));
+        case delivery_lease::state::revoked:
           parts_.queue->post(answer_held{{{d.to, outcome::released, {{d.at, d.at}}}}, {}});
           break;
       }
@@ -138,7 +138,7 @@ private:
   consumer_parts parts_;
   std::shared_ptr<crash_log> crashes_;
   std::string described_;
-  std::deque<std::pair<delivery, std::shared_ptr<delivery_permit>>> waiting_;  // the credit bounds them
+  std::deque<std::pair<delivery, std::shared_ptr<delivery_lease>>> waiting_;  // the credit bounds them
 };
 
 }  // namespace

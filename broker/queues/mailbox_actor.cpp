@@ -34,7 +34,7 @@ mailbox_actor::mailbox_actor(queue_port& port, const recovered_mailbox& recovere
   if (!origin_.journal.hands_out_unwritten()) box_.hand_out_written_only();
   if (port.is_replicated()) {
     box_.replicate(/*may_end_node=*/!port.path.empty());
-    records_ = std::make_unique<led_records>(port, recovered);
+    records_ = std::make_unique<leader_records>(port, recovered);
   }
   // Nobody knows when the messages of the store came: they count as if it were now.
   if (box_.ready_count() != 0) note_arrivals(last_used_);
@@ -58,7 +58,7 @@ bool mailbox_actor::begin_work(worker_actor::pointer self) {
 
 void mailbox_actor::discard(queue_message& message) { std::visit(removed_queue{port_.described}, message); }
 
-void mailbox_actor::salvage(failure_remains& into) {
+void mailbox_actor::salvage(salvaged_state& into) {
   into.is_removed = removed_;
   into.take_over_from(writer_);
   peers_.salvage(into);

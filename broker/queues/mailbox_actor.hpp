@@ -9,15 +9,15 @@
 
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/dead_letter_sender.hpp"
-#include "broker/queues/failure_remains.hpp"
 #include "broker/queues/head_timestamp.hpp"
-#include "broker/queues/led_records.hpp"
+#include "broker/queues/leader_records.hpp"
 #include "broker/queues/mailbox_repairs.hpp"
 #include "broker/queues/noted_deliveries.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/quota_account.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/shared_limits.hpp"
 #include "broker/queues/waiting_letters.hpp"
 #include "mailbox/queue/arrival_times.hpp"
@@ -42,7 +42,7 @@ public:
 
   void discard(queue_message& message) override;
   void on_idle() override {}
-  void salvage(failure_remains& into) override;
+  void salvage(salvaged_state& into) override;
 
 protected:
   // Beside batch_writer::retry_tick.
@@ -149,7 +149,7 @@ protected:
   arrival_times arrivals_;
   head_timestamp head_timestamp_;
   std::unique_ptr<mailbox_repairs> repairs_;  // null until an operator gives an order
-  std::unique_ptr<led_records> records_;      // null: the mailbox is not replicated
+  std::unique_ptr<leader_records> records_;   // null: the mailbox is not replicated
   bool is_linger_armed_ = false;              // a `linger_tick` will come
   bool removed_ = false;
 

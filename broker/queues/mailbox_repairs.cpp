@@ -10,7 +10,7 @@ mailbox_repairs::~mailbox_repairs() {
     open.order->answer(error{errc::unreachable, "the queue was deleted in the meantime"});
 }
 
-void mailbox_repairs::add(std::shared_ptr<repair_order> order) {
+void mailbox_repairs::add(std::shared_ptr<repair_command> order) {
   // A look is open, too, while it reads: the lead may end then.
   const auto& what = order->what;
   open_.push_back({std::move(order), {of_.port.last_sequence.load(std::memory_order_relaxed)}});
@@ -114,7 +114,7 @@ repair_outcome mailbox_repairs::take_all(take_all_messages& order, effects& fx) 
   return {.count = of_.box.purge(fx), .size = size};
 }
 
-repair_outcome mailbox_repairs::put_into_bin(bin_entry part, taken_messages taken) {
+repair_outcome mailbox_repairs::put_into_bin(trash_entry part, taken_messages taken) {
   if (taken.count == 0) return {};
   part.sequences = std::move(taken.sequences);
   part.count = taken.count;
@@ -135,13 +135,13 @@ std::optional<repair_outcome> mailbox_repairs::restore(const restore_binned& ord
 
 std::optional<repair_outcome> mailbox_repairs::erase(erase_binned& order, effects& fx) {
   if (!of_.writer.is_free()) return std::nullopt;
-  of_.box.erase_from_bin(order.entry.sequences.take_ranges(message_bin::ranges_at_once), fx);
+  of_.box.erase_from_bin(order.entry.sequences.take_ranges(message_trash::ranges_at_once), fx);
   if (!order.entry.sequences.empty()) return std::nullopt;
   take_out_of_bin(order.entry.id);
   return repair_outcome{.count = order.entry.count, .size = order.entry.size};
 }
 
-void mailbox_repairs::take_out_of_bin(bin_id entry) {
+void mailbox_repairs::take_out_of_bin(trash_id entry) {
   of_.port.origin->node.bin.remove(entry);
   if (of_.port.durable) of_.next.writes.unbinned.push_back(entry);
 }

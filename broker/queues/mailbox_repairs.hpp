@@ -1,4 +1,4 @@
-// Carries out the orders of operators (repair_order.hpp) for the actor of one mailbox.
+// Carries out the orders of operators (repair_command.hpp) for the actor of one mailbox.
 //
 //   waiting --the store has what the order needs--> carried out --the next batch is written whole--> answered
 //
@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/queues/batch_writer.hpp"
-#include "broker/queues/repair_order.hpp"
+#include "broker/queues/repair_command.hpp"
 #include "broker/queues/waiting_letters.hpp"
 #include "mailbox/queue/arrival_times.hpp"
 #include "mailbox/queue/mailbox.hpp"
@@ -36,7 +36,7 @@ public:
   mailbox_repairs(const mailbox_repairs&) = delete;
   mailbox_repairs& operator=(const mailbox_repairs&) = delete;
 
-  void add(std::shared_ptr<repair_order> order);
+  void add(std::shared_ptr<repair_command> order);
   // Carries out the orders that can be carried out by now.
   void go_on(effects& fx);
 
@@ -50,7 +50,7 @@ public:
 
 private:
   struct open_order {
-    std::shared_ptr<repair_order> order;
+    std::shared_ptr<repair_command> order;
     sequence last{};                          // the mailbox's last sequence when the order came
     std::optional<repair_outcome> outcome{};  // nothing: it waits
     bool is_under_way = false;                // the batch under way has all that it changed
@@ -65,8 +65,8 @@ private:
   repair_outcome take_all(take_all_messages& order, effects& fx);
 
   [[nodiscard]] bool send_copies(const take_messages::pick& pick);
-  repair_outcome put_into_bin(bin_entry part, taken_messages taken);
-  void take_out_of_bin(bin_id entry);
+  repair_outcome put_into_bin(trash_entry part, taken_messages taken);
+  void take_out_of_bin(trash_id entry);
 
   parts of_;
   std::vector<open_order> open_;

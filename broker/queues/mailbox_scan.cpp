@@ -37,7 +37,7 @@ result<void> mailbox_scan::read_records() {
   auto& mailbox = found_.mailbox;
   auto& bin = port_.origin->node.bin;
   if (!port_.lead) {
-    bin.for_each([&](const bin_entry& entry) {
+    bin.for_each([&](const trash_entry& entry) {
       if (entry.mailbox == port_.id) mailbox.binned.add(entry.sequences);
     });
     return {};

@@ -5,7 +5,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/claims.hpp"
-#include "broker/queues/led_requests.hpp"
+#include "broker/queues/leader_requests.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
@@ -27,7 +27,7 @@ class queue_actor final : public mailbox_actor {
 public:
   queue_actor(queue_port& port, const recovered_mailbox& recovered) : mailbox_actor{port, recovered} {
     if (!records_) return;
-    requests_ = std::make_unique<led_requests>(port);
+    requests_ = std::make_unique<leader_requests>(port);
     had_consumer_ = records_->had_consumer();
     if (!recovered.binned.empty()) list_bin();
     if (recovered.count != 0 && rules_->delivery_limit)
@@ -70,7 +70,7 @@ public:
     on_idle();
   }
 
-  void salvage(failure_remains& into) override {
+  void salvage(salvaged_state& into) override {
     mailbox_actor::salvage(into);
     if (requests_) requests_->salvage(into);
     answer_cancellations();
@@ -499,7 +499,7 @@ private:
     mailbox_actor::handle(message);
   }
 
-  std::unique_ptr<led_requests> requests_;  // null: the queue is not replicated
+  std::unique_ptr<leader_requests> requests_;  // null: the queue is not replicated
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
   std::optional<consumer_id> exclusive_consumer_;

@@ -1,7 +1,7 @@
 #include "broker/queues/queue_peers.hpp"
 
 #include "base/fault_injection.hpp"
-#include "broker/queues/failure_remains.hpp"
+#include "broker/queues/salvaged_state.hpp"
 
 #include <boost/container/small_vector.hpp>
 
@@ -68,7 +68,7 @@ queue_peers::consumer& queue_peers::enter(worker_actor::pointer self, const cons
   return entered;
 }
 
-void queue_peers::salvage(failure_remains& into) {
+void queue_peers::salvage(salvaged_state& into) {
   for (auto& [id, p] : peers_) {
     if (!p.deliveries.empty()) caf::anon_send(p.handle, deliver{std::exchange(p.deliveries, {})});
     p.open.settle(p.settlements);
@@ -142,7 +142,7 @@ void queue_peers::clear() {
   peers_.clear();
 }
 
-void queue_peers::send(worker_actor::pointer self, effects& out, queue_figures* figures) {
+void queue_peers::send(worker_actor::pointer self, effects& out, queue_stats* figures) {
   if (out.deliveries.empty() && out.settlements.empty()) return;
   boost::container::small_vector<peer*, 8> touched;
   const auto touch = [&](peer& p) {

@@ -6,7 +6,7 @@
 
 #include "broker/messages.hpp"
 #include "broker/queues/open_publishes.hpp"
-#include "broker/queues/queue_figures.hpp"
+#include "broker/queues/queue_stats.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -17,7 +17,7 @@
 
 namespace posthorn {
 
-struct failure_remains;
+struct salvaged_state;
 
 class queue_peers {
 public:
@@ -45,7 +45,7 @@ public:
   void watch_all(worker_actor::pointer self);
   // The connection, new or known. `watched`: the actor will hear of its end.
   peer& at(worker_actor::pointer self, connection_id id, const connection_actor& handle, bool watched = true);
-  // Records the publishes as open and clears `batch.from`: see failure_remains.hpp. Returns their connection.
+  // Records the publishes as open and clears `batch.from`: see salvaged_state.hpp. Returns their connection.
   peer& take_publishes(worker_actor::pointer self, publish_batch& batch, bool watched = true);
   consumer& consumer_of(peer& p, consumer_id id);
   // Records a consumer that the mailbox has accepted.
@@ -70,11 +70,11 @@ public:
 
   // Sends all deliveries and settlements, in order, those for one connection together; then `out` has none. Those for a
   // consumer or a publisher that is gone are dropped: the mailbox has heard of that, or will. Deliveries count in `figures`.
-  void send(worker_actor::pointer self, effects& out, queue_figures* figures = nullptr);
+  void send(worker_actor::pointer self, effects& out, queue_stats* figures = nullptr);
 
   // A handler has failed. Sends what was ready to go, rejects all other open publishes, and saves the consumers. The readers
   // of a stream go on after the last message that they were sent.
-  void salvage(failure_remains& into);
+  void salvage(salvaged_state& into);
 
   [[nodiscard]] const std::unordered_map<consumer_id, consumer>& consumers() const noexcept {
     return consumers_;

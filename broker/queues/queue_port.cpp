@@ -62,8 +62,8 @@ void queue_port::make_figures() {
                                         : queue_type::classic;
   auto& all = origin->node.figures;
   const bool takes_answers = type == queue_type::actor && !durable;
-  own_figures_ = std::make_unique<queue_figures>(takes_answers ? all.answers
-                                                               : all.queues[static_cast<std::size_t>(type)]);
+  own_figures_ =
+      std::make_unique<queue_stats>(takes_answers ? all.answers : all.queues[static_cast<std::size_t>(type)]);
   shown_figures_.store(own_figures_.get());
 }
 

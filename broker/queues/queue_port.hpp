@@ -8,8 +8,8 @@
 
 #include "actors/worker.hpp"
 #include "broker/node_context.hpp"
-#include "broker/queues/queue_figures.hpp"
-#include "broker/turn_figures.hpp"
+#include "broker/queues/queue_stats.hpp"
+#include "broker/turn_stats.hpp"
 
 #include <atomic>
 #include <cstdint>
@@ -219,13 +219,13 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   [[nodiscard]] std::shared_ptr<void> claim_all_room() { return claim_room(all_room_count, all_room_size); }
 
   // The messages that went through it, counted. Made with the first one, for many queues never have any. By its actor.
-  [[nodiscard]] queue_figures& figures() {
+  [[nodiscard]] queue_stats& figures() {
     if (own_figures_ == nullptr) [[unlikely]]
       make_figures();
     return *own_figures_;
   }
   // The same for everybody else; null: nothing did.
-  [[nodiscard]] const queue_figures* known_figures() const noexcept { return shown_figures_.load(); }
+  [[nodiscard]] const queue_stats* known_figures() const noexcept { return shown_figures_.load(); }
 
   std::atomic<std::uint64_t> ready{0}, held{0}, consumers{0};
   std::atomic<std::uint64_t> delayed{0}, dead_waiting{0};  // messages that stand aside: see mailbox.hpp
@@ -241,7 +241,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   // Its actor has little to do for a message, and reads nothing from the store: whoever wakes it may run it (run_here.hpp).
   std::atomic<bool> is_brief{false};
   response_time response;
-  turn_figures turns;
+  turn_stats turns;
   std::atomic<std::shared_ptr<const departed_consumer>> last_consumer;  // its connection writes this
   // A durable actor sets this when a turn has gone well since its supervisor has looked.
   std::atomic<bool> has_worked{false};
@@ -258,8 +258,8 @@ private:
 
   std::atomic<bool> is_silent_{false};
   sequence last_at_start_{};  // under `reserved_mutex`
-  std::unique_ptr<queue_figures> own_figures_;
-  std::atomic<const queue_figures*> shown_figures_{nullptr};
+  std::unique_ptr<queue_stats> own_figures_;
+  std::atomic<const queue_stats*> shown_figures_{nullptr};
   std::atomic<std::shared_ptr<const mailbox_rules>> rules_ = std::make_shared<const mailbox_rules>();
 };
 

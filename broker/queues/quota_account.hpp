@@ -1,4 +1,4 @@
-// The account of a virtual host: how much its messages take, and how much they may. broker/quota_book.hpp keeps all of them.
+// The account of a virtual host: how much its messages take, and how much they may. broker/quota_registry.hpp keeps all of them.
 //
 // Threads   any; a `stored_share` belongs to the actor of its mailbox.
 #pragma once

@@ -3,9 +3,9 @@
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/failure_streak.hpp"
-#include "broker/queues/failure_remains.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/vhost.hpp"
 
 #include <algorithm>
@@ -176,8 +176,8 @@ private:
     if (failures_.is_too_long()) stop(cause);
   }
 
-  failure_remains salvage(mailbox_logic& failed) const {
-    failure_remains remains;
+  salvaged_state salvage(mailbox_logic& failed) const {
+    salvaged_state remains;
     try {
       dynamic_cast<salvageable_logic&>(failed).salvage(remains);
     } catch (...) {
@@ -189,7 +189,7 @@ private:
   }
 
   // Puts what the failed logic has left in front of the messages that wait.
-  void keep(failure_remains& remains, queue_message* in_hand) {
+  void keep(salvaged_state& remains, queue_message* in_hand) {
     auto& state = *recovery_;
     state.is_writing = remains.is_writing;
     state.is_open = remains.is_open;
@@ -243,7 +243,7 @@ private:
         failed);
   }
 
-  void log_failure(const failure_remains& remains, const std::string& cause) const {
+  void log_failure(const salvaged_state& remains, const std::string& cause) const {
     node().log(node_context::severity::error,
                port_.described + " failed and is being rebuilt from the store: " + cause +
                    "; non-persistent messages lost: " + std::to_string(remains.lost_count) +

@@ -4,7 +4,7 @@
 //   working --a handler throws--> failed --the batch under way is answered--> reading --all is counted--> replaying --> working
 //   failed --ten failures in a row, or damage in the store--> stopped --an operator's restart--> failed
 //
-// At the failure, the bookkeeping about clients is saved (failure_remains.hpp) and the exception ends the actor, so that its
+// At the failure, the bookkeeping about clients is saved (salvaged_state.hpp) and the exception ends the actor, so that its
 // supervisor counts and reports it. The successor reads the store. Messages that come meanwhile wait in order, behind a
 // `take_over` with the saved consumers. A stopped mailbox rejects everything but its deletion, and keeps its stored messages.
 //

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/messages.hpp"
-#include "broker/queues/repair_order.hpp"
+#include "broker/queues/repair_command.hpp"
 
 #include <string>
 #include <utility>

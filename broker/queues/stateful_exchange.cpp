@@ -6,12 +6,12 @@
 #include "broker/port_factory.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/delivery_watch.hpp"
-#include "broker/queues/failure_remains.hpp"
-#include "broker/queues/led_records.hpp"
+#include "broker/queues/leader_records.hpp"
 #include "broker/queues/mailbox_scan.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "broker/queues/vhost.hpp"
@@ -86,7 +86,7 @@ public:
     std::sort(sorted.begin(), sorted.end());
     for (const auto& id : sorted) waiting_.restore(id.at, id.due);
     waiting_.skip_to({std::max(recovered.last, recovered.used).value + 1});
-    if (port.is_replicated()) records_ = std::make_unique<led_records>(port, recovered);
+    if (port.is_replicated()) records_ = std::make_unique<leader_records>(port, recovered);
     if (auto rules = rules_of(exchange)) {
       // A leader can change while no node restarts, so even a cache that is only in memory is replicated.
       is_on_disk_ = rules->on_disk = records_ || (rules->on_disk && port.durable);
@@ -133,7 +133,7 @@ public:
   }
   void on_down(const caf::down_msg& down) override { (void)peers_.remove(down); }
 
-  void salvage(failure_remains& into) override {
+  void salvage(salvaged_state& into) override {
     into.is_removed = is_removed_ || is_gone_;
     into.is_open = is_open();
     into.take_over_from(writer_);
@@ -826,8 +826,8 @@ private:
   std::map<mailbox_id, blocker> blockers_;  // has an entry for each queue that blocks messages of `waiting_`
   std::int64_t retry_at_ = 0, retry_delay_ = 1;  // for blocked messages, in milliseconds
   batch_writer writer_;
-  std::optional<seen_messages> seen_;     // none: it remembers nothing
-  std::unique_ptr<led_records> records_;  // null unless the exchange is replicated
+  std::optional<seen_messages> seen_;        // none: it remembers nothing
+  std::unique_ptr<leader_records> records_;  // null unless the exchange is replicated
   std::vector<mailbox_record> seen_under_way_;
   std::deque<arrival> incoming_;  // Publishes wait here while an outbox is busy.
   queue_peers peers_;

@@ -3,12 +3,12 @@
 #include "base/fault_injection.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/claims.hpp"
-#include "broker/queues/failure_remains.hpp"
-#include "broker/queues/led_records.hpp"
-#include "broker/queues/led_requests.hpp"
+#include "broker/queues/leader_records.hpp"
+#include "broker/queues/leader_requests.hpp"
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/quota_account.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/stream/recent_chunks.hpp"
@@ -50,8 +50,8 @@ public:
         log_{recovered_log(rules_of_port(), node_.limits, recovered)},
         writer_{port} {
     if (port.is_replicated()) {
-      records_ = std::make_unique<led_records>(port, recovered);
-      requests_ = std::make_unique<led_requests>(port);
+      records_ = std::make_unique<leader_records>(port, recovered);
+      requests_ = std::make_unique<leader_requests>(port);
     }
     publish_counts();
   }
@@ -101,7 +101,7 @@ public:
     run();
   }
 
-  void salvage(failure_remains& into) override {
+  void salvage(salvaged_state& into) override {
     into.is_removed = removed_;
     into.take_over_from(writer_);
     peers_.salvage(into);
@@ -475,8 +475,8 @@ private:
   std::size_t memory_max_ = 0;  // this stream's share of the node's memory, in bytes
   batch_writer writer_;
   queue_peers peers_;
-  std::unique_ptr<led_records> records_;  // null, as the next is: the stream is not replicated
-  std::unique_ptr<led_requests> requests_;
+  std::unique_ptr<leader_records> records_;  // null, as the next is: the stream is not replicated
+  std::unique_ptr<leader_requests> requests_;
   std::vector<waiting> deletions_;
   bool removal_asked_ = false, removed_ = false;
   bool going_on_ = false;             // a tick goes on with reading

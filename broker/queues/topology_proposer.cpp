@@ -145,7 +145,7 @@ void topology_proposer::finish(queue_removal& asked, const outcomes& decided) {
   reply_to_asker(asked.from, {0, undecided(decided.error())});
 }
 
-std::shared_ptr<const bin_entry> topology_proposer::take_bin_entry(mailbox_id queue) {
+std::shared_ptr<const trash_entry> topology_proposer::take_bin_entry(mailbox_id queue) {
   auto found = bin_entries_.extract(queue);
   return found ? std::move(found.mapped()) : nullptr;
 }

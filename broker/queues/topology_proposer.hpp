@@ -35,7 +35,7 @@ public:
   [[nodiscard]] std::optional<vhost_message> take_interrupted();
 
   // The queue is being removed: gives the entry of the bin with which this node has asked for that, or null.
-  [[nodiscard]] std::shared_ptr<const bin_entry> take_bin_entry(mailbox_id queue);
+  [[nodiscard]] std::shared_ptr<const trash_entry> take_bin_entry(mailbox_id queue);
 
 private:
   using outcomes = result<std::vector<command_outcome>>;
@@ -84,7 +84,7 @@ private:
   std::multiset<mailbox_id> leaving_;
   std::multiset<connection_id> releasing_;
   // An entry stays when its proposal fails, since the queue may be removed all the same.
-  std::map<mailbox_id, std::shared_ptr<const bin_entry>> bin_entries_;
+  std::map<mailbox_id, std::shared_ptr<const trash_entry>> bin_entries_;
   std::vector<connection_id> unreleased_;  // they wait for the next `late_release`
   bool is_releasing_again_ = false;
 };

@@ -7,7 +7,7 @@
 #include "broker/queues/stateful_exchange.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 
 #include <map>
 #include <utility>

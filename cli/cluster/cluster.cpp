@@ -1,12 +1,12 @@
 // posthorn cluster: several nodes as one broker.
 #include "base/answer_field.hpp"
-#include "cli/cluster/cluster_care.hpp"
+#include "cli/api_request.hpp"
 #include "cli/cluster/cluster_join.hpp"
+#include "cli/cluster/cluster_maintenance.hpp"
 #include "cli/cluster/cluster_recover.hpp"
 #include "cli/cluster/cluster_status.hpp"
 #include "cli/cluster/local_cluster.hpp"
 #include "cli/cluster/standby.hpp"
-#include "cli/order.hpp"
 #include "cli/verb.hpp"
 
 #include <boost/json/parse.hpp>

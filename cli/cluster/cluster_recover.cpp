@@ -2,10 +2,10 @@
 
 #include "base/answer_field.hpp"
 #include "base/readable_text.hpp"
-#include "cli/cluster/cluster_bring_in.hpp"
+#include "cli/api_request.hpp"
+#include "cli/cluster/cluster_recover_directory.hpp"
 #include "cli/cluster/recovery_note.hpp"
 #include "cli/cluster/standby.hpp"
-#include "cli/order.hpp"
 #include "cli/verb.hpp"
 
 #include <boost/json/parse.hpp>

@@ -1,8 +1,8 @@
 #include "cli/cluster/cluster_status.hpp"
 
 #include "base/answer_field.hpp"
+#include "cli/api_request.hpp"
 #include "cli/cluster/standby.hpp"
-#include "cli/order.hpp"
 #include "cli/terminal/text_table.hpp"
 
 #include <CLI/CLI.hpp>

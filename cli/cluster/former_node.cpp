@@ -99,8 +99,8 @@ std::optional<std::uint64_t> former_node::last_index(group_id group) const {
   return found != last_indices_.end() ? std::optional{found->second} : std::nullopt;
 }
 
-result<mailbox_remains> former_node::read(const queue& one, sequence_set taken) {
-  return mailbox_remains::open(content(), one.id, std::move(of_log_[one.id]), std::move(taken));
+result<mailbox_salvage> former_node::read(const queue& one, sequence_set taken) {
+  return mailbox_salvage::open(content(), one.id, std::move(of_log_[one.id]), std::move(taken));
 }
 
 }  // namespace posthorn

@@ -4,7 +4,7 @@
 // Threads   one; it waits for the disk.
 #pragma once
 
-#include "persist/replicas/mailbox_remains.hpp"
+#include "persist/replicas/mailbox_salvage.hpp"
 #include "persist/store.hpp"
 
 #include <filesystem>
@@ -34,7 +34,7 @@ public:
   [[nodiscard]] bool has_more_than_queues() const noexcept { return has_more_; }
 
   // Each queue can be read once.
-  [[nodiscard]] result<mailbox_remains> read(const queue& one, sequence_set taken);
+  [[nodiscard]] result<mailbox_salvage> read(const queue& one, sequence_set taken);
   [[nodiscard]] const replicas& content() const noexcept { return store_->replicas(); }
 
 private:

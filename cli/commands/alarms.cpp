@@ -1,7 +1,7 @@
 // posthorn alarms: why publishers have to wait; and a drill, to see what programs do then.
 #include "base/answer_field.hpp"
+#include "cli/api_request.hpp"
 #include "cli/command.hpp"
-#include "cli/order.hpp"
 #include "cli/terminal/text_table.hpp"
 
 #include <CLI/CLI.hpp>

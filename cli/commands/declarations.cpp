@@ -1,7 +1,7 @@
 // posthorn queues, exchanges and bindings: declares and deletes them, as a client would.
 #include "base/answer_field.hpp"
+#include "cli/api_request.hpp"
 #include "cli/command.hpp"
-#include "cli/order.hpp"
 #include "cli/terminal/text_table.hpp"
 
 #include <CLI/CLI.hpp>

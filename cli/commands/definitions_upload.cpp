@@ -1,7 +1,7 @@
 #include "cli/commands/definitions_upload.hpp"
 
 #include "base/answer_field.hpp"
-#include "cli/order.hpp"
+#include "cli/api_request.hpp"
 #include "cli/terminal/work_progress.hpp"
 #include "node/private_file.hpp"
 

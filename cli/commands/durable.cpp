@@ -2,7 +2,7 @@
 #include "base/answer_field.hpp"
 #include "base/json_text.hpp"
 #include "base/quantity.hpp"
-#include "cli/order.hpp"
+#include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"

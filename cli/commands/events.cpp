@@ -1,8 +1,8 @@
 // posthorn events: lists what happened to a node and its actors, and who gave which order.
 #include "base/answer_field.hpp"
 #include "base/quantity.hpp"
+#include "cli/api_request.hpp"
 #include "cli/command.hpp"
-#include "cli/order.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 

@@ -1,6 +1,6 @@
 // posthorn health: whether a node serves clients, for containers and scripts that have no user.
 #include "cli/command.hpp"
-#include "cli/rabbitmq/familiar_nodes.hpp"
+#include "cli/rabbitmq/rabbitmqctl_nodes.hpp"
 #include "cli/terminal/terminal.hpp"
 
 #include <CLI/CLI.hpp>

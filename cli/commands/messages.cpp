@@ -1,8 +1,8 @@
 // posthorn messages: shows what is in a queue, without taking it. moves.cpp has the commands that take messages out.
 #include "base/answer_field.hpp"
+#include "cli/api_request.hpp"
 #include "cli/command.hpp"
 #include "cli/commands/moves.hpp"
-#include "cli/order.hpp"
 #include "cli/terminal/terminal.hpp"
 #include "cli/terminal/text_table.hpp"
 

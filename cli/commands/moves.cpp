@@ -1,7 +1,7 @@
 #include "cli/commands/moves.hpp"
 
 #include "base/answer_field.hpp"
-#include "cli/order.hpp"
+#include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/terminal.hpp"
 #include "cli/terminal/text_table.hpp"

@@ -1,7 +1,7 @@
 #include "cli/commands/plans.hpp"
 
 #include "base/answer_field.hpp"
-#include "cli/order.hpp"
+#include "cli/api_request.hpp"
 #include "cli/terminal/text_table.hpp"
 
 #include <boost/json/parse.hpp>

@@ -2,7 +2,7 @@
 #include "base/answer_field.hpp"
 #include "cli/cluster/cluster_status.hpp"
 #include "cli/command.hpp"
-#include "cli/rabbitmq/familiar_status.hpp"
+#include "cli/rabbitmq/rabbitmqctl_status.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/terminal.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -96,7 +96,7 @@ std::optional<std::string> reason_to_be_out_of_service(const std::string& health
 }
 
 // `rabbitmqctl status` is a common liveness check, so it succeeds for a node that is only out of service.
-exit_code status(const command_context& context, bool is_familiar) {
+exit_code status(const command_context& context, bool is_compat_command) {
   const auto health = http_get(context.access, "/healthz");
   if (!health) return context.fail(health.error());
   const auto out_of_service = reason_to_be_out_of_service(health->body);
@@ -122,7 +122,7 @@ exit_code status(const command_context& context, bool is_familiar) {
   } else {
     context.out << as_text(*overview, reason) << problems_text(problems);
   }
-  return is_healthy || (is_familiar && health->status == 200) ? exit_code::ok : exit_code::check_failed;
+  return is_healthy || (is_compat_command && health->status == 200) ? exit_code::ok : exit_code::check_failed;
 }
 
 }  // namespace
@@ -144,16 +144,16 @@ void add_status(CLI::App& app, command_context& context) {
   command->add_flag("--as-rabbitmqctl")->group("");
   command->add_flag("--of-cluster", *is_of_cluster)->group("");
   command->callback([&context, command, formatter, unit, is_of_cluster] {
-    const bool is_familiar = command->count("--as-rabbitmqctl") + command->count("--unit") != 0;
-    context.action = [&context, formatter, unit, is_of_cluster, is_familiar] {
-      if (*formatter == "json") return print_familiar_status(context, *is_of_cluster);
-      if (is_familiar && !context.is_json) {
-        const auto code = print_familiar_status(context, *is_of_cluster, *unit);
+    const bool is_compat_command = command->count("--as-rabbitmqctl") + command->count("--unit") != 0;
+    context.action = [&context, formatter, unit, is_of_cluster, is_compat_command] {
+      if (*formatter == "json") return print_rabbitmqctl_status(context, *is_of_cluster);
+      if (is_compat_command && !context.is_json) {
+        const auto code = print_rabbitmqctl_status(context, *is_of_cluster, *unit);
         if (code != exit_code::ok) return code;
         context.out << "Posthorn\n\n";
       }
       return *is_of_cluster && is_in_a_cluster(context) ? print_cluster_status(context)
-                                                        : status(context, is_familiar);
+                                                        : status(context, is_compat_command);
     };
   });
 }

@@ -1,7 +1,7 @@
 // The verbs of posthorn queues that are about streams: how far behind their readers are, and what stands in them.
 #include "base/answer_field.hpp"
 #include "base/quantity.hpp"
-#include "cli/order.hpp"
+#include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
 #include "cli/verb.hpp"

@@ -9,7 +9,7 @@
 
 namespace posthorn {
 
-[[nodiscard]] inline boost::json::array familiar_feature_flags() {
+[[nodiscard]] inline boost::json::array compat_feature_flags() {
   boost::json::array out;
   for (const char* name : {"classic_mirrored_queue_version",
                            "classic_queue_type_delivery_support",

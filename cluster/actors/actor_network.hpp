@@ -62,7 +62,7 @@ public:
   node_context& node;
   caf::telemetry::int_counter* const sent;
   caf::telemetry::int_counter* const undelivered;
-  line_budget lines;
+  log_rate_limiter lines;
   std::map<std::string, std::shared_ptr<actor_session>, std::less<>> sessions;  // on the cluster's thread
 
 private:

@@ -1,6 +1,6 @@
 #include "cluster/actors/actor_session.hpp"
 
-#include "cluster/actors/actor_stand_in.hpp"
+#include "cluster/actors/remote_actor_proxy.hpp"
 
 #include <caf/system_messages.hpp>
 
@@ -89,7 +89,7 @@ caf::actor actor_session::borrow(std::uint64_t id) {
   ++loan.count;
   if (auto known = caf::actor_cast<caf::actor>(loan.stand_in)) return known;
   const auto self = shared_from_this();
-  auto made = actor_stand_in::make(
+  auto made = remote_actor_proxy::make(
       network_->node.system, [self, id](caf::mailbox_element& message) { return self->take(id, message); },
       [self, id](caf::actor_id unused) {
         self->network_->post([self, id, unused] { self->release(id, unused); });
@@ -213,7 +213,7 @@ void actor_session::on_ended(std::uint64_t id, const caf::error& reason) {
   const auto loan = borrowed_.extract(id);
   if (loan.empty()) return;
   if (const auto used = caf::actor_cast<caf::actor>(loan.mapped().stand_in))
-    actor_stand_in::end(used, reason);
+    remote_actor_proxy::end(used, reason);
 }
 
 void actor_session::end() {

@@ -24,7 +24,7 @@ void kind_leaders::on_own_kinds() {
   if (is_closed_) return;
   own_.clear();
   network_->node.actors->each_kind(
-      [this](const actor_kind& kind, const kind_figures&) { own_.push_back(kind.name); });
+      [this](const actor_kind& kind, const kind_stats&) { own_.push_back(kind.name); });
   // A kind has no group while a member runs an older version, which would not know the frame.
   const auto is_early = [this](const std::string& kind) {
     return network_->node.actors->group_of(kind) == group_id{};

@@ -4,9 +4,9 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
-#include "cluster/actors/actor_questions.hpp"
+#include "cluster/actors/actor_requests.hpp"
 #include "cluster/actors/crash_exchange.hpp"
-#include "cluster/actors/guest_children.hpp"
+#include "cluster/actors/hosted_children.hpp"
 #include "cluster/actors/kind_leaders.hpp"
 #include "cluster/actors/remote_children.hpp"
 #include "cluster/actors/remote_watches.hpp"
@@ -271,8 +271,8 @@ private:
   const std::string own_name_;
   remote_watches watches_;
   remote_children children_;
-  guest_children guests_;
-  actor_questions questions_;
+  hosted_children guests_;
+  actor_requests questions_;
   kind_leaders leaders_;
 
   // These belong to the cluster's thread.

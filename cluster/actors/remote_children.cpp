@@ -1,6 +1,6 @@
 #include "cluster/actors/remote_children.hpp"
 
-#include "cluster/actors/actor_stand_in.hpp"
+#include "cluster/actors/remote_actor_proxy.hpp"
 
 #include <caf/detail/sync_request_bouncer.hpp>
 #include <caf/system_messages.hpp>
@@ -11,8 +11,8 @@ namespace posthorn::cluster {
 
 caf::actor remote_children::start(child_order order) {
   const auto id = network_->next_id();
-  auto handle =
-      actor_stand_in::make(network_->node.system, [this, id, way = network_](caf::mailbox_element& message) {
+  auto handle = remote_actor_proxy::make(
+      network_->node.system, [this, id, way = network_](caf::mailbox_element& message) {
         return way->post([this, id, sender = message.sender, mid = message.mid, content = message.payload] {
           if (content.match_elements<caf::exit_msg>())
             return stop(id, content.get_as<caf::exit_msg>(0).reason);
@@ -72,7 +72,7 @@ void remote_children::on_started(actor_session& from, std::uint64_t id, std::uin
 }
 
 void remote_children::on_ended(std::uint64_t id, const caf::error& reason) {
-  if (const auto gone = children_.extract(id)) actor_stand_in::end(gone.mapped().handle, reason);
+  if (const auto gone = children_.extract(id)) remote_actor_proxy::end(gone.mapped().handle, reason);
 }
 
 }  // namespace posthorn::cluster

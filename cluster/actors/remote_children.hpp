@@ -1,4 +1,4 @@
-// The children of this node's supervisors that run on other nodes; guest_children.hpp is the other end.
+// The children of this node's supervisors that run on other nodes; hosted_children.hpp is the other end.
 //
 //   waiting --on_up--> ordered --on_started--> running --its stand-in ends--> gone
 //   waiting <--on_down-- ordered --on_ended--> gone

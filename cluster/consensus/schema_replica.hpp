@@ -10,7 +10,7 @@
 
 #include "cluster/consensus/consensus.hpp"
 #include "cluster/consensus/formation.hpp"
-#include "cluster/consensus/leader_desk.hpp"
+#include "cluster/consensus/leader_admission.hpp"
 #include "cluster/consensus/member_table.hpp"
 #include "cluster/consensus/proposal_queue.hpp"
 #include "cluster/consensus/restart_backoff.hpp"
@@ -110,7 +110,7 @@ private:
   void answer_removals(const std::function<bool(const removal&)>& which, const result<void>& answer);
   void carry_out(consensus& raft);
   [[nodiscard]] bool has_started() const noexcept;
-  [[nodiscard]] leader_desk::view view_of(consensus& raft) {
+  [[nodiscard]] leader_admission::view view_of(consensus& raft) {
     return {raft, table_, peers_, now(), with_.machine.protocol()};
   }
   [[nodiscard]] time now() const { return with_.network.now(); }
@@ -143,7 +143,7 @@ private:
 
   std::vector<node_number> drained_;
   time gives_way_at_{0};
-  leader_desk desk_;
+  leader_admission desk_;
   proposal_queue proposals_;
   std::uint64_t ticket_count_ = 0;
   std::vector<removal> removals_;

@@ -1,12 +1,12 @@
 #include "cluster/failover/attachment.hpp"
 
-#include "cluster/queues/call_passage.hpp"
+#include "cluster/queues/call_translation.hpp"
 
 #include <algorithm>
 
 namespace posthorn::cluster {
 
-attachment::attachment(failover_way& way, group_id group) : way_{way}, group_{group} { make_permit(); }
+attachment::attachment(failover_transport& way, group_id group) : way_{way}, group_{group} { make_permit(); }
 
 void attachment::claim(node_number leader, const lead_part& invitation, std::vector<mailbox_claims> claimed) {
   end();
@@ -16,7 +16,7 @@ void attachment::claim(node_number leader, const lead_part& invitation, std::vec
   send(lead_step::claim, {0, {}, {.seated = seating_, .claimed = std::move(claimed)}});
 }
 
-bool attachment::take_seat(seating told) {
+bool attachment::take_seat(holder_set told) {
   const bool is_kept = told.since(way_.node.number) == seating_.since(way_.node.number);
   seating_ = std::move(told);
   is_seated_ = true;
@@ -83,7 +83,7 @@ void attachment::send(lead_step step, traffic what) {
 
 // The links outlive every connection, and run nothing once this is gone.
 void attachment::make_permit() {
-  permit_ = std::make_shared<delivery_permit>([this, &network = way_.network](const connection_actor& by) {
+  permit_ = std::make_shared<delivery_lease>([this, &network = way_.network](const connection_actor& by) {
     network.post([this, by] {
       waiting_.emplace(by.id(), by);
       wake_waiting();
@@ -95,9 +95,7 @@ void attachment::end_permit_at(std::int64_t time) {
   permit_->set_end(way_.node.faults.in_cluster == "no_permit" ? INT64_MAX : time);
 }
 
-bool attachment::is_permitted() const {
-  return permit_->at(way_.node.now()) == delivery_permit::state::valid;
-}
+bool attachment::is_permitted() const { return permit_->at(way_.node.now()) == delivery_lease::state::valid; }
 
 void attachment::probe() {
   if (is_seated_ && !std::exchange(is_probing_, true)) send(lead_step::probe, {});

@@ -7,8 +7,8 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "broker/queues/delivery_permit.hpp"
-#include "cluster/failover/failover_way.hpp"
+#include "broker/queues/delivery_lease.hpp"
+#include "cluster/failover/failover_transport.hpp"
 
 #include <map>
 #include <memory>
@@ -19,7 +19,7 @@ namespace posthorn::cluster {
 
 class attachment {
 public:
-  attachment(failover_way& way, group_id group);
+  attachment(failover_transport& way, group_id group);
   attachment(const attachment&) = delete;
   attachment& operator=(const attachment&) = delete;
 
@@ -34,7 +34,7 @@ public:
 
   void claim(node_number leader, const lead_part& invitation, std::vector<mailbox_claims> claimed);
   // Takes the leader's first seating, or a later one. False: the claims were refused, and the permit is a new one.
-  [[nodiscard]] bool take_seat(seating told);
+  [[nodiscard]] bool take_seat(holder_set told);
   void note_rank(std::uint64_t rank) noexcept;
   void end();
 
@@ -46,7 +46,7 @@ public:
   // Sends all of these in one frame.
   void send_gathered();
 
-  [[nodiscard]] const std::shared_ptr<delivery_permit>& permit() const noexcept { return permit_; }
+  [[nodiscard]] const std::shared_ptr<delivery_lease>& permit() const noexcept { return permit_; }
   [[nodiscard]] bool is_permitted() const;
   // Asks the leader to renew the permit.
   void probe();
@@ -58,7 +58,7 @@ private:
   void wake_waiting();
   void send(lead_step step, traffic what);
 
-  failover_way& way_;
+  failover_transport& way_;
   const group_id group_;
 
   std::optional<node_number> leader_;  // nothing: it is detached
@@ -67,8 +67,8 @@ private:
   traffic gathered_;
 
   // These outlast a lead.
-  seating seating_;
-  std::shared_ptr<delivery_permit> permit_;
+  holder_set seating_;
+  std::shared_ptr<delivery_lease> permit_;
   std::map<caf::actor_id, connection_actor> waiting_;  // they hold deliveries back
 };
 

@@ -2,7 +2,7 @@
 
 #include "actors/run_here.hpp"
 #include "cluster/failover/group_proxy.hpp"
-#include "cluster/failover/lead_guests.hpp"
+#include "cluster/failover/leader_sessions.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"
 #include "cluster/queues/schema_gate.hpp"
 
@@ -23,7 +23,8 @@ class failover::sides {
 public:
   using posted = std::vector<proxied_message>;
 
-  sides(node_context& node, links& network, shared_schema& schema, journal_groups& groups, group_leads& leads)
+  sides(node_context& node, links& network, shared_schema& schema, journal_groups& groups,
+        group_leaderships& leads)
       : gate_{network, schema, [this](node_number from, traffic& come) { take(from, come); }},
         way_{node,  network, groups,
              leads, gate_,   [this](node_number to, traffic what) { send(to, std::move(what)); }},
@@ -99,7 +100,7 @@ private:
   }
 
   void on_begun(group_id group, std::uint64_t epoch) {
-    const auto& lead = leads_[group] = std::make_shared<lead_guests>(way_, group, epoch);
+    const auto& lead = leads_[group] = std::make_shared<leader_sessions>(way_, group, epoch);
     lead->invite(way_.node.number);
     for (const auto other : up_) lead->invite(other);
     lead->await_claims();
@@ -112,16 +113,16 @@ private:
   }
 
   schema_gate gate_;
-  failover_way way_;
+  failover_transport way_;
   const std::shared_ptr<intake<posted>> posted_;
   std::set<node_number> up_;
   // No proxy ends while the thread runs, since its numbers must only grow.
   std::map<group_id, group_proxy> proxies_;
-  std::map<group_id, std::shared_ptr<lead_guests>> leads_;
+  std::map<group_id, std::shared_ptr<leader_sessions>> leads_;
 };
 
 failover::failover(node_context& node, links& network, shared_schema& schema, journal_groups& groups,
-                   group_leads& leads)
+                   group_leaderships& leads)
     : sides_{std::make_unique<sides>(node, network, schema, groups, leads)} {}
 failover::~failover() = default;
 

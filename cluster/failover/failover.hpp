@@ -1,6 +1,6 @@
 // The way between clients and replicated mailboxes, on which a change of the leader is only a pause (ADR 18).
 //
-//   client -> proxy port -> group_proxy -> link, or none -> lead_guests -> led port, and back the same way
+//   client -> proxy port -> group_proxy -> link, or none -> leader_sessions -> led port, and back the same way
 //
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
@@ -17,7 +17,7 @@ struct node_context;
 
 namespace cluster {
 
-class group_leads;
+class group_leaderships;
 class journal_groups;
 class links;
 class shared_schema;
@@ -26,7 +26,7 @@ class failover {
 public:
   // It listens to all four, so it is made before they serve. The node need not have its number yet.
   failover(node_context& node, links& network, shared_schema& schema, journal_groups& groups,
-           group_leads& leads);
+           group_leaderships& leads);
   ~failover();
   failover(const failover&) = delete;
   failover& operator=(const failover&) = delete;

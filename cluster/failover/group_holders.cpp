@@ -1,7 +1,7 @@
 #include "cluster/failover/group_holders.hpp"
 
 #include "broker/queues/channel_limit.hpp"
-#include "cluster/queues/call_passage.hpp"
+#include "cluster/queues/call_translation.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cluster/failover/attachment.hpp"
-#include "cluster/failover/holding.hpp"
+#include "cluster/failover/tracked_deliveries.hpp"
 #include "cluster/queues/remote_holders.hpp"
 
 #include <functional>
@@ -22,7 +22,7 @@ class group_holders {
 public:
   using port_ptr = std::shared_ptr<queue_port>;
 
-  group_holders(failover_way& way, attachment& lead) : way_{way}, lead_{lead} {}
+  group_holders(failover_transport& way, attachment& lead) : way_{way}, lead_{lead} {}
 
   [[nodiscard]] bool empty() const noexcept { return holders_.empty(); }
 
@@ -64,7 +64,7 @@ private:
     unsigned request_count = 0;  // so many of its requests to consume or fetch are open
     std::uint64_t rank = 0;
     std::optional<std::uint64_t> next_offset{};  // only the reader of a stream has one
-    holding messages{};
+    tracked_deliveries messages{};
   };
   struct client {
     std::set<consumer_id> holders;
@@ -84,7 +84,7 @@ private:
   void on_gone(caf::actor_id id);
   [[nodiscard]] mailbox_claims::holder claim_of(const holder& one) const;
 
-  failover_way& way_;
+  failover_transport& way_;
   attachment& lead_;
   std::map<consumer_id, holder> holders_;
   std::map<caf::actor_id, client> clients_;  // each stays until its actor ends

@@ -3,7 +3,7 @@
 #include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/queues/removed_queue.hpp"
-#include "cluster/queues/call_passage.hpp"
+#include "cluster/queues/call_translation.hpp"
 
 namespace posthorn::cluster {
 
@@ -151,7 +151,7 @@ void group_proxy::detach() {
   send_gathered();
 }
 
-void group_proxy::on_seating(seating told) {
+void group_proxy::on_seating(holder_set told) {
   const bool was_seated = lead_.is_seated();
   if (!lead_.take_seat(std::move(told))) {
     holders_.on_claims_refused();

@@ -18,7 +18,7 @@ namespace posthorn::cluster {
 
 class group_proxy {
 public:
-  group_proxy(failover_way& way, group_id group)
+  group_proxy(failover_transport& way, group_id group)
       : way_{way}, group_{group}, lead_{way, group}, holders_{way, lead_} {}
 
   // `send_gathered` follows, after any number of these.
@@ -57,7 +57,7 @@ private:
   void send_open();
   void ask_for_commits();
 
-  void on_seating(seating told);
+  void on_seating(holder_set told);
   void on_news(traffic& come);
   void share_doubt(const reply& told);
   void on_settled(const std::vector<settlement>& all);
@@ -72,7 +72,7 @@ private:
   void refuse_open();
   [[nodiscard]] refusal why_refused(const queue_port& to) const;
 
-  failover_way& way_;
+  failover_transport& way_;
   const group_id group_;
   attachment lead_;
   group_holders holders_;

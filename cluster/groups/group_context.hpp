@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cluster/groups/group_parts.hpp"
-#include "cluster/groups/neighbours.hpp"
+#include "cluster/groups/group_peers.hpp"
 
 #include <map>
 
@@ -19,7 +19,7 @@ struct group_context : group_parts {
         nodes{network, directory->as_opened().store},
         window{settings.in_flight_size_max / 2} {}
 
-  neighbours nodes;
+  group_peers nodes;
   std::vector<journal_groups::listener> listeners;
   std::map<group_id, std::vector<node_number>> preferred;
   std::map<group_id, std::optional<std::vector<node_number>>> heirs;

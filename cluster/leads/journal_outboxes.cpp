@@ -1,9 +1,9 @@
 #include "cluster/leads/journal_outboxes.hpp"
 
 #include "broker/actor_registry.hpp"
-#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/port_factory.hpp"
-#include "cluster/queues/traffic_way.hpp"
+#include "cluster/queues/traffic_transport.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 
@@ -61,7 +61,7 @@ std::shared_ptr<queue_port> journal_outboxes::find(const queue_port& to) const {
   return found == outboxes_.end() ? nullptr : found->second.port;
 }
 
-std::vector<mailbox_id> journal_outboxes::missing_queues(const address_book& addresses) {
+std::vector<mailbox_id> journal_outboxes::missing_queues(const address_registry& addresses) {
   std::vector<mailbox_id> out;
   for (auto& [id, one] : outboxes_) {
     if (is_outbox_for_actors(id)) continue;

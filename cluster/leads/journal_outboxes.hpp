@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/replication.hpp"
-#include "cluster/queues/address_book.hpp"
+#include "cluster/queues/address_registry.hpp"
 
 #include <map>
 #include <memory>
@@ -27,7 +27,7 @@ public:
   [[nodiscard]] std::shared_ptr<queue_port> find(const queue_port& to) const;
 
   // The queues that have an outbox here, and that this node's snapshots do not show.
-  [[nodiscard]] std::vector<mailbox_id> missing_queues(const address_book& addresses);
+  [[nodiscard]] std::vector<mailbox_id> missing_queues(const address_registry& addresses);
   // Ends the outbox for a deleted queue, if there is one. The caller erases its messages.
   [[nodiscard]] std::shared_ptr<queue_port> remove(mailbox_id queue);
   [[nodiscard]] std::vector<std::shared_ptr<queue_port>> ports() const;

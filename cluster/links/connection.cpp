@@ -3,7 +3,7 @@
 #include "base/exception_text.hpp"
 #include "base/fault_injection.hpp"
 #include "cluster/links/loop.hpp"
-#include "cluster/links/stranger.hpp"
+#include "cluster/links/non_peer_client.hpp"
 
 #include <boost/asio/post.hpp>
 
@@ -115,7 +115,7 @@ void connection::receive() {
 }
 
 bool connection::turns_stranger_away(std::span<const std::byte> first) {
-  const auto who = stranger_of(as_text(first));
+  const auto who = non_peer_client_of(as_text(first));
   if (!who) return false;
   if (!lane_wanted_) tls_.output() = who->answer;
   linger(refused(
@@ -160,7 +160,7 @@ result<void> connection::read_greetings(std::span<const std::byte> plain) {
   return lane_->read(std::as_bytes(std::span{rest}), time_since_boot(), arrived_);
 }
 
-void connection::say(const greeting& message) {
+void connection::say(const handshake_message& message) {
   greetings_out_ += encode(message);
   flush_soon();
 }

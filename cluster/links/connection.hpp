@@ -13,7 +13,7 @@
 
 #include "cluster/links/address.hpp"
 #include "cluster/links/dial_errors.hpp"
-#include "cluster/links/greeting.hpp"
+#include "cluster/links/handshake_message.hpp"
 #include "cluster/links/tls_stream.hpp"
 
 namespace posthorn::cluster::linking {
@@ -28,7 +28,7 @@ public:
   virtual ~connection_owner() = default;
 
   virtual void on_secure(connection& from) = 0;
-  virtual void on_greeting(connection& from, const greeting& message) = 0;
+  virtual void on_greeting(connection& from, const handshake_message& message) = 0;
   // Is called after each read of a connection that carries a lane, also if no frame is complete. It throws only before
   // it has handled any frame.
   virtual void on_frames(connection& from, std::vector<addressed_frame>& arrived) = 0;
@@ -72,7 +72,7 @@ public:
   // The other side has introduced itself so, with its first greeting.
   [[nodiscard]] const hello& other() const { return other_.value(); }
 
-  void say(const greeting& message);
+  void say(const handshake_message& message);
   void linger(const result<store_id>& outcome);
   // Both outlive the connection's `close`.
   void carry(lane& frames, traffic& counted);

@@ -3,9 +3,9 @@
 // Threads   the cluster's. A host's name is looked up on a thread of its own, for which nobody waits.
 #pragma once
 
-#include "cluster/links/complaints.hpp"
 #include "cluster/links/connection.hpp"
 #include "cluster/links/loop.hpp"
+#include "cluster/links/warning_limiter.hpp"
 
 namespace posthorn::cluster::linking {
 
@@ -34,7 +34,7 @@ private:
   struct target;
   using target_ptr = std::shared_ptr<target>;
   // Lookups find the loop through this, for as long as the dialer is open.
-  struct way_back {
+  struct cluster_executor {
     std::mutex mutex;
     loop* thread = nullptr;
   };
@@ -48,11 +48,11 @@ private:
   loop& loop_;
   connection_context& context_;
   const node_identity& self_;
-  complaints complaints_;
+  warning_limiter complaints_;
   hooks told_;
   std::map<std::string, target_ptr> targets_;
   std::vector<connection_ptr> handshakes_;
-  std::shared_ptr<way_back> way_back_ = std::make_shared<way_back>();
+  std::shared_ptr<cluster_executor> way_back_ = std::make_shared<cluster_executor>();
   bool will_look_ = false;
 };
 

@@ -85,7 +85,7 @@ bool peers::turns_rival_away(peer& known, connection& from) {
   return true;
 }
 
-void peers::on_greeting(connection& from, const greeting& message) {
+void peers::on_greeting(connection& from, const handshake_message& message) {
   if (std::holds_alternative<hello>(message)) return on_hello(from);
   if (const auto* no = std::get_if<rejection>(&message)) return from.linger(refused(no->words));
   const auto store = from.other().node.store;
@@ -104,7 +104,7 @@ void peers::on_greeting(connection& from, const greeting& message) {
     end(known, severity::debug, "this node is stopping");
     chosen.reset();
   }
-  if (offered != nullptr) from.say(chosen ? greeting{*chosen} : greeting{spare{}});
+  if (offered != nullptr) from.say(chosen ? handshake_message{*chosen} : handshake_message{spare{}});
   if (!chosen || known.shared.is_outdated(from.lane_index(), *chosen)) return from.linger(store);
   follow(known, from, *chosen);
 }

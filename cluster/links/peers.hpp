@@ -3,8 +3,8 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "cluster/links/complaints.hpp"
 #include "cluster/links/connection.hpp"
+#include "cluster/links/warning_limiter.hpp"
 
 #include <map>
 
@@ -88,7 +88,7 @@ public:
 
 private:
   void on_secure(connection& from) override;
-  void on_greeting(connection& from, const greeting& message) override;
+  void on_greeting(connection& from, const handshake_message& message) override;
   void on_frames(connection& from, std::vector<addressed_frame>& arrived) override;
   void on_cut(connection& from, const error& why) override;
   void on_exception(connection& from, direction during, std::vector<addressed_frame>& unhandled) override;
@@ -101,7 +101,7 @@ private:
   const hello& self_;
   const std::chrono::microseconds down_after_;
   logger log_;
-  complaints complaints_;
+  warning_limiter complaints_;
   hooks told_;
   std::map<store_id, peer> peers_;
   bool is_closing_ = false;

@@ -26,7 +26,7 @@ public:
 
 private:
   void on_secure(connection& from) override { from.say(hello{}); }
-  void on_greeting(connection& from, const greeting&) override {
+  void on_greeting(connection& from, const handshake_message&) override {
     if (const auto matched = check_match(hello{}, from.other()); !matched)
       return from.linger(matched.error());
     from.linger(from.other().node.store);

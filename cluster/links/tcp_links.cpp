@@ -4,8 +4,8 @@
 #include "base/fault_injection.hpp"
 #include "base/readable_text.hpp"
 #include "cluster/links/dialer.hpp"
-#include "cluster/links/door.hpp"
 #include "cluster/links/link.capnp.h"
+#include "cluster/links/link_listener.hpp"
 #include "cluster/links/peers.hpp"
 
 #include <boost/asio/ip/host_name.hpp>
@@ -384,7 +384,7 @@ private:
   loop loop_;
   peers peers_;
   connection_context context_;
-  door door_;
+  link_listener door_;
   dialer dialer_;
   std::atomic<std::int64_t> certificate_expires_at_{context_.proof.expires_at};
 

@@ -2,13 +2,13 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/actor_registry.hpp"
-#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/queues/batch_writer.hpp"
 #include "broker/queues/delivery_watch.hpp"
-#include "broker/queues/failure_remains.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
-#include "cluster/queues/courier.hpp"
+#include "cluster/queues/outbox_relay.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/queue/sequence_set.hpp"
@@ -24,7 +24,7 @@ namespace {
 
 class outbox_actor final : public salvageable_logic {
 public:
-  outbox_actor(queue_port& port, const recovered_mailbox& recovered, courier& by)
+  outbox_actor(queue_port& port, const recovered_mailbox& recovered, outbox_relay& by)
       : port_{port}, node_{port.origin->node}, courier_{by}, stalled_{by.stalled}, writer_{port} {
     if (recovered.count != 0) waiting_.add({recovered.first, recovered.last});
     set_count(recovered.count);
@@ -54,7 +54,7 @@ public:
   }
 
   // The rebuilt outbox asks for the last receipt first, as after a start of the node.
-  void salvage(failure_remains& into) override {
+  void salvage(salvaged_state& into) override {
     into.is_removed = is_removed_;
     into.take_over_from(writer_);
     cancel_reservations(moving_);
@@ -83,7 +83,7 @@ private:
   static constexpr std::chrono::milliseconds rest_min{5}, rest_max{250};
   // Senders wait through a stall of this many milliseconds, which covers a change of leader.
   static constexpr std::int64_t watched_stall_max = 1000;
-  static constexpr std::uint64_t unknown = courier::no_receipt;
+  static constexpr std::uint64_t unknown = outbox_relay::no_receipt;
 
   template <class Other>
   void handle(Other&) {}
@@ -273,7 +273,7 @@ private:
 
   queue_port& port_;
   node_context& node_;
-  courier& courier_;
+  outbox_relay& courier_;
   std::shared_ptr<stalled_outboxes> stalled_;
   worker_actor::pointer self_ = nullptr;
   batch_writer writer_;
@@ -285,7 +285,7 @@ private:
   std::optional<node_number> home_;    // where the last parcel went
   mailbox_id receiver_{};              // a queue that is recovered has new receipts
   std::uint64_t last_receipt_ = unknown;
-  std::shared_ptr<const courier::errand> sent_;
+  std::shared_ptr<const outbox_relay::errand> sent_;
   std::size_t sent_count_ = 0;  // The last parcel had this many messages.
   mailbox_address addressee_;   // The last parcel was for this mailbox.
   outgoing moving_;             // These messages go to the addressed outbox with the next batch.
@@ -297,7 +297,7 @@ private:
 }  // namespace
 
 std::unique_ptr<mailbox_logic> make_outbox(queue_port& port, const recovered_mailbox& recovered,
-                                           courier& by) {
+                                           outbox_relay& by) {
   return std::make_unique<outbox_actor>(port, recovered, by);
 }
 

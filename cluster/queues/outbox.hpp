@@ -17,9 +17,9 @@
 
 namespace posthorn::cluster {
 
-class courier;
+class outbox_relay;
 
 [[nodiscard]] std::unique_ptr<mailbox_logic> make_outbox(queue_port& port, const recovered_mailbox& recovered,
-                                                         courier& by);
+                                                         outbox_relay& by);
 
 }  // namespace posthorn::cluster

@@ -2,7 +2,7 @@
 
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/removed_queue.hpp"
-#include "cluster/queues/call_passage.hpp"
+#include "cluster/queues/call_translation.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"
 
 #include <algorithm>

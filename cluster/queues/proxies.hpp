@@ -8,8 +8,8 @@
 
 #include "broker/other_nodes.hpp"
 #include "cluster/queues/remote_holders.hpp"
-#include "cluster/queues/traffic_way.hpp"
-#include "cluster/queues/unsettled_publishes.hpp"
+#include "cluster/queues/traffic_transport.hpp"
+#include "cluster/queues/unconfirmed_publishes.hpp"
 
 #include <map>
 #include <memory>
@@ -20,7 +20,7 @@ namespace posthorn::cluster {
 
 class proxies {
 public:
-  explicit proxies(traffic_way& way) : way_{way} {}
+  explicit proxies(traffic_transport& way) : way_{way} {}
 
   void forward(std::vector<proxied_message>& messages);
   void on(node_number from, client_news& news);
@@ -31,7 +31,7 @@ private:
 
   struct client {
     connection_actor handle;
-    std::map<node_number, unsettled_publishes> homes;  // the nodes on which it has a stand-in
+    std::map<node_number, unconfirmed_publishes> homes;  // the nodes on which it has a stand-in
   };
   // The request is kept as its client has sent it.
   struct open_request {
@@ -58,7 +58,7 @@ private:
   template <class Request>
   void answer_for(queue_port& to, const Request& request) const;
 
-  traffic_way& way_;
+  traffic_transport& way_;
   std::unordered_map<client_key, client> clients_;
   std::map<request_token, open_request> requests_;  // by the token with which they travel
   request_token last_token_ = 0;

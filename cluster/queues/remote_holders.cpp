@@ -64,7 +64,7 @@ void remote_holders::let_through(std::vector<delivery>& deliveries) {
   });
 }
 
-void remote_holders::look_again(const queue_port& queue, const std::shared_ptr<delivery_permit>& permit) {
+void remote_holders::look_again(const queue_port& queue, const std::shared_ptr<delivery_lease>& permit) {
   const auto [first, last] = waiting_.equal_range(queue.id);
   const std::vector<std::pair<mailbox_id, consumer_id>> all{first, last};
   waiting_.erase(first, last);

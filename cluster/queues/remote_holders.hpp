@@ -42,7 +42,7 @@ public:
   // Leaves those deliveries that the client may have now.
   void let_through(std::vector<delivery>& deliveries);
   // A limit has room: sends on what waits from this queue.
-  void look_again(const queue_port& queue, const std::shared_ptr<delivery_permit>& permit = nullptr);
+  void look_again(const queue_port& queue, const std::shared_ptr<delivery_lease>& permit = nullptr);
   // Takes out what waits for this holder.
   [[nodiscard]] std::vector<sequence_range> take_waiting(consumer_id id);
 

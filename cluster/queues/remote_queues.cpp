@@ -16,12 +16,12 @@ mailbox_address address_of(const queue_port& proxy) {
 }
 
 remote_queues::remote_queues(node_context& context, links& to_others, shared_schema& schema)
-    : traffic_way{context, to_others},
+    : traffic_transport{context, to_others},
       schema_{schema},
       gate_{to_others, schema, [this](node_number from, traffic& come) { take(from, come); }},
       stand_ins_{*this},
       courier_{*this, addresses_} {
-  proxies_.emplace(static_cast<traffic_way&>(*this));
+  proxies_.emplace(static_cast<traffic_transport&>(*this));
   network.listen(topic::queues,
                  {.on_frame = [this](node_number from, const frame& come) { gate_.on_frame(from, come); },
                   .on_up = [this](node_number other) { on_up(other); },

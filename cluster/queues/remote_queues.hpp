@@ -1,15 +1,15 @@
 // Any node, any queue: the frames of `topic::queues`, and who gets which.
 //
-//   client -> proxy port -> proxies -> link -> stand_ins -> queue, and back the same way
+//   client -> proxy port -> proxies -> link -> remote_clients -> queue, and back the same way
 //   batch  -> outbox     -> courier -> link -> courier   -> queue
 //
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
 
-#include "cluster/queues/courier.hpp"
+#include "cluster/queues/outbox_relay.hpp"
 #include "cluster/queues/proxies.hpp"
+#include "cluster/queues/remote_clients.hpp"
 #include "cluster/queues/schema_gate.hpp"
-#include "cluster/queues/stand_ins.hpp"
 
 #include <map>
 #include <mutex>
@@ -24,7 +24,7 @@ namespace posthorn::cluster {
 
 class shared_schema;
 
-class remote_queues final : traffic_way {
+class remote_queues final : traffic_transport {
 public:
   // Made before the cluster's thread starts.
   remote_queues(node_context& context, links& to_others, shared_schema& schema);
@@ -40,8 +40,8 @@ public:
   void forward(std::vector<proxied_message> messages);
   void answer(node_number at, direct_reply what);
   [[nodiscard]] bool is_up(node_number other) const;
-  [[nodiscard]] courier& outboxes() noexcept { return courier_; }
-  [[nodiscard]] address_book& addresses() noexcept { return addresses_; }
+  [[nodiscard]] outbox_relay& outboxes() noexcept { return courier_; }
+  [[nodiscard]] address_registry& addresses() noexcept { return addresses_; }
 
 private:
   struct peer {
@@ -58,10 +58,10 @@ private:
   shared_schema& schema_;
   schema_gate gate_;
   broker* broker_ = nullptr;
-  address_book addresses_;
+  address_registry addresses_;
   std::optional<proxies> proxies_;
-  stand_ins stand_ins_;
-  courier courier_;
+  remote_clients stand_ins_;
+  outbox_relay courier_;
   std::map<node_number, peer> peers_;
 
   mutable std::mutex mutex_;  // guards `up_`

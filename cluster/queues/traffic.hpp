@@ -4,7 +4,7 @@
 
 #include "broker/messages.hpp"
 #include "cluster/links/frame.hpp"
-#include "cluster/queues/seating.hpp"
+#include "cluster/queues/holder_set.hpp"
 #include "persist/tables/actor_records.hpp"
 
 #include <cstdint>
@@ -101,7 +101,7 @@ struct lead_part {
   lead_step step = lead_step::invite;
   // The clients' node says what its clock shows. The leader says until when, by that clock, deliveries may go out, or 0.
   std::int64_t time = 0;
-  std::optional<seating> seated{};
+  std::optional<holder_set> seated{};
   std::vector<mailbox_claims> claimed{};  // they take effect before the items
 };
 

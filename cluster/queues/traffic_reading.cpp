@@ -155,9 +155,9 @@ private:
             text_of(r.getDepartedWhy())};
   }
 
-  static seating::seat get(Traffic::Seat::Reader r) { return {{r.getNode()}, r.getSince()}; }
-  seating get(Traffic::Seating::Reader r) {
-    return {r.getEpoch(), r.getRank(), all<seating::seat>(r.getSeats())};
+  static holder_set::seat get(Traffic::Seat::Reader r) { return {{r.getNode()}, r.getSince()}; }
+  holder_set get(Traffic::Seating::Reader r) {
+    return {r.getEpoch(), r.getRank(), all<holder_set::seat>(r.getSeats())};
   }
   mailbox_claims::holder get(Traffic::Holder::Reader r) {
     if (!r.getCall().isConsume()) fault_ = "a claim without a consumer";

@@ -198,7 +198,7 @@ private:
 
   // --- leads ---
 
-  static void put(Traffic::Seat::Builder to, const seating::seat& one) {
+  static void put(Traffic::Seat::Builder to, const holder_set::seat& one) {
     to.setNode(one.node.value);
     to.setSince(one.since);
   }

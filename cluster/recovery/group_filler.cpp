@@ -84,7 +84,7 @@ result<void> group_filler::read_slice() {
   }
   const auto id = what_.sources.front().id;
   if (!reading_) {
-    auto opened = mailbox_remains::open(store, id, std::move(of_log_->at(id)), what_.sources.front().taken);
+    auto opened = mailbox_salvage::open(store, id, std::move(of_log_->at(id)), what_.sources.front().taken);
     if (!opened) return opened.error();
     reading_ = std::move(*opened);
     count_ = 0;

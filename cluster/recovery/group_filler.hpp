@@ -8,8 +8,8 @@
 
 #include "broker/node_context.hpp"
 #include "cluster/groups/journal_groups.hpp"
-#include "cluster/store/way_back.hpp"
-#include "persist/replicas/mailbox_remains.hpp"
+#include "cluster/store/cluster_executor.hpp"
+#include "persist/replicas/mailbox_salvage.hpp"
 
 #include <deque>
 #include <optional>
@@ -30,7 +30,7 @@ public:
     node_context& node;
     links& network;
     replica_store& store;
-    std::shared_ptr<way_back> back;
+    std::shared_ptr<cluster_executor> back;
   };
   struct source {
     mailbox_id id{};
@@ -66,7 +66,7 @@ private:
   outcome done_;
 
   std::optional<std::map<mailbox_id, log_remains>> of_log_;
-  std::optional<mailbox_remains> reading_;  // reads the first of the sources
+  std::optional<mailbox_salvage> reading_;  // reads the first of the sources
   std::uint64_t count_ = 0;                 // it has given so many
   std::set<mailbox_id> with_messages_;
   // The last slice is one of these.

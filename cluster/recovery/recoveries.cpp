@@ -44,7 +44,7 @@ std::size_t voter_count(const group_figures& group) {
 
 }  // namespace
 
-recoveries::recoveries(parts with) : with_{with}, back_{std::make_shared<way_back>(with.network)} {}
+recoveries::recoveries(parts with) : with_{with}, back_{std::make_shared<cluster_executor>(with.network)} {}
 
 void recoveries::serve(broker& running) {
   broker_ = &running;

@@ -10,15 +10,15 @@
 // Threads   the cluster's.
 #pragma once
 
-#include "cluster/leads/node_leads.hpp"
+#include "cluster/leads/node_leaderships.hpp"
 #include "cluster/recovery/group_filler.hpp"
-#include "cluster/recovery/recovery_orders.hpp"
+#include "cluster/recovery/recovery_commands.hpp"
 #include "cluster/schema/schema.hpp"
 #include "cluster/schema/shared_schema.hpp"
 
 namespace posthorn::cluster {
 
-class recoveries final : public recovery_orders {
+class recoveries final : public recovery_commands {
 public:
   struct parts {
     node_context& node;
@@ -27,8 +27,8 @@ public:
     schema_group& members;
     journal_groups& groups;
     replica_store& store;
-    node_leads& leads;
-    const address_book& addresses;
+    node_leaderships& leads;
+    const address_registry& addresses;
   };
   explicit recoveries(parts with);
   ~recoveries() override { back_->close(); }
@@ -82,7 +82,7 @@ private:
   void complain(const std::string& what);
 
   parts with_;
-  const std::shared_ptr<way_back> back_;
+  const std::shared_ptr<cluster_executor> back_;
   broker* broker_ = nullptr;
   std::set<group_id> read_, proposed_;   // nothing else is begun for these old groups meanwhile
   std::map<group_id, time> stalled_at_;  // these have had no majority since then

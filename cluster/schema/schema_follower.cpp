@@ -48,7 +48,7 @@ schema_image image_of(const broker& running) {
     if (source_of(id) == id_source::schema)
       out.last_mailbox = std::max(out.last_mailbox, id.value & mailbox_count_max);
   };
-  running.context().bin.for_each([&](const bin_entry& entry) { note_id(entry.mailbox); });
+  running.context().bin.for_each([&](const trash_entry& entry) { note_id(entry.mailbox); });
   const auto access = running.access();
   for (const auto& name : access->record_names()) out.records.emplace(name, access->record(name).value());
   for (const auto& port : running.vhosts()) {

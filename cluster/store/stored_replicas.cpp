@@ -1,7 +1,7 @@
 #include "cluster/store/stored_replicas.hpp"
 
 #include "broker/node_context.hpp"
-#include "cluster/store/way_back.hpp"
+#include "cluster/store/cluster_executor.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
@@ -30,7 +30,7 @@ public:
         network_{network},
         writer_{node.store.replicas().writer()},
         limits_{limits},
-        back_{std::make_shared<way_back>(network)} {
+        back_{std::make_shared<cluster_executor>(network)} {
     // A small disk has a small reserve, and then less waits for it.
     const auto reserve = node.store.space(false).reserve;
     const auto planned = std::min<std::uint64_t>(limits.waiting_max, 2 * reserve);
@@ -264,7 +264,7 @@ private:
   links& network_;
   replica_writer& writer_;
   const replica_store_limits limits_;
-  const std::shared_ptr<way_back> back_;
+  const std::shared_ptr<cluster_executor> back_;
   std::size_t crowded_size_ = 0;  // messages are written early while more than this waits
   std::uint64_t margin_ = 0;      // the store holds so much of the disk for the changes that are under way
 

@@ -6,7 +6,7 @@
 // Threads   a plain value, owned by its connection.
 #pragma once
 
-#include "broker/node_numbers.hpp"
+#include "broker/node_totals.hpp"
 #include "broker/queues/publish_budget.hpp"
 #include "gateway/core/queue_traffic.hpp"
 #include "gateway/core/reply_to.hpp"
@@ -40,8 +40,8 @@ struct route_cache {
   std::uint64_t version = 0;  // the route is true for this version of the topology; 0: for none
   std::string exchange, routing_key;
   std::vector<queue_ptr> queues;
-  reply_route replies;                        // only for the last message that was routed
-  std::shared_ptr<exchange_figures> figures;  // of that exchange
+  reply_route replies;                      // only for the last message that was routed
+  std::shared_ptr<exchange_stats> figures;  // of that exchange
 };
 
 // A channel has a part in the traffic with queues, and settings that its client has made.

@@ -24,7 +24,7 @@
 #include "broker/access_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "broker/schema_log.hpp"
 #include "gateway/amqp091/channel.hpp"
 #include "gateway/amqp091/frame.hpp"
@@ -211,7 +211,7 @@ private:
   const exchange_state* exchange_of_content(channel& c);
   std::optional<refusal> may_publish(channel& c, const std::string& exchange) const;
   void forward(channel& c, const envelope_ptr& message, const std::vector<queue_ptr>& queues,
-               const reply_route& replies, const std::shared_ptr<exchange_figures>& figures, bool mandatory,
+               const reply_route& replies, const std::shared_ptr<exchange_stats>& figures, bool mandatory,
                bool has_lease);
   // Null unless the last message went the same way.
   [[nodiscard]] const std::vector<queue_ptr>* known_route(const channel& c, const envelope& message) const;
@@ -271,7 +271,7 @@ private:
   const std::string& peer_;
   buffer& out_;
   message_tracer& tracer_ = server_.node.context().tracer;
-  quota_book& quotas_ = *server_.node.context().quotas;
+  quota_registry& quotas_ = *server_.node.context().quotas;
 
   // the virtual host
   const client_terms terms_;
@@ -294,7 +294,7 @@ private:
     std::uint64_t received = 0, with_confirm = 0, copies = 0, size_sum = 0;
     message_sizes sizes{};
     // Those to one exchange, one after another.
-    std::shared_ptr<exchange_figures> exchange;
+    std::shared_ptr<exchange_stats> exchange;
     std::uint64_t exchange_in = 0, exchange_out = 0, exchange_unwanted = 0;
   } uncounted_;  // publishes of this chunk of input, which the figures do not have yet
 

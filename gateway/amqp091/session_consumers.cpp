@@ -316,7 +316,7 @@ void session::look_at_headers(const channel_holder& holder, const delivery& d, s
 void session::on(deliver& message) {
   follow_permissions();
   if (message.permit && (!withheld_.empty() || message.permit->at(server_.node.context().now()) !=
-                                                   delivery_permit::state::valid)) [[unlikely]]
+                                                   delivery_lease::state::valid)) [[unlikely]]
     return withhold(message);
   send_deliveries(message.deliveries);
 }

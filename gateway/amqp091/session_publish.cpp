@@ -251,7 +251,7 @@ std::optional<refusal> session::may_publish(channel& c, const std::string& excha
 
 // Hands the message to its queues, and to consumers of direct replies.
 void session::forward(channel& c, const envelope_ptr& message, const std::vector<queue_ptr>& queues,
-                      const reply_route& replies, const std::shared_ptr<exchange_figures>& figures,
+                      const reply_route& replies, const std::shared_ptr<exchange_stats>& figures,
                       bool mandatory, bool has_lease) {
   if (tracer_.is_watching()) [[unlikely]]
     tracer_.on_published(vhost_->name(), *message, queues, peer_, replies.known);

@@ -1,4 +1,4 @@
-// A publish waits while its virtual host is beyond a quota, and all input behind it (broker/quota_book.hpp).
+// A publish waits while its virtual host is beyond a quota, and all input behind it (broker/quota_registry.hpp).
 #include "gateway/amqp091/session.hpp"
 
 #include "gateway/amqp091/connection.hpp"
@@ -8,7 +8,7 @@ namespace posthorn::amqp091 {
 bool session::waits_for_quota() {
   const auto before = quota_.wait;
   quota_.wait = quotas_.admit(*vhost_->account, &quota_.turn, traffic_.in_flight(),
-                              quota_book::time{actor_status::now()});
+                              quota_registry::time{actor_status::now()});
   if (quota_.wait && quota_.wait->blocks()) {
     send_blocked(quota_.wait->text());
   } else if (before && before->blocks()) {

@@ -2,7 +2,7 @@
 #include "gateway/amqp091/session.hpp"
 
 #include "broker/actor_registry.hpp"
-#include "broker/durable/actor_homes.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "gateway/amqp091/names.hpp"
 

@@ -3,7 +3,7 @@
 // Threads   plain values.
 #pragma once
 
-#include "broker/node_numbers.hpp"
+#include "broker/node_totals.hpp"
 
 #include <array>
 #include <cstdint>

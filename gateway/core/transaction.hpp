@@ -40,7 +40,7 @@ public:
     envelope_ptr message;
     std::vector<queue_ptr> queues;  // none: it is returned if it is mandatory
     reply_route replies;
-    std::shared_ptr<exchange_figures> figures;
+    std::shared_ptr<exchange_stats> figures;
     bool mandatory = false;
     bool had_lease = true;  // the node's metadata was current when the message was routed
 

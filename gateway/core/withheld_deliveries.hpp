@@ -5,7 +5,7 @@
 // Threads   a plain value, of one connection's thread.
 #pragma once
 
-#include "broker/queues/delivery_permit.hpp"
+#include "broker/queues/delivery_lease.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -34,9 +34,9 @@ public:
     decided out;
     for (auto& some : all_) {
       switch (some.permit->at(now)) {
-        case delivery_permit::state::valid: append(out.valid, some.deliveries); break;
-        case delivery_permit::state::revoked: append(out.revoked, some.deliveries); break;
-        case delivery_permit::state::expired: some.permit->await(self); break;
+        case delivery_lease::state::valid: append(out.valid, some.deliveries); break;
+        case delivery_lease::state::revoked: append(out.revoked, some.deliveries); break;
+        case delivery_lease::state::expired: some.permit->await(self); break;
       }
     }
     std::erase_if(all_, [](const deliver& some) { return some.deliveries.empty(); });

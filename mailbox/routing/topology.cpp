@@ -86,7 +86,7 @@ void topology::add_exchange(exchange_definition definition) {
     if (state.routes_as == exchange_type::consistent_hash) state.hashed = hash_source_of(*arguments);
   }
   state.definition = std::move(definition);
-  state.figures = std::make_shared<exchange_figures>();
+  state.figures = std::make_shared<exchange_stats>();
   const auto name = state.definition.name;
   exchanges_.set(name, std::move(state));
 }

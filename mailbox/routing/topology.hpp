@@ -13,10 +13,10 @@
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/message/refusal.hpp"
-#include "mailbox/queue/bin_entry.hpp"
+#include "mailbox/queue/trash_entry.hpp"
 #include "mailbox/routing/binding_choice.hpp"
 #include "mailbox/routing/exchange_arguments.hpp"
-#include "mailbox/routing/exchange_figures.hpp"
+#include "mailbox/routing/exchange_stats.hpp"
 #include "mailbox/routing/exchange_type.hpp"
 #include "mailbox/routing/headers_index.hpp"
 #include "mailbox/routing/topic_patterns.hpp"
@@ -83,15 +83,15 @@ struct exchange_state {
   bool delays = false, remembers = false;
   // The exchange's own actor, which takes what has to wait and what may have passed already. Null: it has none.
   std::shared_ptr<const queue_definition> own_mailbox;
-  std::string alternate;                      // where unroutable messages go; empty: nowhere
-  hash_source hashed;                         // consistent hash
-  binding_set bindings;                       // all of which it is the source
-  bool leads_to_exchanges = false;            // some binding does, or did
-  persistent_map<binding_set> by_key;         // direct
-  topic_patterns patterns;                    // topic
-  headers_index headers;                      // headers
-  binding_choice choice;                      // consistent hash, modulus hash, random, local random
-  std::shared_ptr<exchange_figures> figures;  // whoever routes a message counts it here; never null
+  std::string alternate;                    // where unroutable messages go; empty: nowhere
+  hash_source hashed;                       // consistent hash
+  binding_set bindings;                     // all of which it is the source
+  bool leads_to_exchanges = false;          // some binding does, or did
+  persistent_map<binding_set> by_key;       // direct
+  topic_patterns patterns;                  // topic
+  headers_index headers;                    // headers
+  binding_choice choice;                    // consistent hash, modulus hash, random, local random
+  std::shared_ptr<exchange_stats> figures;  // whoever routes a message counts it here; never null
 
   // Whether messages with the same routing keys go the same way from here, and leave no trace: as long as nothing is
   // bound or unbound, and no other exchange stands behind it, a caller may route one of them and send others after it.
@@ -138,7 +138,7 @@ struct declare_queue {
 struct remove_queue {
   mailbox_id id{};
   std::string name;
-  std::shared_ptr<const bin_entry> into_bin{};  // null: its messages are erased
+  std::shared_ptr<const trash_entry> into_bin{};  // null: its messages are erased
 };
 struct bind {
   binding_id id{};  // of the new binding, if it comes to one; never used before on this node
@@ -161,7 +161,7 @@ struct queue_added {
 };
 struct queue_removed {
   queue_ptr queue;
-  std::shared_ptr<const bin_entry> into_bin{};  // null: its messages are erased
+  std::shared_ptr<const trash_entry> into_bin{};  // null: its messages are erased
 };
 struct exchange_added {
   exchange_definition exchange;

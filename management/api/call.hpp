@@ -14,8 +14,8 @@
 #include "management/views/broker_view.hpp"
 #include "management/views/client_view.hpp"
 #include "management/views/delayed_view.hpp"
-#include "management/views/mail_view.hpp"
 #include "management/views/message_view.hpp"
+#include "management/views/publish_get_view.hpp"
 #include "management/views/topology_view.hpp"
 #include "net/http/message.hpp"
 
@@ -32,7 +32,7 @@ namespace posthorn::http {
 class cluster_view;
 class dashboard_pages;
 class durable_view;
-class live_door;
+class live_server;
 class membership_view;
 class stream_view;
 class trace_view;
@@ -48,9 +48,9 @@ struct node_parts {
   message_view* messages = nullptr;        // null: there are none to be seen
   topology_view* topology = nullptr;       // null: there are no exchanges and bindings to be seen
   client_view* clients = nullptr;          // null: there are none
-  mail_view* mail = nullptr;               // null: no messages go in or out here
+  publish_get_view* mail = nullptr;        // null: no messages go in or out here
   const dashboard_pages* pages = nullptr;  // null: there is no dashboard
-  live_door* live = nullptr;               // null: nobody can keep looking
+  live_server* live = nullptr;             // null: nobody can keep looking
   trace_view* trace = nullptr;             // null: no message can be followed
   durable_view* durable = nullptr;         // null: there are no durable actors to be seen
   const stream_view* streams = nullptr;    // null: there are no streams to be seen

@@ -6,9 +6,9 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/listing.hpp"
 #include "management/api/object_list.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/client_view.hpp"
-#include "management/views/figure.hpp"
+#include "management/views/rated_counter.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -142,7 +142,7 @@ json::object channel_as_json(const client_report& one, const channel_report& cha
   out["messages_unconfirmed"] = channel.unconfirmed;
   out["messages_uncommitted"] = channel.uncommitted;
   out["acks_uncommitted"] = channel.uncommitted_answers;
-  std::array<figure, channel_number_count> passed{};
+  std::array<rated_counter, channel_number_count> passed{};
   for (std::size_t i = 0; i < passed.size(); ++i)
     passed[i] = {static_cast<std::int64_t>(channel.passed[i]), channel.rates[i]};
   json::object messages;

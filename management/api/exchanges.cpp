@@ -6,9 +6,9 @@
 #include "management/api/listing.hpp"
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
-#include "management/api/topology_order.hpp"
-#include "management/views/figure.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
+#include "management/views/rated_counter.hpp"
 
 #include <algorithm>
 #include <array>
@@ -28,15 +28,15 @@ namespace {
 json::object exchange_as_json(const exchange_state& exchange, const vhost_entry* rules,
                               std::string_view vhost, std::int64_t now,
                               const std::vector<member_summary>& others) {
-  constexpr std::array<figure_name, 3> names = {{{"publish_in", "publish_in_details"},
-                                                 {"publish_out", "publish_out_details"},
-                                                 {"unroutable", "unroutable_details"}}};
+  constexpr std::array<rated_counter_name, 3> names = {{{"publish_in", "publish_in_details"},
+                                                        {"publish_out", "publish_out_details"},
+                                                        {"unroutable", "unroutable_details"}}};
   auto out = entry_of(exchange.definition, vhost);
   const auto counts = exchange.figures->numbers();
   const auto rates = exchange.figures->rates(now);
   json::object passed;
   for (std::size_t i = 0; i < names.size(); ++i) {
-    figure all{counts[i], rates[i]};
+    rated_counter all{counts[i], rates[i]};
     for (const auto& member : others) {
       if (!member.report) continue;
       const auto its = member.report->exchanges.find({std::string{vhost}, exchange.definition.name});

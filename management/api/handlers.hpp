@@ -35,7 +35,7 @@ response forget_login_attempts(const call& asked);
 response show_replicas(const call& asked);
 void change_replicas(const call& asked, const responder& answer);
 
-// care.cpp
+// maintenance.cpp
 response show_drain(const call& asked);
 response drain_node(const call& asked);
 response resume_node(const call& asked);
@@ -146,7 +146,7 @@ response list_events(const call& asked);
 response kill_actor(const call& asked);
 response restart_actor(const call& asked);
 
-// mail.cpp
+// publish_get.cpp
 void publish_message(const call& asked, const responder& answer);
 void fetch_messages(const call& asked, const responder& answer);
 
@@ -190,7 +190,7 @@ response show_sign_in(const call& asked);
 void sign_out(const call& asked, const responder& answer);
 void sign_out_everywhere(const call& asked, const responder& answer);
 
-// live_door.cpp
+// live_server.cpp
 response open_live(const call& asked);
 
 // users.cpp

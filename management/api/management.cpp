@@ -10,7 +10,7 @@
 #include "management/api/running_imports.hpp"
 #include "management/api/samples.hpp"
 #include "management/api/sign_in.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/compression.hpp"
 #include "net/http/form.hpp"

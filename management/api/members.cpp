@@ -9,7 +9,7 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/recovery.hpp"
 #include "management/api/standby.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>

@@ -1,10 +1,10 @@
 //   POST /api/cluster/join               {"node": "host:port"}
 //   POST /api/cluster/leave?force=true
 //   GET  /api/app                        the node's name, and that it runs
-//   POST /api/app/stop, start, reset     a node that is stopped answers these elsewhere: node/stopped_door.hpp
+//   POST /api/app/stop, start, reset     a node that is stopped answers these elsewhere: node/stopped_server.hpp
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 #include "management/views/membership_view.hpp"
 

@@ -12,11 +12,11 @@
 // Who sees a message or a state may read the queue, or has the tag administrator.
 #include "base/base64.hpp"
 #include "base/readable_text.hpp"
-#include "management/api/errand.hpp"
+#include "management/api/background_request.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/views/mail_view.hpp"
 #include "management/views/message_filter.hpp"
+#include "management/views/publish_get_view.hpp"
 #include "net/http/query.hpp"
 
 #include <boost/json/array.hpp>

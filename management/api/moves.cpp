@@ -3,7 +3,7 @@
 //   POST   /api/queues/V/Q/send-back | move | park | empty | delete    200 when it is over, 202 while it goes on; `?plan`
 //   GET    /api/moves, /api/moves/ID;  POST /api/moves/ID/pause | resume | stop
 //   GET    /api/bin;  POST /api/bin/ID/undo;  DELETE /api/bin, /api/bin/ID
-#include "management/api/errand.hpp"
+#include "management/api/background_request.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/move_request.hpp"

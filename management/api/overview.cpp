@@ -5,7 +5,7 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "net/http/query.hpp"
 
 #include <boost/json/array.hpp>
@@ -86,7 +86,8 @@ json::array contexts_of(const node_summary& node) {
   return out;
 }
 
-json::object figures_as_json(std::span<const figure_name> names, std::span<const figure> figures) {
+json::object figures_as_json(std::span<const rated_counter_name> names,
+                             std::span<const rated_counter> figures) {
   json::object out;
   for (std::size_t i = 0; i < names.size(); ++i) add_figure(out, names[i], figures[i]);
   return out;
@@ -172,7 +173,7 @@ namespace {
 json::object overview_as_json(const call& asked, const node_summary& node) {
   const bool sees_all = asked.who->may_monitor();
   json::object totals;
-  const auto count = [&](const figure_name& name, std::uint64_t value, double rate) {
+  const auto count = [&](const rated_counter_name& name, std::uint64_t value, double rate) {
     add_figure(totals, name, {static_cast<std::int64_t>(value), rate});
   };
   const auto ready_rate = sees_all ? node.ready_rate : 0, held_rate = sees_all ? node.unacknowledged_rate : 0;

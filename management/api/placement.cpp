@@ -6,7 +6,7 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/query.hpp"
 

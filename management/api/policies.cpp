@@ -5,7 +5,7 @@
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/policy_plan.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/cluster_view.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/query.hpp"

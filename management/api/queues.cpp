@@ -2,7 +2,7 @@
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/listing.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 
 #include <boost/json/monotonic_resource.hpp>
 #include <boost/json/object.hpp>
@@ -52,7 +52,7 @@ json::object to_json(const queue_summary& queue, const json::storage_ptr& memory
   out["effective_policy_definition"] = std::move(definition);
   out["node"] = queue.node;
   out["state"] = queue.state;
-  const auto of_messages = [&](const figure_name& name, std::uint64_t count, double rate) {
+  const auto of_messages = [&](const rated_counter_name& name, std::uint64_t count, double rate) {
     add_figure(out, name, {static_cast<std::int64_t>(count), rate});
   };
   of_messages({"messages", "messages_details"}, messages_in(queue),

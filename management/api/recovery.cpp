@@ -6,12 +6,12 @@
 
 #include "access/group_record.hpp"
 #include "base/readable_text.hpp"
-#include "cluster/recovery/recovery_orders.hpp"
+#include "cluster/recovery/recovery_commands.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "management/api/groups.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 
 #include <algorithm>

@@ -8,7 +8,7 @@
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 
 #include <boost/json/array.hpp>

@@ -55,16 +55,16 @@ void set_cookie(response& to, const request& asked, const std::string& value, st
                         "; HttpOnly; SameSite=Strict" + (is_secure || is_https(asked) ? "; Secure" : ""));
 }
 
-void give_pass(response& to, const request& asked, const browser_pass& pass, const std::string& key) {
-  set_cookie(to, asked, sealed(pass, key), browser_pass::age_max.count() / 1000, pass.is_secure);
+void give_pass(response& to, const request& asked, const session_token& pass, const std::string& key) {
+  set_cookie(to, asked, sealed(pass, key), session_token::age_max.count() / 1000, pass.is_secure);
 }
 
-response answer_about(const user& who, const browser_pass& pass) {
+response answer_about(const user& who, const session_token& pass) {
   json::object out;
   out["name"] = text_of(who.name);
   out["tags"] = list_of(who.tags);
   out["signed_in_at"] = pass.signed_in_at;
-  out["ends_at"] = pass.signed_in_at + browser_pass::age_max.count();
+  out["ends_at"] = pass.signed_in_at + session_token::age_max.count();
   return json_response(out);
 }
 
@@ -87,7 +87,7 @@ void answer_sign_in(administration& node, const request& asked, const std::strin
         403, "the user " + one_line(name) + " has no management tag: give it at least the tag management"));
   }
   const auto now = date_now();
-  browser_pass pass{name, now, now, access->passes().epoch(), is_https(asked)};
+  session_token pass{name, now, now, access->passes().epoch(), is_https(asked)};
   // A pass of the same millisecond may have been signed out.
   while (!access->passes().is_good(pass)) ++pass.signed_in_at;
   auto told = answer_about(*who, pass);
@@ -104,7 +104,7 @@ std::int64_t date_now() {
       .count();
 }
 
-std::optional<browser_pass> pass_of(const access_registry* access, const request& asked) {
+std::optional<session_token> pass_of(const access_registry* access, const request& asked) {
   if (asked.cookie.empty() || access == nullptr || access->passes().key().empty()) return std::nullopt;
   auto pass = unsealed(cookie_of(asked.cookie, cookie_name(asked)), access->passes().key());
   if (!pass || pass->is_over(date_now()) || !access->passes().is_good(*pass)) return std::nullopt;
@@ -127,7 +127,7 @@ std::optional<response> refusal_of_page(const request& asked) {
       403, "requests from a browser that make changes need the headers X-Posthorn: 1 and Origin");
 }
 
-responder renewing(const access_registry* access, const browser_pass& pass, const request& asked,
+responder renewing(const access_registry* access, const session_token& pass, const request& asked,
                    responder answer) {
   const auto now = date_now();
   if (now - pass.renewed_at < renewal_interval) return answer;

@@ -3,7 +3,7 @@
 
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/membership_view.hpp"
 
 #include <map>

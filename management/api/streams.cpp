@@ -10,7 +10,7 @@
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/object_list.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/stream_view.hpp"
 
 #include <boost/json/array.hpp>

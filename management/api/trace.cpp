@@ -6,7 +6,7 @@
 #include "management/api/given_values.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/api/topology_order.hpp"
+#include "management/api/topology_request.hpp"
 #include "management/views/trace_view.hpp"
 #include "net/http/query.hpp"
 

@@ -5,8 +5,8 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
-#include "management/views/figure.hpp"
 #include "management/views/json_body.hpp"
+#include "management/views/rated_counter.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>

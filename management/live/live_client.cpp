@@ -8,7 +8,7 @@ std::optional<live_fault> live_client::on(const live_request& request) {
   return std::visit([&](const auto& one) { return follow(one); }, request);
 }
 
-std::optional<live_fault> live_client::follow(const live_want& want) {
+std::optional<live_fault> live_client::follow(const live_subscription& want) {
   is_paused_ = false;
   const auto known = wants_.find(want.id);
   if (known == wants_.end() && wants_.size() >= wants_max) {
@@ -16,7 +16,7 @@ std::optional<live_fault> live_client::follow(const live_want& want) {
                       "there are " + std::to_string(wants_max) + " subscriptions already: drop one first"};
   }
   if (known == wants_.end()) {
-    wants_.emplace(want.id, wanted{want, live_answer{want.id}});
+    wants_.emplace(want.id, wanted{want, live_updates{want.id}});
   } else {
     auto& one = known->second;
     one.what = want;
@@ -48,7 +48,7 @@ void live_client::begin_anew() {
 }
 
 void live_client::tell(std::int64_t now, std::int64_t date,
-                       const std::function<live_outcome(const live_want&)>& picture_of,
+                       const std::function<live_outcome(const live_subscription&)>& picture_of,
                        const std::function<bool(std::vector<live_frame>)>& send) {
   for (auto& [id, one] : wants_) {
     if (now < one.next_at || !one.answer.may_tell()) continue;
@@ -63,7 +63,7 @@ void live_client::tell(std::int64_t now, std::int64_t date,
       if (!send({{false, std::move(text)}})) return;
       continue;
     }
-    const auto& made = std::get<std::shared_ptr<const live_picture>>(picture);
+    const auto& made = std::get<std::shared_ptr<const live_snapshot>>(picture);
     if (!made) continue;
     one.fault.clear();
     // Somewhat earlier, so that a timer that fires early does not make it wait for the next time.

@@ -3,8 +3,8 @@
 // Threads   a plain value.
 #pragma once
 
-#include "management/live/live_answer.hpp"
-#include "management/live/live_want.hpp"
+#include "management/live/live_subscription.hpp"
+#include "management/live/live_updates.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@
 namespace posthorn::http {
 
 // A picture; null: there is none yet. Or why there is none.
-using live_outcome = std::variant<std::shared_ptr<const live_picture>, live_fault>;
+using live_outcome = std::variant<std::shared_ptr<const live_snapshot>, live_fault>;
 
 class live_client {
 public:
@@ -32,7 +32,7 @@ public:
   // Sends what is due now, in milliseconds of any clock that does not go back. `date`: since 1970. `send` says whether there is room
   // for more; if not, the other wants have to wait.
   void tell(std::int64_t now, std::int64_t date,
-            const std::function<live_outcome(const live_want&)>& picture_of,
+            const std::function<live_outcome(const live_subscription&)>& picture_of,
             const std::function<bool(std::vector<live_frame>)>& send);
   // The last frames were dropped, so everything is told anew.
   void begin_anew();
@@ -43,13 +43,13 @@ public:
 
 private:
   struct wanted {
-    live_want what;
-    live_answer answer;
+    live_subscription what;
+    live_updates answer;
     std::int64_t next_at = 0;
     std::string fault{};  // as the browser was told last; empty: it has a picture
   };
 
-  std::optional<live_fault> follow(const live_want& want);
+  std::optional<live_fault> follow(const live_subscription& want);
   std::optional<live_fault> follow(const live_got& got);
   std::optional<live_fault> follow(const live_drop& drop);
   std::optional<live_fault> follow(const live_pause& pause);

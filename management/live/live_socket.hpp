@@ -6,7 +6,7 @@
 // Limits    a text has up to `text_max` octets. What waits to be sent is its owner's to look after: `unsent`.
 #pragma once
 
-#include "management/live/live_answer.hpp"
+#include "management/live/live_updates.hpp"
 #include "net/http/message.hpp"
 #include "net/transport.hpp"
 

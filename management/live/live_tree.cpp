@@ -238,9 +238,9 @@ std::string live_tree::row_of(const group& one, std::size_t& singles) const {
   return json_text(out);
 }
 
-std::shared_ptr<const live_picture> live_tree::picture() {
+std::shared_ptr<const live_snapshot> live_tree::picture() {
   if (picture_) return picture_;
-  auto out = std::make_shared<live_picture>();
+  auto out = std::make_shared<live_snapshot>();
   out->version = changes_;
   out->is_ordered = true;
   std::size_t slots = 0, singles = 0;

@@ -12,9 +12,9 @@
 // Threads   its owner's.
 #pragma once
 
-#include "management/live/live_answer.hpp"
+#include "management/live/live_subscription.hpp"
+#include "management/live/live_updates.hpp"
 #include "management/live/live_view.hpp"
-#include "management/live/live_want.hpp"
 #include "management/views/actor_tree_view.hpp"
 
 #include <cstddef>
@@ -53,7 +53,7 @@ public:
   // Looks again at those to whom something has happened.
   void look_at(const std::set<std::string>& changed, std::int64_t now, const std::set<std::string>& unable);
 
-  [[nodiscard]] std::shared_ptr<const live_picture> picture();
+  [[nodiscard]] std::shared_ptr<const live_snapshot> picture();
   // The paths of children that are down, or cannot get on.
   [[nodiscard]] std::vector<std::string> down() const;
   // Another number than before when something has changed since.
@@ -93,7 +93,7 @@ private:
   std::vector<std::string> order_;                 // their paths, parents before children
   std::uint32_t last_number_ = 0;
   std::uint64_t changes_ = 0;
-  std::shared_ptr<const live_picture> picture_;  // null: something has changed since
+  std::shared_ptr<const live_snapshot> picture_;  // null: something has changed since
 };
 
 }  // namespace posthorn::http

@@ -5,14 +5,14 @@
 #include "gateway/amqp091/server.hpp"
 #include "management/api/management.hpp"
 #include "management/api/pages.hpp"
-#include "management/live/live_door.hpp"
+#include "management/live/live_server.hpp"
 #include "management/local/node_administration.hpp"
 #include "management/local/node_clients.hpp"
 #include "management/local/node_cluster.hpp"
 #include "management/local/node_durable.hpp"
 #include "management/local/node_live.hpp"
-#include "management/local/node_mail.hpp"
 #include "management/local/node_messages.hpp"
+#include "management/local/node_publish_get.hpp"
 #include "management/local/node_status.hpp"
 #include "management/local/node_streams.hpp"
 #include "management/local/node_topology.hpp"
@@ -51,7 +51,7 @@ struct http_door::impl {
     clients.detach();
     durable.detach();
     messages.stop();
-    if (live_door) live_door->stop();
+    if (live_server) live_server->stop();
     if (server) server->stop();
     work.reset();
     io.stop();
@@ -85,7 +85,7 @@ struct http_door::impl {
   node_messages messages;
   node_topology topology;
   node_clients clients;
-  node_mail mail;
+  node_publish_get mail;
   node_trace trace;
   node_durable durable;
   node_streams streams;
@@ -96,7 +96,7 @@ struct http_door::impl {
   boost::asio::io_context io{1};
   const http::run_later later = [this](std::function<void()> run) { boost::asio::post(io, std::move(run)); };
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{io.get_executor()};
-  std::unique_ptr<http::live_door> live_door;
+  std::unique_ptr<http::live_server> live_server;
   std::unique_ptr<http::server> server;
   std::thread thread;
 };
@@ -107,9 +107,9 @@ http_door::~http_door() = default;
 result<std::unique_ptr<http_door>> http_door::listen(broker& node, const http_door_settings& settings,
                                                      const amqp091::server* amqp, const http_door* inner) {
   auto made = std::make_unique<impl>(node, amqp, inner == nullptr ? nullptr : inner->impl_->peers);
-  made->live_door =
-      std::make_unique<http::live_door>(made->io, made->shown, made->live, made->pages.version());
-  made->shown.live = made->live_door.get();
+  made->live_server =
+      std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
+  made->shown.live = made->live_server.get();
   auto server = http::server::listen(made->io, settings.host, settings.port, made->open(amqp), {},
                                      http::make_body_gate(made->shown, made->later));
   if (!server) return server.error();

@@ -35,8 +35,8 @@ struct node_cluster::state {
   void listen();
   void tick();
   void close_clients_if_fenced() const;
-  void on_question(wire::Management::Reader asked, const peers::questions::reply& reply);
-  void on_backup_step(wire::Management::BackupStep::Reader asked, const peers::questions::reply& reply);
+  void on_question(wire::Management::Reader asked, const peers::peer_requests::reply& reply);
+  void on_backup_step(wire::Management::BackupStep::Reader asked, const peers::peer_requests::reply& reply);
   peers::backup_source& source_of_backups();
   void on_doors_changed();
   void end_questions();
@@ -49,13 +49,13 @@ struct node_cluster::state {
 
   broker& running;
   cluster::cluster_node& part;
-  const std::shared_ptr<peers::desk> desk = std::make_shared<peers::desk>();
+  const std::shared_ptr<peers::peer_executor> peer_executor = std::make_shared<peers::peer_executor>();
   peers::member_watch members;
-  peers::questions questions{part, desk,
-                             [this](wire::Management::Reader asked, const peers::questions::reply& reply) {
-                               on_question(asked, reply);
-                             }};
-  peers::surveys surveys{running, questions, members};
+  peers::peer_requests peer_requests{
+      part, peer_executor, [this](wire::Management::Reader asked, const peers::peer_requests::reply& reply) {
+        on_question(asked, reply);
+      }};
+  peers::surveys surveys{running, peer_requests, members};
   std::vector<door> doors;
   std::unique_ptr<peers::backup_source> backups;  // null until the first one
   std::multimap<node_number, std::function<void(const result<void>&)>> forgetting;
@@ -69,27 +69,27 @@ struct node_cluster::state {
 
 void node_cluster::state::listen() {
   cluster::links::listener of_status, of_management;
-  of_status.on_frame = [this, at = desk](node_number from, cluster::frame what) {
+  of_status.on_frame = [this, at = peer_executor](node_number from, cluster::frame what) {
     at->post([this, from, kept = std::make_shared<cluster::frame>(std::move(what))] {
       members.on_status(from, *kept);
     });
   };
-  of_status.on_up = [this, at = desk, &network = part.network()](node_number who) {
+  of_status.on_up = [this, at = peer_executor, &network = part.network()](node_number who) {
     at->post([this, who, figures = network.figures()] {
       members.on_links(figures);
       members.on_up(who);
     });
   };
-  of_status.on_down = [this, at = desk](node_number who) {
+  of_status.on_down = [this, at = peer_executor](node_number who) {
     at->post([this, who] {
       surveys.on_down(who);
       members.on_down(who);
-      questions.end_all(who, "went down before it replied");
+      peer_requests.end_all(who, "went down before it replied");
     });
   };
-  of_management.on_frame = [this, at = desk](node_number from, cluster::frame what) {
+  of_management.on_frame = [this, at = peer_executor](node_number from, cluster::frame what) {
     at->post([this, from, kept = std::make_shared<cluster::frame>(std::move(what))] {
-      questions.on_frame(from, kept);
+      peer_requests.on_frame(from, kept);
     });
   };
   part.network().post([&network = part.network(), of_status, of_management] {
@@ -101,11 +101,11 @@ void node_cluster::state::listen() {
 void node_cluster::state::tick() {
   members.on_tick();
   close_clients_if_fenced();
-  questions.end_overdue();
-  part.network().post([this, at = desk, &network = part.network()] {
+  peer_requests.end_overdue();
+  part.network().post([this, at = peer_executor, &network = part.network()] {
     at->post([this, figures = network.figures()] { members.on_links(figures); });
   });
-  desk->after(status_interval, [this] { tick(); });
+  peer_executor->after(status_interval, [this] { tick(); });
 }
 
 // New clients are refused, but one may have passed that check just before, so every tick looks again.
@@ -114,7 +114,7 @@ void node_cluster::state::close_clients_if_fenced() const {
   if (reason.empty()) return;
   for (const auto& one : doors) {
     if (one.amqp == nullptr || one.amqp->counts().connections == 0) continue;
-    one.amqp->describe_clients([at = desk, this, reason](const std::vector<client_report>& all) {
+    one.amqp->describe_clients([at = peer_executor, this, reason](const std::vector<client_report>& all) {
       at->post([this, reason, all] {
         for (const auto& open : doors) {
           if (open.amqp == nullptr) continue;
@@ -125,7 +125,8 @@ void node_cluster::state::close_clients_if_fenced() const {
   }
 }
 
-void node_cluster::state::on_question(wire::Management::Reader asked, const peers::questions::reply& reply) {
+void node_cluster::state::on_question(wire::Management::Reader asked,
+                                      const peers::peer_requests::reply& reply) {
   const auto fail = [&](const char* why) {
     reply([why](auto root) { root.setFailure(cluster::as_data(why)); });
   };
@@ -156,7 +157,7 @@ peers::backup_source& node_cluster::state::source_of_backups() {
 }
 
 void node_cluster::state::on_backup_step(wire::Management::BackupStep::Reader asked,
-                                         const peers::questions::reply& reply) {
+                                         const peers::peer_requests::reply& reply) {
   http::backup_step step{static_cast<http::backup_step::action>(asked.getAction()), asked.getBackup(),
                          cluster::text_of(asked.getPart()), cluster::text_of(asked.getPlace()),
                          asked.getOffset()};
@@ -174,7 +175,7 @@ void node_cluster::state::on_doors_changed() {
 }
 
 void node_cluster::state::end_questions() {
-  questions.end_all(std::nullopt, "did not reply before this listener closed");
+  peer_requests.end_all(std::nullopt, "did not reply before this listener closed");
   for (const auto& [who, done] : std::exchange(forgetting, {})) done(overloaded("this listener is closing"));
   for (const auto& [number, answer] : std::exchange(recovering, {}))
     answer(http::error_response(503, "this listener is closing"));
@@ -184,9 +185,9 @@ void node_cluster::state::end_questions() {
 }
 
 void node_cluster::state::order(std::function<void(outcome)> work, outcome done) {
-  desk->post([this, work = std::move(work), done = std::move(done)] {
+  peer_executor->post([this, work = std::move(work), done = std::move(done)] {
     orders[++order_count] = done;
-    const outcome on_outcome = [this, at = desk, number = order_count](const result<void>& how) {
+    const outcome on_outcome = [this, at = peer_executor, number = order_count](const result<void>& how) {
       at->post([this, number, how] {
         if (const auto waiting = orders.extract(number)) waiting.mapped()(how);
       });
@@ -215,8 +216,8 @@ void node_cluster::state::gather_clients(std::vector<client_report> own,
       }
       one_less();
     };
-    questions.ask({one.number, list_time, [](auto root) { root.setListClients(); }, wire::Management::CLIENTS,
-                   take, [one_less](const error&) { one_less(); }});
+    peer_requests.ask({one.number, list_time, [](auto root) { root.setListClients(); },
+                       wire::Management::CLIENTS, take, [one_less](const error&) { one_less(); }});
   }
   one_less();
 }
@@ -226,14 +227,14 @@ node_cluster::~node_cluster() { detach(); }
 
 void node_cluster::attach(broker& running, cluster::cluster_node& part) {
   state_ = std::make_unique<state>(running, part, is_drained_);
-  state_->desk->post([this] { state_->tick(); });
+  state_->peer_executor->post([this] { state_->tick(); });
   state_->listen();
   is_member_ = true;
 }
 
 void node_cluster::open(door opened) {
   if (!is_member_) return;
-  state_->desk->await([&] {
+  state_->peer_executor->await([&] {
     state_->doors.push_back(std::move(opened));
     state_->on_doors_changed();
   });
@@ -241,7 +242,7 @@ void node_cluster::open(door opened) {
 
 void node_cluster::close(const http::broker_view& status) {
   if (!is_member_) return;
-  state_->desk->await([&] {
+  state_->peer_executor->await([&] {
     state_->end_questions();
     std::erase_if(state_->doors, [&](const door& each) { return each.status == &status; });
     state_->on_doors_changed();
@@ -250,7 +251,7 @@ void node_cluster::close(const http::broker_view& status) {
 
 void node_cluster::detach() {
   if (!is_member_) return;
-  state_->desk->stop();
+  state_->peer_executor->stop();
   state_->backups.reset();
   state_->end_questions();
 }
@@ -272,7 +273,7 @@ std::optional<node_number> node_cluster::home_of_actor(const std::string& name) 
 }
 
 void node_cluster::survey(std::function<void()> done) {
-  state_->desk->post([&its = *state_, done = std::move(done)] {
+  state_->peer_executor->post([&its = *state_, done = std::move(done)] {
     its.surveys.start([&its, done] {
       const auto& node = its.running.context();
       auto totals = its.doors.empty() ? http::node_summary{} : its.doors.back().status->overview(nullptr);
@@ -302,20 +303,20 @@ bool node_cluster::keep_fresh() {
 
 void node_cluster::pass(node_number to, http::passed_call what, std::chrono::milliseconds within,
                         std::function<void(result<http::response>)> answer) {
-  state_->desk->post([this, to, what = std::move(what), within, answer = std::move(answer)] {
+  state_->peer_executor->post([this, to, what = std::move(what), within, answer = std::move(answer)] {
     const auto take = [answer](wire::Management::Reader root) {
       http::response told;
       peers::get(root.getResponse(), told);
       answer(std::move(told));
     };
-    state_->questions.ask({to, within, [&what](auto root) { peers::put(root.initCall(), what); },
-                           wire::Management::RESPONSE, take, answer});
+    state_->peer_requests.ask({to, within, [&what](auto root) { peers::put(root.initCall(), what); },
+                               wire::Management::RESPONSE, take, answer});
   });
 }
 
 void node_cluster::back_up(node_number at, http::backup_step step,
                            std::function<void(result<std::string>)> answer) {
-  state_->desk->post([this, at, step = std::move(step), answer = std::move(answer)] {
+  state_->peer_executor->post([this, at, step = std::move(step), answer = std::move(answer)] {
     if (at == self()) {
       return state_->source_of_backups().on(
           step, [answer, name = state_->running.node_name()](result<std::string> told) {
@@ -334,24 +335,24 @@ void node_cluster::back_up(node_number at, http::backup_step step,
     const auto take = [answer](wire::Management::Reader root) {
       answer(cluster::text_of(root.getBackupAnswer()));
     };
-    state_->questions.ask({at, order_time, fill, wire::Management::BACKUP_ANSWER, take, answer});
+    state_->peer_requests.ask({at, order_time, fill, wire::Management::BACKUP_ANSWER, take, answer});
   });
 }
 
 void node_cluster::add_clients(std::vector<client_report> own,
                                std::function<void(std::vector<client_report>)> answer) {
-  state_->desk->post([this, own = std::move(own), answer = std::move(answer)]() mutable {
+  state_->peer_executor->post([this, own = std::move(own), answer = std::move(answer)]() mutable {
     state_->gather_clients(std::move(own), std::move(answer));
   });
 }
 
 void node_cluster::forget(node_number who, std::function<void(const result<void>&)> done) {
-  const auto on_outcome = [its = state_.get(), at = state_->desk, who](const result<void>& outcome) {
+  const auto on_outcome = [its = state_.get(), at = state_->peer_executor, who](const result<void>& outcome) {
     at->post([its, who, outcome] {
       while (const auto waiting = its->forgetting.extract(who)) waiting.mapped()(outcome);
     });
   };
-  state_->desk->post([its = state_.get(), who, done = std::move(done), on_outcome] {
+  state_->peer_executor->post([its = state_.get(), who, done = std::move(done), on_outcome] {
     its->forgetting.emplace(who, done);
     if (its->forgetting.count(who) > 1) return;
     its->part.network().post(
@@ -360,11 +361,11 @@ void node_cluster::forget(node_number who, std::function<void(const result<void>
 }
 
 void node_cluster::order_recovery(
-    std::function<void(cluster::recovery_orders&, const http::responder&)> order, http::responder answer) {
-  state_->desk->post([its = state_.get(), order = std::move(order), answer = std::move(answer)] {
+    std::function<void(cluster::recovery_commands&, const http::responder&)> order, http::responder answer) {
+  state_->peer_executor->post([its = state_.get(), order = std::move(order), answer = std::move(answer)] {
     const auto number = ++its->last_recovery_order;
     its->recovering.emplace(number, answer);
-    const http::responder on_answer = [its, at = its->desk, number](http::response told) {
+    const http::responder on_answer = [its, at = its->peer_executor, number](http::response told) {
       at->post([its, number, told = std::move(told)] {
         if (const auto waiting = its->recovering.extract(number)) waiting.mapped()(told);
       });
@@ -374,12 +375,13 @@ void node_cluster::order_recovery(
 }
 
 void node_cluster::hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) {
-  const auto on_outcome = [its = state_.get(), at = state_->desk, group](const result<void>& outcome) {
+  const auto on_outcome = [its = state_.get(), at = state_->peer_executor,
+                           group](const result<void>& outcome) {
     at->post([its, group, outcome] {
       if (const auto waiting = its->handing_over.extract(group)) waiting.mapped()(outcome);
     });
   };
-  state_->desk->post([its = state_.get(), group, to, done = std::move(done), on_outcome] {
+  state_->peer_executor->post([its = state_.get(), group, to, done = std::move(done), on_outcome] {
     if (!its->handing_over.emplace(group, done).second)
       return done(overloaded("a leadership transfer is already in progress: try again in a moment"));
     its->part.network().post([&groups = its->part.groups(), group, to, on_outcome] {
@@ -391,7 +393,7 @@ void node_cluster::hand_over(group_id group, node_number to, std::function<void(
 
 void node_cluster::drain(bool is_drained) {
   if (is_drained_.exchange(is_drained) == is_drained || !is_member_) return;
-  state_->desk->post([its = state_.get()] { its->members.on_own_change(); });
+  state_->peer_executor->post([its = state_.get()] { its->members.on_own_change(); });
 }
 
 http::service_summary node_cluster::own_service() const {

@@ -5,7 +5,7 @@
 //   management.open(door);                // when the views of the HTTP door are attached
 //   management.detach();                  // before the doors and the broker stop
 //
-// Threads   its own (management/peers/desk.hpp); everything here is called from any other.
+// Threads   its own (management/peers/peer_executor.hpp); everything here is called from any other.
 #pragma once
 
 #include "management/views/cluster_view.hpp"
@@ -69,7 +69,7 @@ public:
   void add_clients(std::vector<client_report> own,
                    std::function<void(std::vector<client_report>)> answer) override;
   void forget(node_number who, std::function<void(const result<void>&)> done) override;
-  void order_recovery(std::function<void(cluster::recovery_orders&, const http::responder&)> order,
+  void order_recovery(std::function<void(cluster::recovery_commands&, const http::responder&)> order,
                       http::responder answer) override;
   void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) override;
   void spread(std::function<void(const result<void>&)> done) override;

@@ -121,7 +121,7 @@ std::vector<http::kind_summary> node_durable::list_kinds() const {
   std::vector<http::kind_summary> out;
   const node_context* const node = node_;
   if (node == nullptr) return out;
-  node->actors->each_kind([&out](const actor_kind& kind, const kind_figures& figures) {
+  node->actors->each_kind([&out](const actor_kind& kind, const kind_stats& figures) {
     out.push_back({.name = kind.name, .turns = figures.turn_count(), .failures = figures.failure_count()});
   });
   node->actors->each_awake([node, &out](const std::string& name, const queue_port& port) {

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/broker.hpp"
-#include "gateway/core/awaited_answers.hpp"
+#include "gateway/core/awaited_replies.hpp"
 #include "management/views/durable_view.hpp"
 
 #include <atomic>
@@ -33,7 +33,7 @@ public:
 
 private:
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
-  const std::shared_ptr<awaited_answers> answers_ = std::make_shared<awaited_answers>();
+  const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
 };
 
 }  // namespace posthorn

@@ -4,7 +4,7 @@
 #include "actors/supervisor.hpp"
 #include "base/memory.hpp"
 #include "broker/actor_registry.hpp"
-#include "broker/node_numbers.hpp"
+#include "broker/node_totals.hpp"
 #include "broker/problems.hpp"
 #include "management/local/node_status.hpp"
 

@@ -3,7 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/queues/queue.hpp"
 #include "management/local/node_status.hpp"
-#include "management/repair/looking.hpp"
+#include "management/repair/browse_job.hpp"
 
 #include <cstdint>
 #include <memory>

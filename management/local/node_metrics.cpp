@@ -68,7 +68,7 @@ void add_gauges(metrics_text& out, const std::string& prefix, std::initializer_l
 }
 
 // Messages that went out, by the type of the queue.
-void add_ways_out(metrics_text& out, const node_figures& figures) {
+void add_ways_out(metrics_text& out, const node_stats& figures) {
   using enum queue_event;
   struct way {
     const char *name, *help;
@@ -99,7 +99,7 @@ void add_ways_out(metrics_text& out, const node_figures& figures) {
   });
 }
 
-void add_logins(metrics_text& out, const node_figures& figures) {
+void add_logins(metrics_text& out, const node_stats& figures) {
   const std::pair<std::string_view, const login_figures*> all[] = {{"amqp091", &figures.amqp_logins},
                                                                    {"http", &figures.http_logins}};
   const auto add = [&](const char* name, const char* help, const auto& count_of) {
@@ -113,7 +113,7 @@ void add_logins(metrics_text& out, const node_figures& figures) {
       [](const login_figures& its) { return its.refused.load(); });
 }
 
-void add_sizes(metrics_text& out, const node_figures& figures) {
+void add_sizes(metrics_text& out, const node_stats& figures) {
   // As the panels ask for them.
   constexpr std::array<std::string_view, message_size_bounds.size() + 1> shown = {
       "100.0", "1000.0", "10000.0", "100000.0", "1e+06", "1e+07", "5e+07", "1e+08", "+Inf"};

@@ -364,7 +364,7 @@ http::vhost_totals_summary totals_of_vhost(broker& running, std::string_view vho
     if (figures == nullptr) return;
     const auto numbers = figures->numbers();
     const auto rates = figures->rates(now);
-    const auto add = [&](http::figure& to, std::size_t at) {
+    const auto add = [&](http::rated_counter& to, std::size_t at) {
       to.value += numbers[at];
       to.rate += rates[at];
     };

@@ -3,9 +3,9 @@
 #include "base/exception_text.hpp"
 #include "broker/connection_failures.hpp"
 #include "management/local/node_status.hpp"
-#include "management/repair/looking.hpp"
-#include "management/repair/moving.hpp"
-#include "management/repair/undoing.hpp"
+#include "management/repair/browse_job.hpp"
+#include "management/repair/move_job.hpp"
+#include "management/repair/undo_job.hpp"
 
 #include <algorithm>
 #include <array>
@@ -17,7 +17,7 @@ namespace posthorn {
 namespace {
 
 // In a cluster, the lowest bits of an id are the node's number, so that no two nodes give the same.
-message_bin::claim claim_for_move(node_context& node) {
+message_trash::claim claim_for_move(node_context& node) {
   auto claim = node.bin.claim_new(node.clock.date());
   while (node.others != nullptr && (claim->value & node_number_max) != node.number.value) {
     const auto ahead = (node.number.value - claim->value) & node_number_max;
@@ -137,12 +137,12 @@ std::vector<http::bin_summary> node_repairs::bin() const {
   std::vector<http::bin_summary> out;
   if (broker_ == nullptr) return out;
   const auto& node = broker_.load()->context();
-  node.bin.for_each([&](const bin_entry& entry) {
-    if (entry.since + message_bin::keeping_time.count() < node.now()) return;
+  node.bin.for_each([&](const trash_entry& entry) {
+    if (entry.since + message_trash::keeping_time.count() < node.now()) return;
     const auto at = node.clock.date_of(entry.since);
     out.push_back({entry.id.value, entry.vhost, entry.queue, entry.user,
                    actions.at(static_cast<std::size_t>(entry.why)), at,
-                   at + message_bin::keeping_time.count(), entry.count, entry.size});
+                   at + message_trash::keeping_time.count(), entry.count, entry.size});
   });
   std::reverse(out.begin(), out.end());
   return out;

@@ -5,7 +5,7 @@
 // Limits    `running_max` moves at a time; the last `moves_max` are remembered.
 #pragma once
 
-#include "management/repair/errands.hpp"
+#include "management/repair/background_jobs.hpp"
 #include "management/repair/move_progress.hpp"
 #include "management/repair/queue_handle.hpp"
 #include "management/views/repair_view.hpp"
@@ -50,7 +50,7 @@ private:
   mutable std::mutex mutex_;               // guards the next two
   std::list<std::shared_ptr<move_progress>> moves_;
   bool is_stopping_ = false;
-  errands errands_;
+  background_jobs errands_;
 };
 
 }  // namespace posthorn

@@ -8,7 +8,7 @@
 #include "broker/health_history.hpp"
 #include "broker/metrics_text.hpp"
 #include "broker/node_events.hpp"
-#include "broker/node_numbers.hpp"
+#include "broker/node_totals.hpp"
 #include "broker/queues/working_port.hpp"
 #include "management/api/groups.hpp"
 #include "management/api/members.hpp"
@@ -54,12 +54,12 @@ file_count open_files() {
   return out;
 }
 
-void add_figures(const node_numbers& from, http::node_summary& out) {
+void add_figures(const node_totals& from, http::node_summary& out) {
   const auto numbers = from.now();
   const auto rates = from.rates();
   const auto at = [&](node_total first, std::size_t behind) {
     const auto index = static_cast<std::size_t>(first) + behind;
-    return http::figure{numbers[index], rates[index]};
+    return http::rated_counter{numbers[index], rates[index]};
   };
   for (std::size_t i = 0; i < out.passed.size(); ++i) out.passed[i] = at(node_total::publish, i);
   for (std::size_t i = 0; i < out.churn.size(); ++i) out.churn[i] = at(node_total::connection_created, i);

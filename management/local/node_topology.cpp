@@ -2,8 +2,8 @@
 
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
-#include "gateway/core/asker.hpp"
 #include "gateway/core/client_permissions.hpp"
+#include "gateway/core/requester.hpp"
 
 #include <type_traits>
 #include <utility>
@@ -14,12 +14,12 @@ namespace {
 
 using answer_function = std::function<void(std::optional<refusal>)>;
 
-connection_actor make_asker(node_context& node, answer_function answer) {
-  return make_asker(node, {.on_reply = [answer = std::move(answer)](const reply& told) {
-                      const auto* no = std::get_if<refusal>(&told.what);
-                      answer(no == nullptr ? std::nullopt : std::optional{*no});
-                      return true;
-                    }});
+connection_actor make_requester(node_context& node, answer_function answer) {
+  return make_requester(node, {.on_reply = [answer = std::move(answer)](const reply& told) {
+                          const auto* no = std::get_if<refusal>(&told.what);
+                          answer(no == nullptr ? std::nullopt : std::optional{*no});
+                          return true;
+                        }});
 }
 
 // Why the user may not do that; nothing: it may.
@@ -83,11 +83,11 @@ void node_topology::change(http::topology_order order, answer_function answer) {
         using type = std::decay_t<decltype(command)>;
         if constexpr (std::is_same_v<type, http::queue_purge>) {
           if (const auto port = port_to_ask(command.queue))
-            port->post(purge_queue{make_asker(node, std::move(answer)), 0});
+            port->post(purge_queue{make_requester(node, std::move(answer)), 0});
         } else if constexpr (std::is_same_v<type, http::queue_deletion>) {
           const auto port = port_to_ask(command.queue);
           if (!port) return;
-          const auto asker = make_asker(node, std::move(answer));
+          const auto asker = make_requester(node, std::move(answer));
           // A group that has lost most of its replicas never has a leader again, and its queues' names must not stay taken.
           if (port->is_replicated() && !port->home() && !command.if_unused && !command.if_empty)
             return vhost->post(queue_removal{port, {port->id, command.queue}, asker});
@@ -95,7 +95,7 @@ void node_topology::change(http::topology_order order, answer_function answer) {
         } else {
           if constexpr (!std::is_same_v<type, declare_exchange> && !std::is_same_v<type, delete_exchange>)
             command.by = by;
-          vhost->post(topology_request{make_asker(node, std::move(answer)), 0, std::move(command)});
+          vhost->post(topology_request{make_requester(node, std::move(answer)), 0, std::move(command)});
         }
       },
       order.what);

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "cluster/cluster_node.hpp"
-#include "management/peers/desk.hpp"
+#include "management/peers/peer_executor.hpp"
 #include "management/views/backup_step.hpp"
 
 #include <chrono>
@@ -55,7 +55,7 @@ private:
 
   node_context& node_;
   cluster::cluster_node& part_;
-  const std::shared_ptr<desk> desk_ = std::make_shared<desk>();
+  const std::shared_ptr<peer_executor> desk_ = std::make_shared<peer_executor>();
   std::map<std::uint64_t, backup> backups_;
   bool has_timer_ = false;
 };

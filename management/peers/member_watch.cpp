@@ -179,7 +179,8 @@ void member_watch::on_status(node_number from, const cluster::frame& what) {
                      root.getSharedPublished(), quota_number(root.getSpareRoom())}};
     const std::lock_guard guard{mutex_};
     if (const auto& before = known_[from].told.quotas)
-      broker_.context().quotas->on_published(*before, *told.quotas, quota_book::time{actor_status::now()});
+      broker_.context().quotas->on_published(*before, *told.quotas,
+                                             quota_registry::time{actor_status::now()});
     known_[from].told = std::move(told);
   });
   if (read) return apply_statuses();

@@ -5,7 +5,7 @@
 // Threads   the questions from any; everything else on the desk's.
 #pragma once
 
-#include "broker/quota_book.hpp"
+#include "broker/quota_registry.hpp"
 #include "cluster/cluster_node.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "gateway/core/connection_counts.hpp"

@@ -16,7 +16,7 @@ void add_used_exchanges(const broker& running, http::member_report& to) {
     const auto where = vhost->snapshot();
     where->for_each_exchange([&](const exchange_state& exchange) {
       const auto numbers = exchange.figures->numbers();
-      if (numbers == exchange_figures::change::numbers{}) return;
+      if (numbers == exchange_stats::change::numbers{}) return;
       const auto rates = exchange.figures->rates(now);
       auto& its = to.exchanges[{where->vhost(), exchange.definition.name}];
       for (std::size_t i = 0; i < its.size(); ++i) its[i] = {numbers[i], rates[i]};
@@ -51,7 +51,7 @@ void surveys::ask(node_number who) {
 
 void surveys::on_report(node_number from, Management::Report::Reader told) {
   auto report = std::make_shared<http::member_report>();
-  std::vector<queue_news> queues;
+  std::vector<queue_updates> queues;
   get(told, *report);
   get_all(told.getQueues(), queues);
   auto& its = nodes_[from];
@@ -75,7 +75,8 @@ void surveys::on_down(node_number who) {
   clear_proxies(who, broker_);
 }
 
-void surveys::answer(http::member_report own, std::uint64_t known_version, const questions::reply& reply) {
+void surveys::answer(http::member_report own, std::uint64_t known_version,
+                     const peer_requests::reply& reply) {
   for (const auto& one : broker_.problems()) {
     // Alarms and quotas are told without a question.
     if (one.what == problem_kind::memory || one.what == problem_kind::disk || one.what == problem_kind::quota)

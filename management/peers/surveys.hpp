@@ -5,8 +5,8 @@
 #pragma once
 
 #include "management/peers/member_watch.hpp"
-#include "management/peers/questions.hpp"
-#include "management/peers/queue_news.hpp"
+#include "management/peers/peer_requests.hpp"
+#include "management/peers/queue_updates.hpp"
 
 #include <functional>
 #include <map>
@@ -16,13 +16,13 @@ namespace posthorn::peers {
 
 class surveys {
 public:
-  surveys(broker& running, questions& asking, member_watch& members)
+  surveys(broker& running, peer_requests& asking, member_watch& members)
       : broker_{running}, questions_{asking}, members_{members} {}
 
   // `done` is called when every node has answered or failed.
   void start(std::function<void()> done);
   // Adds the node's problems, exchanges and queues to `own`.
-  void answer(http::member_report own, std::uint64_t known_version, const questions::reply& reply);
+  void answer(http::member_report own, std::uint64_t known_version, const peer_requests::reply& reply);
   void on_down(node_number who);
 
 private:
@@ -37,7 +37,7 @@ private:
   void on_failure(node_number from);
 
   broker& broker_;
-  questions& questions_;
+  peer_requests& questions_;
   member_watch& members_;
   queue_changes changes_;
   std::map<node_number, asked_node> nodes_;

@@ -7,11 +7,11 @@ namespace posthorn::peers {
 using cluster::as_data;
 using cluster::text_of;
 
-void put(Management::Figure::Builder to, const http::figure& from) {
+void put(Management::Figure::Builder to, const http::rated_counter& from) {
   to.setValue(from.value);
   to.setRate(from.rate);
 }
-void get(Management::Figure::Reader from, http::figure& to) {
+void get(Management::Figure::Reader from, http::rated_counter& to) {
   to.value = from.getValue();
   to.rate = from.getRate();
 }
@@ -226,7 +226,7 @@ void get(Management::Exchange::Reader from, exchange_counts& to) {
   get_all(from.getPassed(), to.second);
 }
 
-void put(Management::Queue::Builder to, const queue_news& from) {
+void put(Management::Queue::Builder to, const queue_updates& from) {
   to.setVhost(as_data(from.vhost));
   to.setName(as_data(from.name));
   to.setId(from.id.value);
@@ -236,7 +236,7 @@ void put(Management::Queue::Builder to, const queue_news& from) {
   to.setHeadTimestamp(from.now.head_timestamp);
   put_all(to.initLags(length_of(from.now.lags)), from.now.lags);
 }
-void get(Management::Queue::Reader from, queue_news& to) {
+void get(Management::Queue::Reader from, queue_updates& to) {
   to.vhost = text_of(from.getVhost());
   to.name = text_of(from.getName());
   to.id.value = from.getId();

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "management/peers/management.capnp.h"
-#include "management/peers/queue_news.hpp"
+#include "management/peers/queue_updates.hpp"
 #include "management/views/cluster_view.hpp"
 
 #include <type_traits>
@@ -13,10 +13,10 @@
 namespace posthorn::peers {
 
 using wire::Management;
-using exchange_counts = std::pair<http::scoped_name, std::array<http::figure, 3>>;
+using exchange_counts = std::pair<http::scoped_name, std::array<http::rated_counter, 3>>;
 
-void put(Management::Figure::Builder to, const http::figure& from);
-void get(Management::Figure::Reader from, http::figure& to);
+void put(Management::Figure::Builder to, const http::rated_counter& from);
+void get(Management::Figure::Reader from, http::rated_counter& to);
 void put(Management::Consumer::Builder to, const consumer_report& from);
 void get(Management::Consumer::Reader from, consumer_report& to);
 void put(Management::Channel::Builder to, const channel_report& from);
@@ -37,8 +37,8 @@ void put(Management::Problem::Builder to, const http::problem_summary& from);
 void get(Management::Problem::Reader from, http::problem_summary& to);
 void put(Management::Exchange::Builder to, const exchange_counts& from);
 void get(Management::Exchange::Reader from, exchange_counts& to);
-void put(Management::Queue::Builder to, const queue_news& from);
-void get(Management::Queue::Reader from, queue_news& to);
+void put(Management::Queue::Builder to, const queue_updates& from);
+void get(Management::Queue::Reader from, queue_updates& to);
 void put(Management::Replica::Builder to, const http::replica_summary& from);
 void get(Management::Replica::Reader from, http::replica_summary& to);
 void put(Management::Group::Builder to, const http::group_summary& from);

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "mailbox/message/envelope.hpp"
-#include "mailbox/queue/bin_entry.hpp"
+#include "mailbox/queue/trash_entry.hpp"
 #include "management/views/repair_view.hpp"
 
 #include <optional>
@@ -16,7 +16,7 @@
 namespace posthorn {
 
 struct move_mark {
-  bin_id move{};
+  trash_id move{};
   sequence place{};  // 0: the move sent it to several queues, and cannot take it back
 };
 

@@ -3,7 +3,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
-#include "gateway/core/asker.hpp"
+#include "gateway/core/requester.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -19,14 +19,15 @@ result<void> ask_vhost(const vhost_handle& vhost, Request request) {
       answer(no == nullptr ? result<void>{} : refused(no->text));
       return true;
     };
-    request.from = make_asker(vhost.node(), asker_ears{.on_reply = on_reply});
+    request.from = make_requester(vhost.node(), requester_callbacks{.on_reply = on_reply});
     vhost.port->post(std::move(request));
   });
 }
 
 }  // namespace
 
-result<vhost_handle> vhost_handle::open(broker& running, const errands& waits, const std::string& name) {
+result<vhost_handle> vhost_handle::open(broker& running, const background_jobs& waits,
+                                        const std::string& name) {
   auto found = running.find_vhost(name);
   if (!found) return error{errc::unreachable, "there is no virtual host " + quoted_name(name)};
   return vhost_handle{&running, &waits, std::move(found)};
@@ -55,7 +56,7 @@ result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::st
                "there is no queue " + quoted_name(name) + " in virtual host " + quoted_name(where->vhost())};
 }
 
-result<repair_outcome> queue_handle::ask(repair_order::command what) const {
+result<repair_outcome> queue_handle::ask(repair_command::command what) const {
   if (!port) return refused("this program does not run the actor " + quoted_name(name));
   if (port->is_proxy() && port->is_replicated())
     return overloaded(quoted_name(name) + " currently has no leader: try again in a moment");

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "broker/broker.hpp"
-#include "broker/queues/repair_order.hpp"
-#include "management/repair/errands.hpp"
+#include "broker/queues/repair_command.hpp"
+#include "management/repair/background_jobs.hpp"
 
 #include <functional>
 #include <memory>
@@ -16,7 +16,7 @@ namespace posthorn {
 
 class vhost_handle {
 public:
-  [[nodiscard]] static result<vhost_handle> open(broker& running, const errands& waits,
+  [[nodiscard]] static result<vhost_handle> open(broker& running, const background_jobs& waits,
                                                  const std::string& name);
 
   // Each waits until the change is durable.
@@ -26,7 +26,7 @@ public:
   [[nodiscard]] node_context& node() const { return running->context(); }
 
   broker* running = nullptr;
-  const errands* waits = nullptr;
+  const background_jobs* waits = nullptr;
   std::shared_ptr<vhost_port> port;
 };
 
@@ -37,7 +37,7 @@ public:
 
   [[nodiscard]] static result<queue_handle> open(const vhost_handle& vhost, const std::string& name);
 
-  [[nodiscard]] result<repair_outcome> ask(repair_order::command what) const;
+  [[nodiscard]] result<repair_outcome> ask(repair_command::command what) const;
   // Shows the messages between two places page by page, until `visit` says false. True: it has seen them all.
   using page_visitor = std::function<result<bool>(std::span<const seen_message>)>;
   [[nodiscard]] result<bool> read(sequence_range places, std::size_t at_once,

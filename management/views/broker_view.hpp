@@ -4,7 +4,7 @@
 #pragma once
 
 #include "access/login_origin.hpp"
-#include "management/views/figure.hpp"
+#include "management/views/rated_counter.hpp"
 
 #include <boost/json/value.hpp>
 
@@ -64,7 +64,7 @@ struct queue_summary {
 };
 
 // All messages of the node since the start, in the order of its figures.
-inline constexpr std::array<figure_name, 12> node_figure_names = {
+inline constexpr std::array<rated_counter_name, 12> node_figure_names = {
     {{"publish", "publish_details"},
      {"confirm", "confirm_details"},
      {"return_unroutable", "return_unroutable_details"},
@@ -78,7 +78,7 @@ inline constexpr std::array<figure_name, 12> node_figure_names = {
      {"redeliver", "redeliver_details"},
      {"disk_writes", "disk_writes_details"}}};
 // Connections, channels and queues that come and go, in the order of their figures.
-inline constexpr std::array<figure_name, 7> churn_names = {
+inline constexpr std::array<rated_counter_name, 7> churn_names = {
     {{"connection_created", "connection_created_details"},
      {"connection_closed", "connection_closed_details"},
      {"channel_created", "channel_created_details"},
@@ -89,10 +89,10 @@ inline constexpr std::array<figure_name, 7> churn_names = {
 
 // All queues of a virtual host together.
 struct vhost_totals_summary {
-  figure ready, unacknowledged;
+  rated_counter ready, unacknowledged;
   queue_figures_shown passed{};
 
-  [[nodiscard]] figure messages() const noexcept {
+  [[nodiscard]] rated_counter messages() const noexcept {
     return {ready.value + unacknowledged.value, ready.rate + unacknowledged.rate};
   }
 };
@@ -116,8 +116,8 @@ struct node_summary {
   std::uint64_t messages_ready = 0;
   std::uint64_t messages_unacknowledged = 0;
   double ready_rate = 0, unacknowledged_rate = 0;  // by how much they change per second
-  std::array<figure, node_figure_names.size()> passed{};
-  std::array<figure, churn_names.size()> churn{};
+  std::array<rated_counter, node_figure_names.size()> passed{};
+  std::array<rated_counter, churn_names.size()> churn{};
   std::vector<listener_summary> listeners{};
   // The process and its store, in bytes.
   std::uint64_t memory_used = 0;

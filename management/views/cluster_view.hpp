@@ -25,7 +25,7 @@
 #include <vector>
 
 namespace posthorn::cluster {
-class recovery_orders;
+class recovery_commands;
 }
 
 namespace posthorn::http {
@@ -48,7 +48,7 @@ struct member_report {
   std::uint64_t schema_index = 0, outbox = 0;
   std::vector<link_summary> links{};
   std::vector<problem_summary> problems{};
-  std::map<scoped_name, std::array<figure, 3>> exchanges{};  // in, out and unroutable
+  std::map<scoped_name, std::array<rated_counter, 3>> exchanges{};  // in, out and unroutable
   std::vector<group_summary> led_groups{};
 };
 
@@ -167,7 +167,7 @@ public:
                            std::function<void(std::vector<client_report>)> answer) = 0;
   virtual void forget(node_number who, std::function<void(const result<void>&)> done) = 0;
   // Runs `order` on the cluster's thread. The first answer that it gives goes on to `answer`.
-  virtual void order_recovery(std::function<void(cluster::recovery_orders&, const responder&)> order,
+  virtual void order_recovery(std::function<void(cluster::recovery_commands&, const responder&)> order,
                               responder answer) = 0;
   // This node leads the group. `done` is called when the other one does.
   virtual void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) = 0;

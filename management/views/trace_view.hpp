@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/result.hpp"
-#include "mailbox/routing/trace_book.hpp"
+#include "mailbox/routing/trace_buffer.hpp"
 
 namespace posthorn::http {
 

@@ -2,7 +2,7 @@
 
 #include "persist/group_change.capnp.h"
 #include "persist/lmdb/keys.hpp"
-#include "persist/tables/bin_table.hpp"
+#include "persist/tables/trash_table.hpp"
 
 #include <capnp/serialize.h>
 #include <kj/exception.h>

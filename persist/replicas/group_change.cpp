@@ -3,7 +3,7 @@
 #include "persist/group_change.capnp.h"
 #include "persist/lmdb/keys.hpp"
 #include "persist/replicas/decoded_change.hpp"
-#include "persist/tables/bin_table.hpp"
+#include "persist/tables/trash_table.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

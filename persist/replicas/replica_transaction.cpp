@@ -154,9 +154,9 @@ result<void> replica_transaction::write_notes(mailbox_id mailbox, const mailbox_
     if (auto r = note(key_under(mailbox.value, replica_key::record, key), value); !r) return r;
   }
   for (const auto& step : delta.bin) {
-    const auto* part = std::get_if<bin_entry>(&step);
+    const auto* part = std::get_if<trash_entry>(&step);
     auto written = part != nullptr ? tables_.bin.write(txn_, *part)
-                                   : tables_.bin.erase(txn_, mailbox, std::get<bin_id>(step));
+                                   : tables_.bin.erase(txn_, mailbox, std::get<trash_id>(step));
     if (!written) return written;
   }
   return {};

@@ -176,14 +176,14 @@ result<std::map<std::string, std::string>> replica_view::records() const {
   return out;
 }
 
-result<std::vector<bin_entry>> replica_view::bin_parts() const {
+result<std::vector<trash_entry>> replica_view::bin_parts() const {
   auto out = stored_.tables.bin.read_parts(stored_.txn.handle(), id_);
   if (!out) return out;
   if (is_dropped_) out->clear();
   for (const auto& step : unwritten_.delta.bin) {
-    const auto* part = std::get_if<bin_entry>(&step);
-    std::erase_if(*out, [&](const bin_entry& known) {
-      if (part == nullptr) return known.id == std::get<bin_id>(step);
+    const auto* part = std::get_if<trash_entry>(&step);
+    std::erase_if(*out, [&](const trash_entry& known) {
+      if (part == nullptr) return known.id == std::get<trash_id>(step);
       return known.id == part->id && known.sequences.last() == part->sequences.last();
     });
     if (part != nullptr) out->push_back(*part);

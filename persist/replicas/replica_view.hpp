@@ -38,7 +38,7 @@ public:
   [[nodiscard]] result<std::map<sequence, past_deliveries::returned_message>> counts(
       sequence_range where) const;
   [[nodiscard]] result<std::map<std::string, std::string>> records() const;
-  [[nodiscard]] result<std::vector<bin_entry>> bin_parts() const;
+  [[nodiscard]] result<std::vector<trash_entry>> bin_parts() const;
 
 private:
   [[nodiscard]] result<sequence_set> gone() const;

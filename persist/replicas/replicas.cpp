@@ -184,18 +184,18 @@ result<std::string> replicas::record(mailbox_id mailbox, std::string_view key) c
   return stored->read().record_of(mailbox, key);
 }
 
-result<std::vector<bin_entry>> replicas::bin_of(mailbox_id mailbox) const {
+result<std::vector<trash_entry>> replicas::bin_of(mailbox_id mailbox) const {
   mailbox_extract unwritten{mailbox};
   const auto stored = snapshot_into(*writer_, unwritten, {{0}, sequence_end}, SIZE_MAX);
   if (!stored) return stored.error();
   const replica_view view{*stored, unwritten};
   const auto parts = view.bin_parts();
   if (!parts) return parts.error();
-  std::map<bin_id, bin_entry> entries;
+  std::map<trash_id, trash_entry> entries;
   for (const auto& part : *parts) {
     if (const auto [known, is_new] = entries.try_emplace(part.id, part); !is_new) known->second.add(part);
   }
-  std::vector<bin_entry> out;
+  std::vector<trash_entry> out;
   for (auto& each : entries) {
     auto& entry = out.emplace_back(std::move(each.second));
     const auto count = [&](sequence, const message_record& one) {

@@ -8,10 +8,10 @@
 #pragma once
 
 #include "base/result.hpp"
-#include "mailbox/queue/bin_entry.hpp"
 #include "mailbox/queue/mailbox_commands.hpp"
 #include "mailbox/queue/mailbox_effects.hpp"
 #include "mailbox/queue/recovered_mailbox.hpp"
+#include "mailbox/queue/trash_entry.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -61,7 +61,7 @@ public:
   // Empty: there is no such record.
   [[nodiscard]] result<std::string> record(mailbox_id mailbox, std::string_view key) const;
   // Gives the mailbox's entries of the bin, and counts their messages. A start does not report them.
-  [[nodiscard]] result<std::vector<bin_entry>> bin_of(mailbox_id mailbox) const;
+  [[nodiscard]] result<std::vector<trash_entry>> bin_of(mailbox_id mailbox) const;
   // Reads all that the group has. Nothing: some of it is not written yet, which takes two seconds at most.
   [[nodiscard]] result<std::optional<group_digest>> digest(group_id group) const;
 

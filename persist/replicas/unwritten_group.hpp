@@ -39,7 +39,7 @@ struct mailbox_delta {
   sequence_set erased{};  // their counts go with them
   std::map<sequence, past_deliveries::returned_message> counts{};
   std::map<std::string, std::string, std::less<>> records{};
-  std::vector<std::variant<bin_entry, bin_id>> bin{};  // a part comes, or an entry leaves
+  std::vector<std::variant<trash_entry, trash_id>> bin{};  // a part comes, or an entry leaves
 };
 
 struct mailbox_extract {

@@ -41,7 +41,7 @@ struct recovered_store {
   std::map<mailbox_id, recovered_exchange> stateful_exchanges;
   // The paths of the actors that have messages. All others sleep in the store, and cost nothing here.
   std::map<mailbox_id, std::string> actors;
-  std::vector<bin_entry> bin;         // in the order of their mailboxes
+  std::vector<trash_entry> bin;       // in the order of their mailboxes
   std::vector<access_record> access;  // users and virtual hosts, by name
   mailbox_id last_mailbox{};          // no new mailbox may have this id or a lower one
   std::uint64_t mailbox_count = 0;    // the highest count in an id that a node has counted itself

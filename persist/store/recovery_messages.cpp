@@ -128,14 +128,14 @@ private:
     return &found->second;
   }
 
-  [[nodiscard]] std::span<bin_entry> bin_of(mailbox_id mailbox) const {
+  [[nodiscard]] std::span<trash_entry> bin_of(mailbox_id mailbox) const {
     auto& all = out_.bin;
     return {
         std::partition_point(all.begin(), all.end(), [&](const auto& e) { return e.mailbox < mailbox; }),
         std::partition_point(all.begin(), all.end(), [&](const auto& e) { return e.mailbox <= mailbox; })};
   }
 
-  static void count_in_bin(std::span<bin_entry> bin, sequence at, const envelope& message) {
+  static void count_in_bin(std::span<trash_entry> bin, sequence at, const envelope& message) {
     const auto found =
         std::find_if(bin.begin(), bin.end(), [at](const auto& e) { return e.sequences.contains(at); });
     if (found == bin.end()) return;

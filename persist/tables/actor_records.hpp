@@ -7,8 +7,8 @@
 #include "base/result.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/ids.hpp"
-#include "mailbox/queue/bin_entry.hpp"
 #include "mailbox/queue/deduplication.hpp"
+#include "mailbox/queue/trash_entry.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -125,8 +125,8 @@ struct atomic_writes {
   std::vector<std::pair<std::string, std::uint64_t>> prune_events;
   std::vector<mailbox_use> uses;
   std::vector<seen_write> seen;
-  std::vector<bin_entry> binned{};  // parts of entries that come into the bin
-  std::vector<bin_id> unbinned{};   // entries of the batch's mailbox that leave it
+  std::vector<trash_entry> binned{};  // parts of entries that come into the bin
+  std::vector<trash_id> unbinned{};   // entries of the batch's mailbox that leave it
   std::vector<receipt> receipts{};
   std::vector<mailbox_record> records{};
 };

@@ -7,11 +7,11 @@
 #include "persist/lmdb/transaction.hpp"
 #include "persist/tables/access_table.hpp"
 #include "persist/tables/actor_tables.hpp"
-#include "persist/tables/bin_table.hpp"
 #include "persist/tables/kept_clock.hpp"
 #include "persist/tables/past_deliveries_table.hpp"
 #include "persist/tables/receipt_table.hpp"
 #include "persist/tables/seen_table.hpp"
+#include "persist/tables/trash_table.hpp"
 #include "persist/tables/tree_events.hpp"
 
 #include <cstdint>
@@ -32,7 +32,7 @@ struct store_tables {
   access_table access;
   seen_table seen;
   past_deliveries_table deliveries;
-  bin_table bin;
+  trash_table bin;
   receipt_table receipts;
 
   // Makes the tables that are missing, and raises the version of the store. The handles live on if the transaction commits.

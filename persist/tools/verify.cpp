@@ -12,7 +12,6 @@
 #include "persist/store/recent_changes.hpp"
 #include "persist/tables/access_table.hpp"
 #include "persist/tables/actor_tables.hpp"
-#include "persist/tables/bin_table.hpp"
 #include "persist/tables/definitions.hpp"
 #include "persist/tables/kept_clock.hpp"
 #include "persist/tables/message_record.hpp"
@@ -23,6 +22,7 @@
 #include "persist/tables/seen_table.hpp"
 #include "persist/tables/shared_bodies.hpp"
 #include "persist/tables/store_tables.hpp"
+#include "persist/tables/trash_table.hpp"
 #include "persist/tables/tree_events.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-#include "cluster/failover/holding.hpp"
 #include "cluster/failover/kept_publishes.hpp"
-#include "cluster/queues/seating.hpp"
+#include "cluster/failover/tracked_deliveries.hpp"
+#include "cluster/queues/holder_set.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>
@@ -66,7 +66,7 @@ TEST_CASE("each kept publish is settled once under its client's number, and sent
 
 TEST_CASE("an answer to a message that its holder has lost is late if it is final, and void if not",
           "[failover]") {
-  holding one;
+  tracked_deliveries one;
   one.add({{1}, {4}});
   one.lose();
   one.add({{3}, {6}});
@@ -108,23 +108,23 @@ TEST_CASE("a final answer is kept until a question that came behind it is answer
 
 TEST_CASE("a node keeps its seat from lead to lead, unless another has heard that it lost it", "[failover]") {
   constexpr node_number sleeper{1}, witness{2};
-  const auto first = seating::following(10, {{sleeper, {}}, {witness, {}}});
-  const auto keeps_seat = [&](const seating& witnessed) {
-    const auto next = seating::following(30, {{sleeper, first}, {witness, witnessed}});
+  const auto first = holder_set::following(10, {{sleeper, {}}, {witness, {}}});
+  const auto keeps_seat = [&](const holder_set& witnessed) {
+    const auto next = holder_set::following(30, {{sleeper, first}, {witness, witnessed}});
     CHECK(next.since(witness) == first.since(witness));
     CHECK(next.since(sleeper) != 0);
     return next.since(sleeper) == first.since(sleeper);
   };
   CHECK(keeps_seat(first));
-  CHECK(keeps_seat(seating::following(20, {{sleeper, first}, {witness, first}})));
-  CHECK_FALSE(keeps_seat(seating::following(20, {{witness, first}})));
+  CHECK(keeps_seat(holder_set::following(20, {{sleeper, first}, {witness, first}})));
+  CHECK_FALSE(keeps_seat(holder_set::following(20, {{witness, first}})));
   auto later = first;
   later.remove(sleeper);
   CHECK_FALSE(keeps_seat(later));
   later.add(sleeper, first);
   CHECK_FALSE(keeps_seat(later));
 
-  seating of_strangers{40};
+  holder_set of_strangers{40};
   of_strangers.add(sleeper, first);
   CHECK(of_strangers.since(sleeper) != first.since(sleeper));
 }

@@ -1,5 +1,5 @@
 #include "cluster/queues/traffic.hpp"
-#include "cluster/queues/unsettled_publishes.hpp"
+#include "cluster/queues/unconfirmed_publishes.hpp"
 #include "mailbox/message/addressed_message.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
@@ -48,7 +48,7 @@ traffic one_of_each_item() {
               3,
               lead_step::claim,
               4,
-              seating{5, 6, {{{7}, 8}}},
+              holder_set{5, 6, {{{7}, 8}}},
               {{to, {{as, true, 9, {{{1}, {2}}}}}, {{{}, outcome::rejected, {{{3}, {4}}}}}}}};
   out.items.emplace_back(queue_call{to, publish_batch{{}, {}, {}, {{}, 1, 2}}});
   out.items.emplace_back(queue_call{to, await_erased{{}, 1, true}});
@@ -89,7 +89,7 @@ TEST_CASE("damaged traffic is refused or read, and never names an envelope that 
 TEST_CASE("each publish that is not settled is refused once for each of its queues", "[cluster]") {
   std::mt19937 random{Catch::getSeed()};
   for (int round = 0; round < 200; ++round) {
-    unsettled_publishes tried;
+    unconfirmed_publishes tried;
     std::multiset<std::pair<std::uint64_t, std::uint64_t>> left, told;
     for (int queue = 0; queue < 3; ++queue) {
       std::vector<arrival> batch;

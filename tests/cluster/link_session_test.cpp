@@ -1,7 +1,7 @@
 #include "base/random.hpp"
-#include "cluster/links/complaints.hpp"
-#include "cluster/links/greeting.hpp"
+#include "cluster/links/handshake_message.hpp"
 #include "cluster/links/session.hpp"
+#include "cluster/links/warning_limiter.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
 #include <catch2/catch_test_macros.hpp>
@@ -259,11 +259,11 @@ TEST_CASE("nodes need one version in common, and both say which has to be upgrad
 
 TEST_CASE("a complaint is logged once an hour, and only so many of them", "[links]") {
   std::size_t count = 0;
-  complaints said{[&count](severity, const std::string&) { ++count; }};
+  warning_limiter said{[&count](severity, const std::string&) { ++count; }};
   for (int minute = 0; minute < 90; ++minute) said.add("the same", std::chrono::minutes{minute});
   CHECK(count == 2);
   for (int one = 0; one < 1000; ++one) said.add(std::to_string(one), std::chrono::minutes{90});
-  CHECK(count == 1 + complaints::count_max);
+  CHECK(count == 1 + warning_limiter::count_max);
 }
 
 }  // namespace posthorn::cluster::linking

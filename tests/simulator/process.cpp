@@ -33,7 +33,7 @@ bool process::start() {
   cluster.groups_per_node = all_.groups_per_node;
   for (std::size_t other = 0; other < all_.machines.size(); ++other)
     cluster.nodes.push_back(name_at(other) + ":1");
-  const std::shared_ptr<surroundings> unowned{this, [](surroundings*) {}};
+  const std::shared_ptr<node_environment> unowned{this, [](node_environment*) {}};
   part = cluster_node::prepare(
       std::move(cluster), settings, [this] { all_.time.fail("a member stays one", name_at(place)); },
       unowned);

@@ -7,7 +7,7 @@
 #include "actors/simulation.hpp"
 #include "broker/broker.hpp"
 #include "cluster/cluster_node.hpp"
-#include "cluster/surroundings.hpp"
+#include "cluster/node_environment.hpp"
 #include "tests/simulator/disk.hpp"
 #include "tests/simulator/network.hpp"
 
@@ -16,7 +16,7 @@ namespace posthorn::cluster::simulated {
 class world;
 
 // One run of a node's process. It stays as a record when the process has ended.
-class process final : public surroundings {
+class process final : public node_environment {
 public:
   process(world& all, std::size_t at);
 

@@ -2,7 +2,7 @@
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/claims.hpp"
 #include "broker/queues/outgoing.hpp"
-#include "broker/queues/repair_order.hpp"
+#include "broker/queues/repair_command.hpp"
 #include "broker/queues/stream.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
 #include "tests/broker/virtual_broker.hpp"

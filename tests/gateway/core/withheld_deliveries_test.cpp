@@ -13,7 +13,7 @@ TEST_CASE("deliveries wait in order until their own permit is renewed or revoked
   };
   int awaited_count = 0;
   const auto count = [&](const connection_actor&) { ++awaited_count; };
-  const auto slow = std::make_shared<delivery_permit>(count), lost = std::make_shared<delivery_permit>(count);
+  const auto slow = std::make_shared<delivery_lease>(count), lost = std::make_shared<delivery_lease>(count);
   withheld_deliveries withheld;
   for (std::uint64_t n = 1; n <= 6; ++n)
     withheld.add({{delivery{{n}, {n}, nullptr}}, n % 2 == 1 ? slow : lost});

@@ -27,12 +27,12 @@ struct browser {
     std::string out;
     client.tell(
         now, 0,
-        [this](const live_want&) -> live_outcome {
+        [this](const live_subscription&) -> live_outcome {
           ++asked;
           if (shown.empty()) return live_fault{0, 404, "gone"};
-          live_picture made;
+          live_snapshot made;
           made.rows.push_back({"a", shown});
-          return std::make_shared<const live_picture>(made);
+          return std::make_shared<const live_snapshot>(made);
         },
         [&](const std::vector<live_frame>& frames) {
           for (const auto& frame : frames) out += frame.octets;
@@ -48,14 +48,14 @@ struct browser {
 TEST_CASE("what a browser says is read with its bounds", "[live]") {
   const auto request = live_request_of(
       R"({"op":"want","id":2,"what":"queues","vhost":"shop","sort":"-ready","from":3,"count":99999})");
-  const auto& want = std::get<live_want>(request);
+  const auto& want = std::get<live_subscription>(request);
   CHECK(want.id == 2);
   CHECK(want.what == live_subject::queues);
   CHECK(want.vhost == "shop");
   CHECK(want.sort == "ready");
   CHECK(want.is_reverse);
   CHECK(want.from == 3);
-  CHECK(want.count == live_want::rows_max);
+  CHECK(want.count == live_subscription::rows_max);
   CHECK(std::get<live_got>(live_request_of(R"({"op":"got","id":1,"seq":7})")).seq == 7);
   CHECK(std::get<live_drop>(live_request_of(R"({"op":"drop","id":1})")).id == 1);
   CHECK(std::holds_alternative<live_pause>(live_request_of(R"({"op":"pause"})")));

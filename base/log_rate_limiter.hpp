@@ -1,0 +1,36 @@
+// Lets a few lines of one kind into the log each second, and counts the others.
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+namespace posthorn {
+
+class log_rate_limiter {
+public:
+  static constexpr unsigned lines_max = 20;
+
+  // None: not this one. Else how many were left out since the last one that went in. `now` in milliseconds.
+  std::optional<std::uint64_t> take(std::int64_t now) {
+    const std::lock_guard guard{mutex_};
+    if (now - since_ >= 1000 || now < since_) {
+      since_ = now;
+      count_ = 0;
+    }
+    if (++count_ <= lines_max) return std::exchange(left_out_, 0);
+    ++left_out_;
+    return std::nullopt;
+  }
+
+private:
+  std::mutex mutex_;
+  std::int64_t since_ = 0;
+  unsigned count_ = 0;
+  std::uint64_t left_out_ = 0;
+};
+
+using line_budget [[deprecated("use log_rate_limiter")]] = log_rate_limiter;
+
+}  // namespace posthorn

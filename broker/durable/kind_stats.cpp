@@ -1,0 +1,26 @@
+#include "broker/durable/kind_stats.hpp"
+
+#include <caf/telemetry/metric_registry.hpp>
+
+namespace posthorn {
+
+kind_stats::kind_stats(caf::actor_system& system, const std::string& kind) {
+  auto& registry = system.metrics();
+  constexpr double bounds[] = {0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 60.0};
+  seconds_ = registry
+                 .histogram_family<double>("posthorn", "actor-turn-duration", {"kind"}, bounds,
+                                           "Time of one turn of a durable actor.", "seconds")
+                 ->get_or_add({{"kind", kind}});
+  failures_ = registry
+                  .counter_family("posthorn", "actor-turns-failed", {"kind"},
+                                  "Turns of durable actors that failed.", "1", true)
+                  ->get_or_add({{"kind", kind}});
+  auto* deaths = registry.counter_family("posthorn", "actor-messages-given-up", {"kind", "reason"},
+                                         "Messages dead-lettered by durable actors.", "1", true);
+  for (const auto why :
+       {death_reason::rejected, death_reason::expired, death_reason::maxlen, death_reason::delivery_limit}) {
+    deaths_[static_cast<std::size_t>(why)] = deaths->get_or_add({{"kind", kind}, {"reason", to_string(why)}});
+  }
+}
+
+}  // namespace posthorn

@@ -1,0 +1,48 @@
+// Counts what the actors of one kind do, for the metrics.
+//
+// Ownership   the counters are those of the actor system, and live as long as it does.
+// Threads     any.
+#pragma once
+
+#include "mailbox/queue/dead_letter.hpp"
+
+#include <caf/actor_system.hpp>
+#include <caf/telemetry/counter.hpp>
+#include <caf/telemetry/histogram.hpp>
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+namespace posthorn {
+
+class kind_stats {
+public:
+  kind_stats(caf::actor_system& system, const std::string& kind);
+
+  void on_turn(std::chrono::nanoseconds took, bool has_failed) const noexcept {
+    seconds_->observe(std::chrono::duration<double>(took).count());
+    if (has_failed) failures_->inc();
+  }
+  // A message was given up.
+  void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
+
+  [[nodiscard]] std::uint64_t turn_count() const noexcept {
+    std::int64_t count = 0;
+    for (const auto& bucket : seconds_->buckets()) count += bucket.count.value();
+    return static_cast<std::uint64_t>(count);
+  }
+  [[nodiscard]] std::uint64_t failure_count() const noexcept {
+    return static_cast<std::uint64_t>(failures_->value());
+  }
+
+private:
+  caf::telemetry::dbl_histogram* seconds_;
+  caf::telemetry::int_counter* failures_;
+  std::array<caf::telemetry::int_counter*, 4> deaths_{};  // by death_reason
+};
+
+using kind_figures = kind_stats;  // the name in 0.2
+
+}  // namespace posthorn

@@ -1,0 +1,104 @@
+// The node counts its clients and their messages here. Lists, metrics and live pages show these numbers. Each is added to where it
+// happens, many at a time on busy ways.
+//
+// Threads   any.
+#pragma once
+
+#include "base/duration_counts.hpp"
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+namespace posthorn {
+
+enum class queue_event : std::uint8_t {
+  published,
+  delivered,         // to a consumer that acknowledges
+  delivered_no_ack,  // to one that does not
+  fetched,           // by basic.get, in the same two ways
+  fetched_no_ack,
+  found_empty,  // by basic.get
+  acknowledged,
+  redelivered,  // of those that went out
+};
+inline constexpr std::size_t queue_event_count = 8;
+
+enum class queue_type : std::uint8_t { classic, quorum, stream, actor };
+inline constexpr std::size_t queue_type_count = 4;
+
+// All queues of one type together.
+struct type_figures {
+  std::array<std::atomic<std::int64_t>, queue_event_count> events{};
+  std::atomic<std::int64_t> ready{0}, held{0}, consumers{0};  // now: messages, and who consumes
+
+  [[nodiscard]] std::int64_t count(queue_event what) const noexcept {
+    return events[static_cast<std::size_t>(what)].load(std::memory_order_relaxed);
+  }
+};
+
+// Events at the doors, and of queues as a whole.
+enum class node_event : std::uint8_t {
+  received,               // publishes of clients
+  received_with_confirm,  // of those, the ones that are to be confirmed
+  routed,                 // copies of them for queues
+  returned,               // no queue wanted them, and their publishers heard so
+  dropped,                // no queue wanted them, and nobody asked
+  channel_opened,
+  channel_closed,
+  queue_declared,  // new or not
+  queue_created,
+  queue_deleted,
+};
+inline constexpr std::size_t node_event_count = 10;
+
+// Logins by one protocol.
+struct login_figures {
+  std::atomic<std::uint64_t> accepted{0}, refused{0};
+
+  void add(bool is_accepted) noexcept {
+    (is_accepted ? accepted : refused).fetch_add(1, std::memory_order_relaxed);
+  }
+};
+
+// Bytes of bodies; what is larger than the last stands behind it.
+inline constexpr std::array<std::uint64_t, 8> message_size_bounds = {
+    100, 1000, 10'000, 100'000, 1'000'000, 10'000'000, 50'000'000, 100'000'000};
+using message_sizes = std::array<std::uint64_t, message_size_bounds.size() + 1>;
+[[nodiscard]] constexpr std::size_t size_class_of(std::uint64_t size) noexcept {
+  std::size_t out = 0;
+  while (out < message_size_bounds.size() && size > message_size_bounds[out]) ++out;
+  return out;
+}
+
+struct node_stats {
+  std::array<type_figures, queue_type_count> queues{};
+  type_figures answers{};  // mailboxes of those who wait for the answers of durable actors: nobody's queues
+  std::array<std::atomic<std::int64_t>, message_size_bounds.size() + 1> sizes{};  // of publishes, by class
+  std::atomic<std::int64_t> size_sum{0};
+  std::atomic<std::int64_t> publishers{0};  // channels that are open and have published
+  std::array<std::atomic<std::int64_t>, node_event_count> events{};
+  login_figures amqp_logins, http_logins;
+  // From a publish to its confirm, and from a message's arrival in its queue to its acknowledgement: of one message at a time
+  // in each channel and queue, so that it costs next to nothing.
+  duration_counts until_confirmed, until_acknowledged;
+
+  void add(node_event what, std::uint64_t count = 1) noexcept {
+    events[static_cast<std::size_t>(what)].fetch_add(static_cast<std::int64_t>(count),
+                                                     std::memory_order_relaxed);
+  }
+  [[nodiscard]] std::int64_t count(node_event what) const noexcept {
+    return events[static_cast<std::size_t>(what)].load(std::memory_order_relaxed);
+  }
+  // The sum over all types.
+  [[nodiscard]] std::int64_t count(queue_event what) const noexcept {
+    std::int64_t out = 0;
+    for (const auto& type : queues) out += type.count(what);
+    return out;
+  }
+};
+
+using node_figures = node_stats;  // the name in 0.2
+
+}  // namespace posthorn

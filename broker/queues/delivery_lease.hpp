@@ -1,0 +1,48 @@
+// Says whether deliveries of a replicated queue may still go to their client. While they were on their way, or the node stood
+// still, the queue may have given the same messages to another consumer (ADR 18).
+//
+// Ownership   shared by the proxy of a journal group, which writes it, and the deliveries that it has sent to connections.
+// Threads     any.
+#pragma once
+
+#include "broker/messages.hpp"
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+namespace posthorn {
+
+class delivery_lease {
+public:
+  enum class state : std::uint8_t {
+    valid,
+    expired,  // the deliveries wait, in order
+    revoked,  // for good: the connection answers them as `released`
+  };
+
+  explicit delivery_lease(std::function<void(const connection_actor&)> on_awaited)
+      : on_awaited_{std::move(on_awaited)} {}
+
+  // Times are those of `node_context::now`.
+  [[nodiscard]] state at(std::int64_t now) const noexcept {
+    const auto end = end_.load();
+    return now < end ? state::valid : end == never ? state::revoked : state::expired;
+  }
+  // The connection gets a `deliver` without deliveries when it is worth looking again.
+  void await(const connection_actor& by) const { on_awaited_(by); }
+
+  void set_end(std::int64_t end) noexcept { end_ = end; }
+  void revoke() noexcept { end_ = never; }
+
+private:
+  static constexpr std::int64_t never = INT64_MIN;
+
+  const std::function<void(const connection_actor&)> on_awaited_;
+  std::atomic<std::int64_t> end_{0};
+};
+
+using delivery_permit [[deprecated("use delivery_lease")]] = delivery_lease;
+
+}  // namespace posthorn

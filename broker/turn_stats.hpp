@@ -1,0 +1,60 @@
+// Others read here how the turns of one durable actor have gone since it woke, and which timers it has, without asking it.
+//
+// Threads   its actor writes; anyone reads.
+#pragma once
+
+#include "broker/durable/volatile_timers.hpp"
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+class turn_stats {
+public:
+  std::atomic<std::int64_t> last_at{0};  // by the node's clock; 0: it has had no turn
+  std::atomic<std::uint64_t> failures{0};
+
+  void on_timer_changed(const timer_change& change) {
+    if (!timers_.load()) timers_ = std::make_shared<timer_list>();
+    const auto list = timers_.load();
+    const std::lock_guard guard{list->mutex};
+    list->all.erase(change.name);
+    if (change.message) list->all.emplace(change.name, change);
+  }
+  // The timer was set before, and its message has its turn now.
+  void on_timer_taken(const volatile_timers::due_message& taken) {
+    const auto list = timers_.load();
+    const std::lock_guard guard{list->mutex};
+    auto& timer = list->all.at(taken.timer);
+    timer.due = taken.due + timer.period;
+    if (timer.period == 0) list->all.erase(taken.timer);
+  }
+  void clear_timers() { timers_ = std::shared_ptr<timer_list>{}; }
+
+  [[nodiscard]] std::vector<timer_change> timers() const {
+    std::vector<timer_change> out;
+    const auto list = timers_.load();
+    if (!list) return out;
+    const std::lock_guard guard{list->mutex};
+    for (const auto& [name, timer] : list->all) out.push_back(timer);
+    return out;
+  }
+
+private:
+  struct timer_list {
+    std::mutex mutex;
+    std::map<std::string, timer_change, std::less<>> all;
+  };
+  std::atomic<std::shared_ptr<timer_list>> timers_;  // most actors never have one
+};
+
+using turn_figures = turn_stats;  // the name in 0.2
+
+}  // namespace posthorn

@@ -1,0 +1,101 @@
+// The commands of rabbitmq-plugins. Posthorn has no plugins, so they only tell what is built in. They need no
+// running node, since Dockerfiles run them while an image is built:
+//
+//   rabbitmq-plugins enable --offline rabbitmq_management
+#include "access/pattern.hpp"
+#include "base/version.hpp"
+#include "cli/command.hpp"
+#include "cli/verb.hpp"
+
+#include <CLI/CLI.hpp>
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+namespace {
+
+// Ansible disables every explicitly enabled plugin that a task does not name, so only this one counts as explicit.
+constexpr std::string_view explicit_plugin = "rabbitmq_management";
+constexpr auto built_in_plugins = std::to_array<std::string_view>(
+    {"rabbitmq_auth_mechanism_ssl", "rabbitmq_consistent_hash_exchange", "rabbitmq_delayed_message_exchange",
+     "rabbitmq_event_exchange", explicit_plugin, "rabbitmq_management_agent",
+     "rabbitmq_message_deduplication", "rabbitmq_peer_discovery_common", "rabbitmq_peer_discovery_etcd",
+     "rabbitmq_peer_discovery_k8s", "rabbitmq_prometheus", "rabbitmq_random_exchange",
+     "rabbitmq_recent_history_exchange", "rabbitmq_web_dispatch"});
+
+struct plugin_words {
+  std::vector<std::string> names;
+  std::string pattern = ".*";
+  bool is_explicit_only = false, is_minimal = false;
+};
+
+bool is_built_in(const std::string& name) {
+  return std::find(built_in_plugins.begin(), built_in_plugins.end(), name) != built_in_plugins.end();
+}
+
+exit_code list_plugins(const command_context& context, const plugin_words& given) {
+  const auto wanted = pattern::compile(given.pattern);
+  if (!wanted) return context.fail(wanted.error());
+  for (const auto name : built_in_plugins) {
+    const bool is_explicit = name == explicit_plugin;
+    if (!wanted->matches(name) || (given.is_explicit_only && !is_explicit)) continue;
+    if (given.is_minimal) {
+      context.out << name << '\n';
+    } else {
+      context.out << (is_explicit ? "[E*] " : "[e*] ") << name << ' ' << compatible_version << '\n';
+    }
+  }
+  return exit_code::ok;
+}
+
+exit_code require_plugins(const command_context& context, const plugin_words& given) {
+  std::string missing;
+  for (const auto& name : given.names) {
+    if (!is_built_in(name)) missing += (missing.empty() ? "" : ", ") + name;
+  }
+  if (!missing.empty()) {
+    return context.fail(refused("Posthorn does not have " + missing +
+                                ", and loads no plugins: `posthorn plugins list` shows what is built in"));
+  }
+  if (!context.is_quiet) context.out << "These plugins are built in, and always enabled.\n";
+  return exit_code::ok;
+}
+
+exit_code disable_plugins(const command_context& context, const plugin_words& given) {
+  for (const auto& name : given.names) {
+    if (!is_built_in(name)) continue;
+    context.err << "posthorn: warning: " << name << " is built in, and stays enabled; the settings "
+                << "http.listen and http.metrics_listen control access to the API and the metrics\n";
+  }
+  return exit_code::ok;
+}
+
+}  // namespace
+
+void add_rabbitmq_plugins(CLI::App& app, command_context& context) {
+  auto* const plugins = app.add_subcommand("plugins", "Show which RabbitMQ plugins are built in");
+  plugins->group("");
+  plugins->require_subcommand(1);
+  plugins->fallthrough();
+  const auto [listing, listed] =
+      add_verb(*plugins, context, "list", "List the built-in plugins", list_plugins);
+  listing->add_option("PATTERN", listed->pattern, "Only plugins whose name matches")->option_text(" ");
+  listing->add_flag("-E,--enabled", listed->is_explicit_only, "Only explicitly enabled plugins");
+  listing->add_flag("-e,--implicitly-enabled", "Include implicitly enabled plugins");
+  listing->add_flag("-m,--minimal", listed->is_minimal, "Print only the names");
+  const auto add = [&](const char* name, const char* help, decltype(&require_plugins) run) {
+    const auto [command, given] = add_verb(*plugins, context, name, help, run);
+    command->add_option("PLUGIN", given->names, "Plugin names")->delimiter(',')->required()->option_text(" ");
+    command->add_flag("--online,--offline", "Accepted and ignored");
+  };
+  add("enable", "Succeed only if the plugins are built in", require_plugins);
+  add("set", "Like enable; other plugins stay enabled", require_plugins);
+  add("is_enabled", "Succeed only if the plugins are built in", require_plugins);
+  add("disable", "Warn that built-in plugins stay enabled", disable_plugins);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,92 @@
+// The consumers of a light client, and the declarations that it waits for. They outlast connections: each is told to the next node
+// again. Each has a channel of its own, so that the broker's refusal of one harms no other.
+//
+//   closed --write--> asked --its answer--> consuming, or ended if it is a declaration
+//      ^--a pause---- the broker closes the channel or cancels the consumer; one that has never consumed is refused instead
+//
+// Threads   a plain value without I/O; the time is given.
+#pragma once
+
+#include "base/result.hpp"
+#include "gateway/amqp091/frame.hpp"
+#include "mailbox/message/envelope.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+struct light_delivery {
+  envelope_ptr message;
+  bool redelivered = false;
+  // The tag counts only as long as the channel has not been opened anew.
+  std::uint16_t channel = 0;
+  std::uint64_t opening = 0, tag = 0;
+};
+
+class client_subscriptions {
+public:
+  using time_point = std::chrono::steady_clock::time_point;
+  using order_id = std::uint64_t;
+
+  struct order {
+    std::string described;                                       // "the consumer of 'jobs'"
+    std::function<void(std::uint16_t, amqp091::buffer&)> write;  // appends its methods for a channel
+    bool consumes = false;
+    time_point deadline;
+    // This is called once: when the broker agrees for the first time, or when the order ends before that.
+    std::function<void(result<void>)> tell;
+  };
+
+  static constexpr std::uint16_t first_channel = 2;
+  static constexpr std::chrono::milliseconds pause{500};
+
+  order_id add(order what);
+  // What the consumer holds goes back to its queue.
+  void remove(order_id id, amqp091::buffer& out);
+  void write(amqp091::buffer& out, std::uint16_t channel_max, time_point now);
+  void end_overdue(time_point now, const std::optional<error>& trouble, amqp091::buffer& out);
+  void end_all(const error& why);
+
+  void on_connection_lost();
+  // These two return a sentence for the log, or none.
+  std::string on_method(const amqp091::frame& frame, amqp091::buffer& out, time_point now);
+  std::string on_channel_closed(std::uint16_t channel, const error& why, time_point now);
+  // The broker sends no more than the consumer's credit.
+  void on_delivery(light_delivery what);
+
+  [[nodiscard]] std::optional<light_delivery> take(order_id id);
+  [[nodiscard]] bool is_held(const light_delivery& what) const;
+
+private:
+  struct entry {
+    order what;
+    std::uint16_t channel = 0;  // 0: it has none
+    time_point not_before{};
+    std::deque<light_delivery> untaken{};
+    std::string interruption{};  // that was logged last
+  };
+  struct open_channel {
+    order_id of = 0;  // 0: it is closing
+    std::uint64_t opening = 0;
+  };
+
+  [[nodiscard]] entry* entry_on(std::uint16_t channel);
+  void close_channel(entry& of, amqp091::buffer& out);
+  static std::string interrupt(entry& which, const std::string& why, time_point now);
+
+  std::map<order_id, entry> all_;
+  std::map<std::uint16_t, open_channel> channels_;
+  order_id last_id_ = 0;
+  std::uint64_t last_opening_ = 0;
+};
+
+using standing_orders [[deprecated("use client_subscriptions")]] = client_subscriptions;
+
+}  // namespace posthorn

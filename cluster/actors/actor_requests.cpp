@@ -1,0 +1,169 @@
+#include "cluster/actors/actor_requests.hpp"
+
+#include "broker/actor_registry.hpp"
+
+#include <boost/asio/post.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+error node_is_down(const std::string& node) {
+  return {errc::unreachable, "node '" + node + "' is down: try again when it is back"};
+}
+
+result<void> check_leads_kind(const node_context& node, std::string_view name) {
+  const auto group = node.actors->group_of(name);
+  if (group == group_id{} || node.actors->lead_of(group)) return {};
+  return error{errc::unreachable,
+               "the group of '" + std::string{name} + "' currently has no leader: try again later"};
+}
+
+}  // namespace
+
+result<actor_state> led_state(const node_context& node, std::string_view name) {
+  if (const auto leads = check_leads_kind(node, name); !leads) return leads.error();
+  auto found = node.store.read_state(actor_registry::path_of(name));
+  if (!found) return found.error();
+  return std::move(*found).value_or(actor_state{});
+}
+
+result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
+                                           std::string_view after, std::size_t count_max) {
+  if (const auto leads = check_leads_kind(node, prefix); !leads) return leads.error();
+  return node.actors->names(prefix, after, count_max);
+}
+
+// --- the node that asks -------------------------------------------------------------------------------------------
+
+result<actor_requests::answer> actor_requests::ask(const std::string& node, actor_session::filler question) {
+  const auto id = network_->next_id();
+  const open_question asked{node, std::make_shared<std::promise<result<answer>>>()};
+  auto answered = asked.asker->get_future();
+  const bool is_posted = network_->post([this, id, asked, fill = std::move(question)] {
+    auto* to = network_->session_with(asked.node);
+    if (to == nullptr) return asked.asker->set_value(node_is_down(asked.node));
+    open_.emplace(id, asked);
+    to->send(id, fill);
+  });
+  if (!is_posted) return overloaded("the node is stopping");
+  if (answered.wait_for(wait_max) == std::future_status::ready) return answered.get();
+  network_->post([this, id] { open_.erase(id); });
+  return overloaded("node '" + node + "' did not reply in time: try again later");
+}
+
+result<bool> actor_requests::has_path(const std::string& node, const std::string& path) {
+  const auto given = ask(node, [path](auto out) { out.setAskPath(as_data(path)); });
+  if (!given) return given.error();
+  return given->found;
+}
+
+result<actor_state> actor_requests::state(const std::string& node, const std::string& name) {
+  auto given = ask(node, [name](auto out) { out.setAskState(as_data(name)); });
+  if (!given) return given.error();
+  return std::move(given->state);
+}
+
+result<std::vector<std::string>> actor_requests::names(const std::string& node, const std::string& prefix,
+                                                       std::string after, std::size_t count_max) {
+  std::vector<std::string> all;
+  while (all.size() < count_max) {
+    const auto count = std::min(names_max, count_max - all.size());
+    const auto given = ask(node, [prefix, after, count](auto out) {
+      auto question = out.initAskNames();
+      question.setPrefix(as_data(prefix));
+      question.setAfter(as_data(after));
+      question.setCountMax(static_cast<std::uint32_t>(count));
+    });
+    if (!given) return given.error();
+    all.insert(all.end(), given->names.begin(), given->names.end());
+    if (given->names.size() < count) break;
+    after = all.back();
+  }
+  return all;
+}
+
+void actor_requests::on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reader given) {
+  result<answer> read = answer{.found = given.getFound()};
+  const auto octets = std::as_bytes(std::span{given.getState().begin(), given.getState().size()});
+  read->state.state.assign(octets.begin(), octets.end());
+  read->state.type = given.getStateType();
+  for (const auto name : given.getNames()) read->names.push_back(text_of(name));
+  if (given.getErrorCode() != 0)
+    read = error{std::min(static_cast<errc>(given.getErrorCode()), errc::corrupted),
+                 text_of(given.getErrorText())};
+  if (const auto asked = open_.extract(id)) asked.mapped().asker->set_value(std::move(read));
+}
+
+void actor_requests::on_down(const actor_session& with) {
+  for (auto next = open_.begin(); next != open_.end();) {
+    const auto one = next++;
+    if (one->second.node != with.name()) continue;
+    one->second.asker->set_value(node_is_down(with.name()));
+    open_.erase(one);
+  }
+}
+
+// --- the node that answers ----------------------------------------------------------------------------------------
+
+void actor_requests::reply(actor_session& to, std::uint64_t id, const result<answer>& with) {
+  to.send(id, [&with](wire::PlainFrame::Builder out) {
+    auto given = out.initAnswer();
+    if (!with) {
+      given.setErrorCode(static_cast<std::uint8_t>(with.error().code));
+      given.setErrorText(as_data(with.error().text));
+      return;
+    }
+    given.setFound(with->found);
+    const auto& octets = with->state.state;
+    if (!octets.empty()) given.setState({reinterpret_cast<const kj::byte*>(octets.data()), octets.size()});
+    given.setStateType(with->state.type);
+    auto list = given.initNames(static_cast<unsigned>(with->names.size()));
+    for (unsigned index = 0; index < list.size(); ++index) list.set(index, as_data(with->names[index]));
+  });
+}
+
+void actor_requests::read_for(actor_session& from, std::uint64_t id, std::function<result<answer>()> read) {
+  if (read_count_ >= reads_max)
+    return reply(from, id, overloaded("the actor's node has too many pending reads: try again later"));
+  ++read_count_;
+  if (!reader_) reader_.emplace(1);
+  boost::asio::post(*reader_, [this, to = from.shared_from_this(), id, work = std::move(read)] {
+    network_->post([this, to, id, given = work()] {
+      --read_count_;
+      reply(*to, id, given);
+    });
+  });
+}
+
+void actor_requests::on_ask_path(actor_session& from, std::uint64_t id, const std::string& path) {
+  reply(from, id, answer{.found = network_->find_own(path).has_value()});
+}
+
+void actor_requests::on_ask_state(actor_session& from, std::uint64_t id, const std::string& name) {
+  read_for(from, id, [&node = network_->node, name]() -> result<answer> {
+    auto found = led_state(node, name);
+    if (!found) return found.error();
+    if (found->state.size() > packed_message::size_max)
+      return refused("the state of '" + name +
+                     "' is too large for another node to read: ask the actor for a part of it");
+    return answer{.state = std::move(*found)};
+  });
+}
+
+void actor_requests::on_ask_names(actor_session& from, std::uint64_t id,
+                                  wire::PlainFrame::AskNames::Reader question) {
+  read_for(
+      from, id,
+      [&node = network_->node, prefix = text_of(question.getPrefix()), after = text_of(question.getAfter()),
+       count = std::min<std::size_t>(question.getCountMax(), names_max)]() -> result<answer> {
+        auto found = led_names(node, prefix, after, count);
+        if (!found) return found.error();
+        return answer{.names = std::move(*found)};
+      });
+}
+
+}  // namespace posthorn::cluster

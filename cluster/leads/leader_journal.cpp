@@ -1,0 +1,220 @@
+#include "cluster/leads/leader_journal.hpp"
+
+#include "actors/run_here.hpp"
+#include "broker/journal/batch_work.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "persist/replicas/group_change.hpp"
+#include "persist/replicas/replica_writer.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// One change is written while the next one travels.
+constexpr std::size_t under_way_max = 2;
+// No batch joins a change that has so many octets.
+constexpr std::size_t change_size_max = std::size_t{1} << 20;
+// Copying more would hold up the heartbeats on the cluster's thread: 500 MB took it over two seconds.
+constexpr std::size_t copied_size_max = std::size_t{4} << 20;
+
+mailbox_write write_of(write_batch& batch) noexcept {
+  return {batch.mailbox, &batch.batch, batch.with ? &batch.with->writes : nullptr};
+}
+
+bool is_parcel_for_stream(const write_batch& batch) noexcept {
+  return !batch.from && batch.with && !batch.with->parcels.empty() && batch.with->parcels.front().to->stream;
+}
+
+// Actors and operators read these from the store's tables.
+bool is_read_from_tables(const atomic_writes& writes) noexcept {
+  return !writes.states.empty() || !writes.timers.empty() || !writes.events.empty() ||
+         !writes.prune_events.empty() || !writes.binned.empty() || !writes.unbinned.empty();
+}
+
+// Whoever has the confirm of a new actor's first message finds that actor by its name.
+bool is_of_new_actor(const write_batch& batch) {
+  if (!batch.from || batch.from->path.empty()) return false;
+  const std::lock_guard guard{batch.from->reserved_mutex};
+  return !batch.from->is_in_store;
+}
+
+// A batch that was made before a queue was removed would bring a part of it back.
+void add_removed(const write_batch& batch, std::vector<mailbox_id>& dropped) {
+  const auto add = [&dropped](queue_port& port) {
+    if (port.path.empty() && port.is_closed()) dropped.push_back(port.id);
+  };
+  if (batch.from) add(*batch.from);
+  if (!batch.with) return;
+  for (const auto& one : batch.with->parcels) add(*one.to);
+}
+
+}  // namespace
+
+std::string leader_journal::change_of(std::span<const mailbox_write> writes,
+                                      std::span<const mailbox_id> dropped) const {
+  return encoded({.mailboxes = writes, .dropped = dropped, .clock_ahead = with_.node.clock.cluster_ahead()});
+}
+
+void leader_journal::write(write_batch batch) {
+  const auto size = work_of(batch);
+  auto change = size > copied_size_max ? change_of(std::array{write_of(batch)}, {}) : std::string{};
+  std::unique_lock held{mutex_};
+  if (is_over_) return;
+  // A stream has to get a parcel before it shows later sequences of its own, or its readers would pass the parcel by. The courier
+  // reserves and writes within one call on the cluster's thread, so no batch with such sequences has been submitted.
+  const auto is_of_stream = [](const waiting_batch& one) { return one.what.from && one.what.from->stream; };
+  const auto place = is_parcel_for_stream(batch)
+                         ? std::find_if(waiting_.begin(), waiting_.end(), is_of_stream)
+                         : waiting_.end();
+  waiting_.insert(place, {std::move(batch), size, std::move(change)});
+  submit_soon(std::move(held));
+}
+
+void leader_journal::drop(mailbox_id mailbox) {
+  std::unique_lock held{mutex_};
+  if (is_over_) return;
+  dropped_.push_back(mailbox);
+  submit_soon(std::move(held));
+}
+
+void leader_journal::submit_soon(std::unique_lock<std::mutex> held) {
+  if (std::exchange(is_due_, true)) return;
+  held.unlock();
+  with_.network.post([self = shared_from_this()] { self->submit_waiting(); });
+}
+
+// No mailbox works on after a read that has found damage, if another replica can lead. Otherwise the reader gets the error.
+void leader_journal::end_if_damaged() const {
+  if (is_over_ || !with_.node.store.replicas().writer().scrub().damaged_groups().contains(group_)) return;
+  const auto can_lead = [self = with_.node.number](const group_figures::replica_figures& one) {
+    return one.votes && !one.gets_copy && one.node != self;
+  };
+  for (const auto& group : with_.groups.figures()) {
+    if (group.id != group_ || std::none_of(group.replicas.begin(), group.replicas.end(), can_lead)) continue;
+    is_over_ = true;
+    with_.network.post([&groups = with_.groups, id = group_] { groups.lead_anew(id); });
+  }
+}
+
+result<std::vector<loaded_message>> leader_journal::load(mailbox_id mailbox,
+                                                         const load_request& request) const {
+  auto read = with_.node.store.load(mailbox, request);
+  if (!read) end_if_damaged();
+  if (is_over_) throw lead_is_over{};
+  return read;
+}
+
+result<recovered_mailbox> leader_journal::survey(mailbox_id mailbox, recovered_mailbox empty) const {
+  if (is_over_) return empty;
+  const auto up_to = empty.used;
+  auto read = with_.node.store.replicas().survey(mailbox, up_to, empty);
+  if (read) return read;
+  end_if_damaged();
+  return is_over_ ? std::move(empty) : std::move(read);
+}
+
+void leader_journal::submit_waiting() {
+  while (!is_over_ && under_way_.size() < under_way_max && with_.groups.can_submit(group_)) {
+    std::unique_lock held{mutex_};
+    std::vector<waiting_batch> batches;
+    // Drops go first and alone: a change drops last, and an outbox may have been used again.
+    for (std::size_t size = 0; dropped_.empty() && !waiting_.empty() && size < change_size_max;
+         waiting_.pop_front()) {
+      if (!batches.empty() && !waiting_.front().change.empty()) break;
+      size += waiting_.front().size;
+      batches.push_back(std::move(waiting_.front()));
+    }
+    auto dropped = std::exchange(dropped_, {});
+    is_due_ = !batches.empty() || !dropped.empty();
+    if (!is_due_) return;
+    held.unlock();
+    submit(std::move(batches), std::move(dropped));
+  }
+}
+
+// On a full disk, new messages and turns go back to their mailboxes, and what makes room is written.
+void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped) {
+  const bool is_full = with_.groups.is_full(group_);
+  std::vector<sent_batch> sent;
+  sent.reserve(batches.size());
+  std::vector<mailbox_write> writes;
+  for (auto& waiting : batches) {
+    auto& one = waiting.what;
+    const bool goes_back = is_full && one.from;
+    if (goes_back && one.with && (!one.with->writes.states.empty() || !one.with->writes.events.empty())) {
+      one.from->post(journal_unwritten{std::move(one.batch)});
+      continue;
+    }
+    add_removed(one, dropped);
+    auto& [what, held_back] = sent.emplace_back(sent_batch{std::move(one)});
+    if (goes_back) held_back = std::exchange(what.batch.appends, {});
+    if (!held_back.empty() && what.with) what.with->writes.records.clear();
+    writes.push_back(write_of(what));
+  }
+  // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.
+  if (is_over_ || (writes.empty() && dropped.empty())) return;
+  const bool is_encoded = !is_full && dropped.empty() && !batches.front().change.empty();
+  auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
+  with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
+  under_way_.push_back(std::move(sent));
+  with_.groups.submit(group_, std::move(change));
+}
+
+void leader_journal::on_committed() {
+  auto committed = std::move(under_way_.front());
+  under_way_.pop_front();
+  with_.node.counters.commits->inc();
+  std::vector<sent_batch> later;
+  {
+    const run_here mailboxes{with_.node.system};
+    for (auto& one : committed) {
+      if ((one.what.with && is_read_from_tables(one.what.with->writes)) || is_of_new_actor(one.what)) {
+        later.push_back(std::move(one));
+      } else {
+        answer(one);
+      }
+    }
+  }
+  if (!later.empty()) {
+    unreadable_.push_back(std::move(later));
+    with_.replicas.when_readable(group_, [self = shared_from_this()] {
+      if (self->is_over_) return;
+      auto all = std::move(self->unreadable_.front());
+      self->unreadable_.pop_front();
+      for (auto& one : all) self->answer(one);
+    });
+  }
+  submit_waiting();
+}
+
+void leader_journal::answer(sent_batch& sent) const {
+  auto& node = with_.node;
+  auto& batch = sent.what;
+  node.tracer.on_written(batch, true);
+  node.counters.messages_written->inc(static_cast<std::int64_t>(
+      batch.batch.appends.size() + (batch.with ? batch.with->writes.transfers.size() : 0)));
+  const bool has_timers = batch.with && !batch.with->writes.timers.empty();
+  if (batch.with) batch.with->hand_over();
+  if (!sent.held_back.empty()) {
+    batch.from->post(journal_unwritten{{std::move(sent.held_back), {}}, true});
+  } else if (batch.from) {
+    batch.from->post(journal_written{});
+  }
+  if (batch.when_written) batch.when_written();
+  if (has_timers) node.on_reminders();
+}
+
+void leader_journal::end() {
+  under_way_.clear();
+  unreadable_.clear();
+  std::deque<waiting_batch> unwritten;
+  const std::lock_guard guard{mutex_};
+  is_over_ = true;
+  unwritten.swap(waiting_);
+}
+
+}  // namespace posthorn::cluster

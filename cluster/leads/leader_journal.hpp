@@ -1,0 +1,75 @@
+// The journal of one lead: batches that come while a change is under way are the group's next change.
+//
+// Ownership   shared by the lead and its ports. Once it has ended, it touches nothing else of the cluster.
+// Threads     those of `journal` may be called on any; the others on the cluster's.
+// Limits      each mailbox has one batch here.
+#pragma once
+
+#include "broker/node_context.hpp"
+#include "cluster/groups/journal_groups.hpp"
+
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace posthorn::cluster {
+
+class leader_journal final : public journal, public std::enable_shared_from_this<leader_journal> {
+public:
+  struct parts {
+    node_context& node;
+    links& network;
+    journal_groups& groups;
+    replica_store& replicas;
+  };
+  leader_journal(const parts& with, group_id group) : with_{with}, group_{group} {}
+
+  [[nodiscard]] group_id group() const noexcept override { return group_; }
+  void write(write_batch batch) override;
+  [[nodiscard]] batch_limits batch_max() const noexcept override { return {}; }
+  [[nodiscard]] bool hands_out_unwritten() const noexcept override { return false; }
+  [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
+                                                         const load_request& request) const override;
+  [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty) const override;
+  [[nodiscard]] bool is_over() const noexcept override { return is_over_; }
+
+  // The mailbox goes with all that it has. Any thread.
+  void drop(mailbox_id mailbox);
+  void submit_waiting();
+  void on_committed();
+  // Nothing is written or answered any more.
+  void end();
+
+private:
+  struct waiting_batch {
+    write_batch what;
+    std::size_t size = 0;
+    std::string change{};  // a large batch is a change by itself, which its writer has encoded
+  };
+  struct sent_batch {
+    write_batch what;
+    std::vector<journal_append> held_back{};  // found no room
+  };
+
+  void submit_soon(std::unique_lock<std::mutex> held);
+  void submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped);
+  [[nodiscard]] std::string change_of(std::span<const mailbox_write> writes,
+                                      std::span<const mailbox_id> dropped) const;
+  void answer(sent_batch& sent) const;
+  void end_if_damaged() const;
+
+  const parts with_;
+  const group_id group_;
+  std::deque<std::vector<sent_batch>> under_way_;
+  // These are committed, and wait for the store. They hold ports, which have to go with the lead, before the broker does.
+  std::deque<std::vector<sent_batch>> unreadable_;
+
+  std::mutex mutex_;  // guards changes of the following
+  std::deque<waiting_batch> waiting_;
+  std::vector<mailbox_id> dropped_;
+  bool is_due_ = false;                       // `submit_waiting` is posted, or follows the next commit
+  mutable std::atomic<bool> is_over_{false};  // a read that finds damage sets it, too
+};
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,88 @@
+// The leads of this node: it makes their journals and ports when a group is won, and throws them away when it is lost.
+//
+// Threads   as the two interfaces say.
+#pragma once
+
+#include "broker/replication.hpp"
+#include "cluster/leads/group_leaderships.hpp"
+#include "cluster/leads/journal_outboxes.hpp"
+#include "cluster/leads/leader_journal.hpp"
+
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+
+namespace posthorn::cluster {
+
+class shared_schema;
+
+class node_leaderships final : public group_leaderships, public replication {
+public:
+  // It is made before the cluster's thread starts.
+  node_leaderships(const leader_journal::parts& with, const shared_schema& schema,
+                   address_registry& addresses, const recovered_store& recovered);
+  // The broker runs.
+  void serve();
+  // The cluster's thread has stopped: all leads end. On the caller's thread.
+  void detach();
+  // No actor runs any more.
+  void let_go() { own_outboxes_.reset(); }
+
+  // The node's topology has the mailbox, or its lead still runs it.
+  [[nodiscard]] bool has_port_for(group_id group, mailbox_id id) const;
+
+  void listen(listener told) override { listeners_.push_back(std::move(told)); }
+  void open(group_id group, std::map<mailbox_id, std::shared_ptr<claims>> gathered) override;
+  [[nodiscard]] std::shared_ptr<queue_port> find(group_id group, mailbox_id id,
+                                                 std::string_view name) override;
+
+  [[nodiscard]] std::optional<node_number> leader_of(group_id group) const override {
+    return with_.groups.leader_of(group);
+  }
+  [[nodiscard]] std::shared_ptr<journal> journal_of(group_id group) const override;
+  void on_defined(const std::shared_ptr<queue_port>& proxy) override;
+  void on_removed(const std::shared_ptr<queue_port>& proxy) override;
+  [[nodiscard]] way way_to(const journal& from, queue_port& to, const envelope_ptr& message) override;
+  [[nodiscard]] way way_through_outbox(const journal& from, const queue_port& to,
+                                       const envelope_ptr& message) override;
+  [[nodiscard]] std::shared_ptr<queue_port> outbox_for(const journal& from, const queue_port& to) override;
+
+private:
+  using port_ptr = std::shared_ptr<queue_port>;
+
+  struct lead {
+    enum class phase : std::uint8_t { waits_for_store, begun, open };
+
+    std::shared_ptr<leader_journal> journal;
+    journal_outboxes outboxes;
+    phase now = phase::waits_for_store;
+    std::map<mailbox_id, port_ptr> queues{};
+    std::set<mailbox_id> unknown{};  // the store has them, and the topologies do not
+  };
+
+  void on_won(group_id group, std::uint64_t epoch);
+  void begin(group_id group, std::uint64_t epoch);
+  void end(group_id group);
+  void erase_orphans();
+  void throw_away(group_id group, mailbox_id id);
+  [[nodiscard]] std::shared_ptr<leader_journal> any_journal_of(group_id group) const;
+
+  // These are called under the mutex.
+  void take_stock(lead& of);
+  journal_outboxes& own_outboxes();
+
+  const leader_journal::parts with_;
+  const shared_schema& schema_;
+  address_registry& addresses_;
+  std::vector<listener> listeners_;
+
+  mutable std::mutex mutex_;  // guards the following. The registry of actors wakes nobody under it
+  std::map<group_id, std::map<mailbox_id, port_ptr>> proxies_;
+  std::map<group_id, lead> leads_;
+  std::map<mailbox_id, recovered_mailbox> recovered_outboxes_;
+  std::optional<journal_outboxes> own_outboxes_;
+  bool is_detached_ = false;
+};
+
+}  // namespace posthorn::cluster

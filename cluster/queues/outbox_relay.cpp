@@ -1,0 +1,198 @@
+#include "cluster/queues/outbox_relay.hpp"
+
+#include "broker/actor_registry.hpp"
+#include "broker/durable/actor_owners.hpp"
+#include "broker/queues/outgoing.hpp"
+#include "broker/replication.hpp"
+#include "mailbox/message/outbox_ids.hpp"
+#include "mailbox/queue/sequence_set.hpp"
+#include "persist/replicas/replicas.hpp"
+#include "persist/tables/receipt_table.hpp"
+
+#include <algorithm>
+
+namespace posthorn::cluster {
+
+namespace {
+
+// A leader that is deposed or frozen may never answer. A parcel is given up then, and after so many looks in any case.
+constexpr std::chrono::milliseconds errand_look_interval{50};
+constexpr unsigned errand_looks_max = 40;
+
+// A group keeps a receipt as a record of the queue that has taken the messages.
+mailbox_record record_for(mailbox_id to, node_number from, group_id group) {
+  return {is_outbox_for_actors(to) ? receipts_of(group) : to, 'r' + receipt_key(to, from), {}};
+}
+
+void end_errand(outbox_relay::errand& one, std::optional<receipt> answer) {
+  one.answer = std::move(answer);
+  one.is_answered = true;
+  if (const auto outbox = one.outbox.lock()) outbox->post(arrived{});
+}
+
+// How many of the letters fit into a queue that refuses what is too much. A receipt may be faster than the queue's actor, so
+// earlier parcels count that it has not seen yet.
+// Returns nullopt while the queue has not counted its stored messages.
+std::optional<std::size_t> room_in(queue_port& queue, const std::vector<parcel::letter>& letters) {
+  const auto rules = queue.rules();
+  if (rules->on_overflow == mailbox_rules::overflow::drop_head) return letters.size();
+  std::uint64_t length = queue.coming, size = queue.coming_size;
+  if (queue.content != queue_port::content_state::known || length >= queue_port::all_room_count)
+    return std::nullopt;
+  length += queue.ready;
+  size += queue.ready_size;
+  std::size_t count = 0;
+  for (; count < letters.size(); ++count) {
+    if ((rules->length_max && length >= *rules->length_max) || (rules->size_max && size >= *rules->size_max))
+      break;
+    ++length;
+    size += letters[count].message->body().size();
+  }
+  return count;
+}
+
+}  // namespace
+
+// --- sending ------------------------------------------------------------------------------------------------------
+
+outbox_relay::destination outbox_relay::destination_of(const parcel& what) const {
+  auto& node = way_.node;
+  if (is_outbox_for_actors(what.to.id)) {
+    const auto group = node.actors->group_of(what.to.name);
+    return {group,
+            group != group_id{} ? node.groups->leader_of(group) : node.actors->home_of_actor(what.to.name)};
+  }
+  const auto port = addresses_.port_at(what.to);
+  return port ? destination{port->group, port->home()} : destination{};
+}
+
+std::shared_ptr<const outbox_relay::errand> outbox_relay::carry(const destination& where, parcel what,
+                                                                queue_port& outbox) {
+  auto made = std::make_shared<errand>();
+  made->outbox = outbox.weak_from_this();
+  way_.network.post([this, to = *where.node, group = where.group, made, sent = std::move(what)]() mutable {
+    const bool has_way =
+        to == way_.node.number || (way_.network.is_up(to) && way_.network.has_room(to, topic::queues));
+    if (!has_way || is_held) return end_errand(*made, std::nullopt);
+    const route way{to, sent.sender()};
+    // The outbox of an ended lead may send after its successor has.
+    if (const auto other = std::exchange(under_way_[way], made)) end_errand(*other, std::nullopt);
+    if (group != group_id{}) watch(way, group, made, 0);
+    way_.send_one(to, std::move(sent));
+  });
+  return made;
+}
+
+void outbox_relay::watch(const route& way, group_id group, const std::weak_ptr<errand>& sent,
+                         unsigned looks) {
+  way_.network.after(errand_look_interval, [this, way, group, sent, looks] {
+    const auto found = under_way_.find(way);
+    if (found == under_way_.end() || found->second != sent.lock()) return;
+    if (looks < errand_looks_max && way_.node.groups->leader_of(group) == way.first)
+      return watch(way, group, sent, looks + 1);
+    end_errand(*under_way_.extract(found).mapped(), std::nullopt);
+  });
+}
+
+void outbox_relay::on(node_number from, const receipt& last) {
+  if (const auto one = under_way_.extract({from, last.outbox}))
+    end_errand(*one.mapped(), is_held ? std::nullopt : std::optional{last});
+}
+
+void outbox_relay::on_down(node_number node) {
+  std::erase_if(under_way_, [node](const auto& one) {
+    if (one.first.first == node) end_errand(*one.second, std::nullopt);
+    return one.first.first == node;
+  });
+}
+
+// --- receiving ----------------------------------------------------------------------------------------------------
+
+void outbox_relay::on(node_number from, const parcel& come) {
+  auto& node = way_.node;
+  const auto answer = [this, from, outbox = come.sender()](receipt last) {
+    last.outbox = outbox;
+    way_.send_one(from, std::move(last));
+  };
+  // The outbox of a group is the same sender on whichever node it is led.
+  const route key{is_between_journals(come.outbox) ? node_number{come.outbox.value} : from, come.to.id};
+  const auto group = destination_of(come).group;
+  const auto lead = group != group_id{} ? node.groups->journal_of(group) : nullptr;
+  std::erase_if(writing_, [](const auto& one) { return one.second && one.second->is_over(); });
+  if ((group != group_id{} && !lead) || writing_.contains(key)) return answer({{}, {}, no_receipt, {}});
+  auto& in = lead ? *lead : *node.journal;
+  const auto last = last_receipt(key, in);
+  auto taken = std::make_shared<outgoing>();
+  if (last.number != come.after) return answer(last);
+  std::optional<std::size_t> accepted;
+  if (!node.disk_low && !is_held) {
+    accepted = is_outbox_for_actors(come.to.id) ? std::optional{take_for_actors(come, in, *taken)}
+                                                : take_for_queue(come, in, *taken);
+  }
+  // The sender concludes from an unchanged receipt that the queue is full, so other obstacles get none.
+  if (!accepted) return answer({{}, {}, no_receipt, {}});
+  const auto count = *accepted;
+  if (count == 0) return answer(last);
+  sequence_set sequences;
+  for (std::size_t i = 0; i < count; ++i) sequences.add({come.letters[i].at, come.letters[i].at});
+  const receipt next{key.second, key.first, last.number + 1, sequences.ranges()};
+  auto mailbox = come.to.id;
+  if (lead) {
+    auto& record = taken->writes.records.emplace_back(record_for(key.second, key.first, group));
+    record.value = receipt_value(next);
+    mailbox = record.of;
+  } else {
+    taken->writes.receipts.push_back(next);
+  }
+  writing_.emplace(key, lead);
+  const auto on_written = [this, key, answer, next] {
+    writing_.erase(key);
+    answer(next);
+  };
+  in.write({nullptr, mailbox, {}, std::move(taken), [this, on_written] { way_.network.post(on_written); }});
+}
+
+// A mailbox that was not always replicated may have its last receipt in the table of its first leader.
+receipt outbox_relay::last_receipt(const route& key, const journal& in) const {
+  const auto& store = way_.node.store;
+  const auto& [from, to] = key;
+  const auto wanted = record_for(to, from, in.group());
+  const auto kept = in.group() != group_id{} ? store.replicas().record(wanted.of, wanted.key)
+                                             : result<std::string>{std::string{}};
+  auto last = !kept           ? result<receipt>{kept.error()}
+              : kept->empty() ? store.read_receipt(to, from)
+                              : receipt_in(to, from, std::as_bytes(std::span{*kept}));
+  if (!last) way_.node.on_fatal("cannot read from the store: a receipt: " + last.error().text);
+  return std::move(*last);
+}
+
+// A queue that is not here is waited for: if it was deleted, the schema tells the outbox so.
+std::optional<std::size_t> outbox_relay::take_for_queue(const parcel& come, const journal& in,
+                                                        outgoing& into) const {
+  auto queue = addresses_.port_at(come.to);
+  if (queue && queue->is_proxy()) queue = queue->led.load();
+  const auto room = queue ? room_in(*queue, come.letters) : std::nullopt;
+  if (!room) return std::nullopt;
+  const auto now = way_.node.now();
+  std::size_t count = 0, size = 0;
+  for (; count < *room && into.add(in, *queue, come.letters[count].message, now); ++count)
+    size += come.letters[count].message->body().size();
+  if (count != 0) into.parcels.back().messages.claim = queue->claim_room(count, size);
+  return count;
+}
+
+// A full mailbox takes them all the same, for it would hold up all other actors of its kind. A kind that the program has not
+// added yet is waited for; a client that has gone is not.
+std::size_t outbox_relay::take_for_actors(const parcel& come, const journal& in, outgoing& into) const {
+  const auto now = way_.node.now();
+  std::size_t count = 0;
+  for (const auto& letter : come.letters) {
+    const auto actor = in.group() != group_id{} ? way_.node.actors->find_led(letter.actor)
+                                                : way_.find({id_of_actor(letter.actor), {}, letter.actor});
+    if (actor ? !into.add(in, *actor, letter.message, now) : !is_name_of_client(letter.actor)) break;
+    ++count;
+  }
+  return count;
+}
+
+}  // namespace posthorn::cluster

@@ -1,0 +1,50 @@
+// Operators order the recovery of queues by this (docs/recovery.md).
+//
+// Threads   the cluster's, and so are the answers.
+#pragma once
+
+#include "mailbox/message/envelope.hpp"
+#include "mailbox/queue/sequence_set.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace posthorn::cluster {
+
+struct recovered_queue {
+  group_id group{};
+  std::optional<std::uint64_t> messages{};  // nothing: they are still being copied
+};
+
+// The replicas of a node have these committed messages, which are all that is left of the entries up to these indices.
+struct held_messages {
+  std::map<group_id, std::uint64_t> indices{};
+  std::map<mailbox_id, sequence_set> sequences{};
+};
+
+class recovery_commands {
+public:
+  template <class Value>
+  using outcome = std::function<void(const result<Value>&)>;
+
+  recovery_commands() = default;
+  virtual ~recovery_commands() = default;
+  recovery_commands(const recovery_commands&) = delete;
+  recovery_commands& operator=(const recovery_commands&) = delete;
+
+  // Recovers the queue from this node's replica. `done` is called when its new group has a leader, or after some seconds.
+  virtual void recover(const std::string& vhost, const std::string& name,
+                       const outcome<recovered_queue>& done) = 0;
+  virtual void list_held(const outcome<held_messages>& done) = 0;
+  // Sends these to a replicated queue as they are. `done` is called when this node's outbox has them durably.
+  virtual void bring_in(const std::string& vhost, const std::string& name,
+                        const std::vector<envelope_ptr>& messages, const outcome<void>& done) = 0;
+};
+
+using recovery_orders [[deprecated("use recovery_commands")]] = recovery_commands;
+
+}  // namespace posthorn::cluster

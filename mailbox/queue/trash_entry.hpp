@@ -1,0 +1,57 @@
+// An entry of the bin names the messages that one action of an operator took out of a queue. They stay in the store, under
+// their mailbox and their sequences, until the action is undone or the entry is erased (docs/adr/0012-the-bin.md).
+//
+// Threads   plain values.
+#pragma once
+
+#include "mailbox/message/ids.hpp"
+#include "mailbox/queue/sequence_set.hpp"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace posthorn {
+
+using trash_id = strong_id<struct bin_tag>;
+
+// The store has these numbers.
+enum class trash_reason : std::uint8_t { emptied = 0, moved = 1, deleted = 2 };
+
+// A deleted queue is declared and bound again from this.
+struct deleted_queue {
+  struct binding {
+    std::string exchange, routing_key, arguments;
+  };
+  bool durable = true, auto_delete = false;
+  std::string arguments;  // a field table, without its length
+  std::vector<binding> bindings;
+};
+
+struct trash_entry {
+  trash_id id{};
+  mailbox_id mailbox{};
+  std::string vhost, queue, user;
+  trash_reason why = trash_reason::emptied;
+  std::int64_t since = 0;             // by the node's clock, in milliseconds
+  sequence_set sequences;             // may name messages that are gone
+  std::uint64_t count = 0, size = 0;  // messages, and bytes of their bodies; a start counts them anew
+  // A move sent copies to these queues, where they stand at this sequence or behind it.
+  std::map<std::string, sequence> targets;
+  deleted_queue definition;
+
+  // A move comes into the bin in parts, each in a transaction of its own.
+  void add(const trash_entry& part) {
+    sequences.add(part.sequences);
+    count += part.count;
+    size += part.size;
+    targets.insert(part.targets.begin(), part.targets.end());
+  }
+};
+
+using bin_id [[deprecated("use trash_id")]] = trash_id;
+using bin_reason [[deprecated("use trash_reason")]] = trash_reason;
+using bin_entry [[deprecated("use trash_entry")]] = trash_entry;
+
+}  // namespace posthorn

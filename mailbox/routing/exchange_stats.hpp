@@ -1,0 +1,48 @@
+// The messages that were published to an exchange, and the copies that went on from there into queues, counted, and how fast
+// they go. All copies of a topology share those of an exchange.
+//
+// Threads   any.
+#pragma once
+
+#include "base/recent_change.hpp"
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+namespace posthorn {
+
+class exchange_stats {
+public:
+  // Messages that came in, copies that went out, and messages that nobody wanted.
+  using change = recent_change<3>;
+
+  // `now` is in milliseconds of a clock that does not go back.
+  void add(std::int64_t now, std::uint64_t in, std::uint64_t out, std::uint64_t unwanted = 0) noexcept {
+    // Whoever sets the next time leaves the mark, so that there is one writer at a time.
+    auto due = mark_due_.load(std::memory_order_relaxed);
+    if (now >= due && mark_due_.compare_exchange_strong(due, now + change::window))
+      change_.mark(now, numbers());
+    counts_[0].fetch_add(static_cast<std::int64_t>(in), std::memory_order_relaxed);
+    counts_[1].fetch_add(static_cast<std::int64_t>(out), std::memory_order_relaxed);
+    if (unwanted != 0) counts_[2].fetch_add(static_cast<std::int64_t>(unwanted), std::memory_order_relaxed);
+  }
+
+  [[nodiscard]] change::numbers numbers() const noexcept {
+    return {counts_[0].load(std::memory_order_relaxed), counts_[1].load(std::memory_order_relaxed),
+            counts_[2].load(std::memory_order_relaxed)};
+  }
+  [[nodiscard]] change::rates rates(std::int64_t now) const noexcept {
+    return change_.per_second(now, numbers());
+  }
+
+private:
+  std::array<std::atomic<std::int64_t>, 3> counts_{};
+  std::atomic<std::int64_t> mark_due_{0};
+  change change_;
+};
+
+using exchange_figures = exchange_stats;  // the name in 0.2
+
+}  // namespace posthorn

@@ -1,0 +1,250 @@
+#include "management/local/node_publish_get.hpp"
+
+#include "broker/actor_registry.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/quota_registry.hpp"
+#include "broker/schema_log.hpp"
+#include "gateway/core/client_permissions.hpp"
+#include "gateway/core/requester.hpp"
+#include "mailbox/message/carbon_copies.hpp"
+#include "mailbox/message/envelope.hpp"
+
+#include <caf/send.hpp>
+
+#include <algorithm>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+using enum refusal::kind;
+
+constexpr std::uint8_t persistent_mode = 2;
+
+refusal not_started() { return {resource_error, "the node is starting"}; }
+refusal no_vhost(const std::string& name) { return {not_found, "there is no virtual host '" + name + "'"}; }
+
+// Fetches one message after the other, then says what becomes of them, and waits until that is durable.
+class fetching : public std::enable_shared_from_this<fetching> {
+public:
+  using answer_function = std::function<void(std::variant<std::vector<http::fetched_message>, refusal>)>;
+
+  fetching(node_context& node, std::shared_ptr<queue_port> queue, connection_id by, http::fetch_order order,
+           answer_function answer)
+      : queue_{std::move(queue)},
+        by_{by},
+        holder_{node_context::next_id<consumer_id>(node.last_consumer)},
+        order_{std::move(order)},
+        answer_{std::move(answer)} {}
+
+  void start(node_context& node) {
+    self_ =
+        make_requester(node, {.on_reply = [me = shared_from_this()](reply& told) { return me->on(told); }});
+    ask_for_next();
+  }
+
+private:
+  void ask_for_next() { queue_->post(fetch_message{self_, by_, 0, holder_, true}); }
+
+  bool on(reply& told) {
+    if (const auto* no = std::get_if<refusal>(&told.what)) return end(*no);
+    auto* got = std::get_if<fetched>(&told.what);
+    if (got == nullptr) return end(std::move(messages_));  // what became of them is durable
+    if (got->message) take(*got);
+    if (got->message && messages_.size() < order_.count_max &&
+        size_ < http::publish_get_view::fetched_size_max) {
+      ask_for_next();
+      return false;
+    }
+    if (which_.empty()) return end(std::move(messages_));
+    queue_->post(answer_held{{{holder_, outcome_of(order_.then), std::move(which_)}}, {}});
+    queue_->post(await_erased{self_, 0});
+    return false;
+  }
+
+  void take(const fetched& got) {
+    const auto& m = *got.message->message;
+    queue_->origin->node.tracer.on_delivered(*got.message, order_.queue, order_.user + " over HTTP", true);
+    which_.push_back({got.message->at, got.message->at});
+    size_ += m.footprint();  // an empty one takes memory, too
+    auto& out = messages_.emplace_back();
+    out.exchange = m.exchange();
+    out.routing_key = m.routing_key();
+    out.redelivered = got.message->redelivered;
+    out.remaining = got.remaining;
+    const auto visible = without_blind_copies(m.properties());
+    if (auto read = decode_properties(visible ? std::as_bytes(std::span{*visible}) : m.properties()))
+      out.properties = std::move(*read);
+    out.body.assign(reinterpret_cast<const char*>(m.body().data()), m.body().size());
+  }
+
+  static outcome outcome_of(http::fetch_order::fate then) noexcept {
+    switch (then) {
+      case http::fetch_order::fate::taken: return outcome::acknowledged;
+      case http::fetch_order::fate::returned_failed: return outcome::returned;
+      case http::fetch_order::fate::rejected: return outcome::rejected;
+      case http::fetch_order::fate::returned: break;
+    }
+    return outcome::released;
+  }
+
+  bool end(std::variant<std::vector<http::fetched_message>, refusal> with) {
+    self_ = connection_actor{};  // whose ears keep this
+    std::exchange(answer_, nullptr)(std::move(with));
+    return true;
+  }
+
+  const std::shared_ptr<queue_port> queue_;
+  const connection_id by_;
+  const consumer_id holder_;
+  const http::fetch_order order_;
+  answer_function answer_;
+  connection_actor self_;
+  std::vector<http::fetched_message> messages_;
+  std::vector<sequence_range> which_;
+  std::size_t size_ = 0;
+};
+
+// Hands the message to all of them, and answers when the last has settled it.
+void hand_over(node_context& node, const envelope_ptr& message,
+               const std::vector<std::shared_ptr<queue_port>>& queues,
+               std::function<void(std::variant<bool, refusal>)> answer) {
+  const auto by = node_context::next_id<connection_id>(node.last_connection);
+  struct state {
+    std::size_t left;
+    bool is_refused = false;
+  };
+  const auto self = make_requester(
+      node,
+      {.on_settled = [now = state{queues.size()}, answer = std::move(answer)](const settled& told) mutable {
+        for (const auto& each : told.settlements) {
+          --now.left;
+          now.is_refused |= each.rejected;
+        }
+        if (now.left != 0) return false;
+        if (now.is_refused) {
+          answer(refusal{precondition_failed, "a queue is full and rejected the message"});
+        } else {
+          answer(true);
+        }
+        return true;
+      }});
+  for (const auto& queue : queues) {
+    publish_batch batch{self, by, {}};
+    batch.messages.push_back({message, {by.value << 16U}, 1});
+    queue->post(std::move(batch));
+  }
+}
+
+void publish_on(broker* running, http::publish_order order,
+                std::function<void(std::variant<bool, refusal>)> answer);
+
+void publish_later(broker* running, http::publish_order order,
+                   std::function<void(std::variant<bool, refusal>)> answer) {
+  auto& node = running->context();
+  const auto timer = make_requester(node, {.on_reply = [&node, running, order = std::move(order),
+                                                        answer = std::move(answer)](reply&) mutable {
+                                      if (node.stopping) {
+                                        answer(refusal{resource_error, "the node is stopping"});
+                                      } else {
+                                        publish_on(running, std::move(order), std::move(answer));
+                                      }
+                                      return true;
+                                    }});
+  caf::delayed_anon_send(timer, lease_poll_interval, reply{0, done{}});
+}
+
+void publish_on(broker* running, http::publish_order order,
+                std::function<void(std::variant<bool, refusal>)> answer) {
+  const auto lease = lease_of(running->context().schema);
+  if (lease == lease_state::awaited) return publish_later(running, std::move(order), std::move(answer));
+  const auto vhost = running->find_vhost(order.vhost);
+  if (!vhost) return answer(no_vhost(order.vhost));
+  if (const auto why = running->alarms().reason(); !why.empty())
+    return answer(refusal{resource_error, "publishers are blocked: " + why});
+  const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
+  if (auto no = may->publish(order.exchange)) return answer(std::move(*no));
+  const auto now = vhost->snapshot();
+  const auto* exchange = now->find_exchange(order.exchange);
+  if (exchange == nullptr) {
+    return answer(refusal{
+        not_found, "there is no exchange '" + order.exchange + "' in virtual host '" + order.vhost + "'"});
+  }
+  if (exchange->definition.internal)
+    return answer(refusal{precondition_failed, "the exchange '" + order.exchange + "' is internal"});
+
+  std::string properties;
+  encode_properties(order.properties, properties);
+  const auto octets = std::as_bytes(std::span{properties});
+  if (auto wrong = may.fault_in(octets)) return answer(refusal{precondition_failed, std::move(*wrong)});
+  if (auto wrong = invalid_copies(octets)) return answer(refusal{precondition_failed, std::move(*wrong)});
+  auto message =
+      make_envelope(order.exchange, order.routing_key, octets,
+                    order.properties.delivery_mode == persistent_mode, std::as_bytes(std::span{order.body}));
+  if (auto no = may.publish_topics(*exchange, *message)) return answer(std::move(*no));
+
+  auto& node = running->context();
+  if (const auto wait =
+          node.quotas->admit(*vhost->account, nullptr, 0, quota_registry::time{actor_status::now()}))
+    return answer(refusal{resource_error, "publishers are blocked: " + std::string{wait->text()}});
+  std::vector<std::string_view> histories;
+  const auto queues =
+      node.actors->route(*now, *message, {.chance = node.next_chance(), .histories = &histories});
+  node.quotas->count(*vhost->account, queues.size(), message->body().size());
+  node.mark_fan_out(message, queues.size());
+  if (node.tracer.is_watching())
+    node.tracer.on_published(order.vhost, *message, queues, order.user + " over HTTP");
+  if (!histories.empty()) {
+    remember passed;
+    for (const auto name : histories) passed.passed.push_back({std::string{name}, message});
+    vhost->post(std::move(passed));
+  }
+  node.figures.add(node_event::received);
+  node.figures.add(node_event::routed, queues.size());
+  exchange->figures->add(node.now(), 1, queues.size(), queues.empty() ? 1 : 0);
+  if (queues.empty()) {
+    node.counters.unroutable->inc();
+    node.figures.add(node_event::returned);
+    if (lease == lease_state::held) return answer(false);
+    return answer(refusal{resource_error,
+                          "the message reached no queue, but this node lags or has no majority, and may not "
+                          "know all queues: publish it again, or on another node"});
+  }
+  hand_over(node, message, queues, std::move(answer));
+}
+
+}  // namespace
+
+void node_publish_get::publish(http::publish_order order,
+                               std::function<void(std::variant<bool, refusal>)> answer) {
+  broker* const running = broker_;
+  if (running == nullptr) return answer(not_started());
+  publish_on(running, std::move(order), std::move(answer));
+}
+
+void node_publish_get::fetch(http::fetch_order order, fetching::answer_function answer) {
+  broker* const running = broker_;
+  if (running == nullptr) return answer(not_started());
+  const auto vhost = running->find_vhost(order.vhost);
+  if (!vhost) return answer(no_vhost(order.vhost));
+  const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
+  if (auto no = may->read_queue(order.queue)) return answer(std::move(*no));
+  auto& node = running->context();
+  const auto by = node_context::next_id<connection_id>(node.last_connection);
+  auto found = vhost->snapshot()->access_queue(order.queue, by);
+  if (auto* no = std::get_if<refusal>(&found)) return answer(std::move(*no));
+  const auto& queue = std::get<queue_ptr>(found);
+  if (queue->of_actor)
+    return answer(refusal{
+        access_refused, "'" + order.queue + "' is a durable actor: only the actor can consume its messages"});
+  std::make_shared<fetching>(node, port_of(*queue).shared_from_this(), by, std::move(order),
+                             std::move(answer))
+      ->start(node);
+}
+
+}  // namespace posthorn

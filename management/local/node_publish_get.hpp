@@ -1,0 +1,29 @@
+// Publishes and fetches for the management API, by the rules that hold for clients of AMQP.
+//
+// Threads   `attach` from the thread that starts the broker; everything else from any.
+#pragma once
+
+#include "broker/broker.hpp"
+#include "management/views/publish_get_view.hpp"
+
+#include <atomic>
+#include <functional>
+#include <variant>
+#include <vector>
+
+namespace posthorn {
+
+class node_publish_get final : public http::publish_get_view {
+public:
+  // From here on messages go in and out. It stays until the HTTP server no longer calls its handler.
+  void attach(broker& running) noexcept { broker_ = &running; }
+
+  void publish(http::publish_order order, std::function<void(std::variant<bool, refusal>)> answer) override;
+  void fetch(http::fetch_order order,
+             std::function<void(std::variant<std::vector<http::fetched_message>, refusal>)> answer) override;
+
+private:
+  std::atomic<broker*> broker_ = nullptr;  // null while the store is read
+};
+
+}  // namespace posthorn
