@@ -13,6 +13,7 @@ from harness import equal, poll, require
 # These tests, named by their beginnings, do not run across. A test is never here because it fails.
 LEFT_OUT = {
     "they make clusters of their own": ["cluster_"],
+    "they start their nodes as a page of the manual says": ["manual."],
     "they have no node": ["scheduler."],
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],

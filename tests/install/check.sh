@@ -50,4 +50,10 @@ LD_LIBRARY_PATH=$library "$prefix/embedded" clash | grep 'posthorn::first_free_t
 # This program is word for word that of the release 5f52802.
 "${CXX:-c++}" -std=c++20 -w -o "$prefix/released" "$here/released_program.cpp" "${flags[@]}" -pthread
 LD_LIBRARY_PATH=$library "$prefix/released" >/dev/null || { echo 'the program of the release 5f52802 fails'; status=1; }
+# The actor of the README opens no port. tests/e2e/interop/manual.py follows the pages that do.
+mkdir -p "$prefix/readme"
+sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$prefix/readme/posthorn.pc"
+PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../README.md" "$prefix/readme" \
+  'A durable actor' || status=1
+rm -r "$prefix/readme"
 exit "$status"
