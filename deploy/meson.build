@@ -48,7 +48,19 @@ if is_variable('actors_dep')
     cluster_messages, cluster_core, cluster, amqp091_codec, gateway, amqp_client, client, management_schema, management_api,
     management, posthorn_api]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'cluster', 'gateway', 'client', 'management',
-    'posthorn']
+    'posthorn', 'dashboard/assets.hpp']
+  if meson.is_subproject()
+    # The project includes headers from the source tree, which does not have the paths of earlier releases. Reading the list makes
+    # Meson configure the project again when the list changes.
+    fs.read('moved_headers.txt')
+    posthorn_schemas = meson.current_build_dir() / 'forwarding'
+    run_command(find_program('install_headers.py'), '--subproject', posthorn_schemas, meson.project_source_root(), header_folders,
+      check: true)
+    forwarding_inc = include_directories('forwarding', is_system: true)
+  else
+    posthorn_schemas = meson.project_source_root()
+    forwarding_inc = []
+  endif
   foreach folder : header_folders
     header_folders += meson.project_build_root() + ':' + folder
   endforeach

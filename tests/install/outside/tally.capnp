@@ -2,12 +2,14 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Posthorn = import "/mailbox/envelope.capnp";  # somebody else's schema may import Posthorn's
+using Lease = import "/actors/lease.capnp";         # also by the path of an earlier release
 
 $Cxx.namespace("outside");
 
 struct Tally {
   total @0 :Int64;
   last @1 :Posthorn.Envelope;  # of nobody's interest: it shows that the import works
+  lease @2 :Lease.Held;
 }
 
 struct Add {
