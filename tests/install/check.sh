@@ -17,6 +17,9 @@ for name in bin/posthornd bin/posthorn etc/posthorn/posthorn.toml lib/systemd/sy
   fi
 done
 
+"$here/released_headers.py" --self-test || status=1
+"$here/released_headers.py" "$prefix/include/posthorn" || status=1
+
 if command -v systemd-analyze >/dev/null; then
   # The program in the unit is where it would be after the installation.
   sed "s|^ExecStart=.*/bin/posthornd|ExecStart=$prefix/bin/posthornd|" "$prefix/lib/systemd/system/posthorn.service" \
@@ -42,6 +45,12 @@ fi
 read -ra flags < <(PKG_CONFIG_PATH=$(dirname "$pc") pkg-config --define-variable=prefix="$prefix" --cflags --libs posthorn)
 "${CXX:-c++}" -std=c++20 -w -fsyntax-only "$here/former_names.cpp" "${flags[@]}" ||
   { echo 'a program with names of earlier releases is not compiled'; status=1; }
+"${CXX:-c++}" -std=c++20 -w -fsyntax-only -MD -MF "$prefix/slim_headers.d" "$here/slim_headers.cpp" "${flags[@]}" ||
+  { echo 'a program with only the slim headers does not compile'; status=1; }
+if grep -m 5 -E '/(caf|boost/asio|boost/json)/' "$prefix/slim_headers.d"; then
+  echo 'the slim headers include CAF, Asio or Boost.JSON'
+  status=1
+fi
 library=$(dirname "$(find "$prefix" -name libposthorn.so -print -quit)")
 "${CXX:-c++}" -std=c++20 -w -o "$prefix/embedded" "$here/embedded.cpp" "$here/taken_ids.cpp" "${flags[@]}" -pthread
 LD_LIBRARY_PATH=$library "$prefix/embedded" >/dev/null || { echo 'the program against libposthorn fails'; status=1; }
@@ -56,4 +65,5 @@ sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$prefix/readme/posthorn.pc"
 PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../README.md" "$prefix/readme" \
   'A durable actor' || status=1
 rm -r "$prefix/readme"
+"$here/released_examples.py" "$prefix" "${flags[@]}" || { echo 'the examples of the release 113004a fail'; status=1; }
 exit "$status"

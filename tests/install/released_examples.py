@@ -1,0 +1,165 @@
+#!/usr/bin/env python3
+"""Compiles the examples of the release 113004a, unchanged, against an installed library, and runs each of them.
+
+usage: released_examples.py PREFIX FLAG...    the flags are those of `pkg-config --cflags --libs posthorn`
+
+The examples come from the git history. They are compiled without optimization, and share one precompiled header.
+"""
+import concurrent.futures
+import contextlib
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+RELEASE = "113004a"
+ROOT = Path(__file__).resolve().parents[2]
+DEADLINE = 120  # seconds for one program
+PYTHON_WITH_PIKA = "/usr/bin/python3"  # bootstrap.sh installs Debian's python3-pika
+PRECOMPILED = ["posthorn/amqp.hpp", "posthorn/http.hpp", "posthorn/light_client.hpp", "posthorn/node.hpp", "CLI/CLI.hpp"]
+
+
+def run(*command, stdin="", timeout=DEADLINE):
+    """Returns what the command prints. Raises AssertionError if it fails."""
+    words = [str(word) for word in command]
+    done = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=timeout, check=False)
+    assert done.returncode == 0, f"{' '.join(words)} exits with {done.returncode}:\n{done.stdout[-4000:]}{done.stderr[-4000:]}"
+    return done.stdout
+
+
+def expect(pattern, output):
+    assert re.search(pattern, output, re.MULTILINE), f"{pattern!r} is not in the output:\n{output[-4000:]}"
+
+
+def build(flags):
+    """Compiles each examples/*/NAME.cpp into bin/NAME, and returns the names."""
+    # clang++ needs half the time of g++.
+    compiler = [os.environ.get("CXX") or shutil.which("clang++") or "c++", "-std=c++20", "-O0", "-w", "-pthread", "-I."]
+    if "clang" in run(compiler[0], "--version"):
+        compiler.append("-fpch-instantiate-templates")
+    libraries = [flag for flag in flags if flag.startswith(("-l", "-L", "-Wl,"))]
+    compiler += [flag for flag in flags if flag not in libraries]
+    Path("precompiled.hpp").write_text("".join(f"#include <{name}>\n" for name in PRECOMPILED), encoding="utf-8")
+    run(*compiler, "-x", "c++-header", "precompiled.hpp", "-o", "precompiled.hpp.gch", timeout=None)
+    for schema in Path("examples").glob("*/*.capnp"):
+        run("capnp", "compile", "-oc++", schema)
+    Path("bin").mkdir()
+
+    def build_one(source):
+        run(*compiler, "-include", "precompiled.hpp", f"-I{source.parent}", source, *source.parent.glob("*.capnp.c++"),
+            *libraries, "-o", f"bin/{source.stem}", timeout=None)
+        return source.stem
+
+    with concurrent.futures.ThreadPoolExecutor(min(4, len(os.sched_getaffinity(0)))) as pool:
+        return sorted(pool.map(build_one, Path("examples").glob("*/*.cpp")))
+
+
+@contextlib.contextmanager
+def background(*command):
+    """Starts a program. The result reads its output up to the first match of a pattern, and returns the match."""
+    with subprocess.Popen([str(word) for word in command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True) as process:
+        def read_until(pattern):
+            lines = []
+            for line in process.stdout:
+                lines.append(line)
+                if found := re.search(pattern, line):
+                    return found
+            raise AssertionError(f"{command[0]} ended before it printed {pattern!r}:\n{''.join(lines)}")
+
+        deadline = threading.Timer(DEADLINE, process.kill)
+        deadline.start()
+        try:
+            yield read_until
+        finally:
+            deadline.cancel()
+            process.kill()
+
+
+def free_addresses(count):
+    with contextlib.ExitStack() as stack:
+        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [f"127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
+
+
+def secret_file():
+    path = Path("secret")
+    path.write_text(os.urandom(32).hex(), encoding="ascii")
+    path.chmod(0o600)
+    return path
+
+
+def as_its_readme_says(name, *arguments):
+    readme = Path("examples", name, "README.md").read_text(encoding="utf-8")
+    expected = re.search(r"It prints[^`]*```\n(.*?)```", readme, re.DOTALL).group(1)
+    output = run(f"bin/{name}", *arguments)
+    assert output == expected, f"{name} prints\n{output}instead of\n{expected}"
+
+
+def run_bank():
+    expect(r"^sum \d+ sent (\d+) received \1$", run("bin/bank", "--data-dir", "bank", "--transfers", 50, "--check"))
+
+
+def run_console():
+    output = run("bin/console", "mq1", "console", secret_file(), 0, *free_addresses(1), stdin="add sink\nsend sink/a 1\nask sink/a\n")
+    expect(r"^sent 0 received 1 misplaced 0$", output)
+
+
+def run_steady_against_telemetry():
+    with background("bin/telemetry", "telemetry", 0) as read_until:
+        port = read_until(r"amqp://.*:(\d+)$").group(1)
+        expect(r"^serial-0: 10 readings", run(PYTHON_WITH_PIKA, "examples/telemetry/send_readings.py", port))
+        run("bin/steady", 20, f"127.0.0.1:{port}")
+
+
+def run_teller_against_three_branches():
+    addresses, secret = free_addresses(6), secret_file()
+    cluster, amqp = addresses[:3], addresses[3:]
+    with contextlib.ExitStack() as stack:
+        branches = [stack.enter_context(background(
+            "bin/bank", "--branch", name, "--data-dir", name, "--amqp-port", listener.split(":")[1], "--cluster", own,
+            "--cluster-nodes", ",".join(cluster), "--cluster-secret-file", secret))
+            for name, own, listener in zip(("north", "south", "west"), cluster, amqp)]
+        for read_until in branches * 2:
+            read_until("^has ")
+        expect(r"^sum \d+ sent (\d+) received \1$", run("bin/teller", *amqp, "--accounts", 9, "--transfers", 20, "--check"))
+
+
+RUNS = {
+    "bank": run_bank,
+    "chat": lambda: as_its_readme_says("chat", "--data", "chat"),
+    "console": run_console,
+    "orders": lambda: expect("all accounted for$", run("bin/orders", "--data", "orders")),
+    "prices": lambda: run("bin/prices", "--data", "prices"),  # checks its own output
+    "shop": lambda: as_its_readme_says("shop", "shop"),
+    "steady telemetry": run_steady_against_telemetry,
+    "teller": run_teller_against_three_branches,
+}
+
+
+def main():
+    prefix, *flags = sys.argv[1:]
+    os.environ["LD_LIBRARY_PATH"] = str(next(Path(prefix).resolve().rglob("libposthorn.so")).parent)
+    failures = []
+    with tempfile.TemporaryDirectory(prefix="posthorn-examples.") as work:
+        os.chdir(work)
+        if subprocess.run(["git", "-C", ROOT, "archive", "-o", f"{work}/examples.tar", RELEASE, "examples"], check=False).returncode:
+            sys.exit(f"the examples of {RELEASE} come from the git history: run this in a complete clone")
+        run("tar", "xf", "examples.tar")
+        built = build(flags)
+        assert built == sorted(" ".join(RUNS).split()), f"not every example is both built and run: {built}"
+        for name, run_example in RUNS.items():
+            try:
+                run_example()
+            except (AssertionError, subprocess.SubprocessError) as failure:
+                failures.append(f"{name}: {failure}")
+    sys.exit("\n".join(failures) or None)
+
+
+if __name__ == "__main__":
+    main()
