@@ -101,18 +101,13 @@ int main() try {
   return 1;
 }
 )"},
-    {"pch/posthorn.hpp", R"(#include <posthorn/slim/node.hpp>
-#include <posthorn/slim/testing.hpp>
-)"},
     {"meson.build", R"(project('NAME', 'cpp', default_options: ['cpp_std=c++20', 'buildtype=debugoptimized'])
 posthorn = dependency('posthorn')
-# The library's headers are compiled once, so that a change of yours takes a second or two.
-add_project_arguments(meson.get_compiler('cpp').get_supported_arguments('-fpch-instantiate-templates'), language: 'cpp')
 capnp = generator(find_program('capnp'), output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
   arguments: ['compile', '-oc++:@BUILD_DIR@', '--src-prefix=@CURRENT_SOURCE_DIR@', '@INPUT@'])
 messages = capnp.process('messages.capnp')
-executable('NAME', 'main.cpp', messages, dependencies: posthorn, cpp_pch: 'pch/posthorn.hpp')
-test('NAME', executable('NAME-test', 'test.cpp', messages, dependencies: posthorn, cpp_pch: 'pch/posthorn.hpp'))
+executable('NAME', 'main.cpp', messages, dependencies: posthorn)
+test('NAME', executable('NAME-test', 'test.cpp', messages, dependencies: posthorn))
 )"},
     {"README.md", R"(# NAME
 
