@@ -86,7 +86,8 @@ if fuzz
   if cpp.get_id() != 'clang'
     error('-Dfuzz=true needs clang: CXX=clang++ meson setup -Dfuzz=true build-fuzz')
   endif
-  add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=all', language: 'cpp')
+  # Instrumented code takes much longer to compile at -O2.
+  add_project_arguments('-O1', '-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=all', language: 'cpp')
 endif
 
 # Cap'n Proto's compiler finds its C++ plugin on the PATH.

@@ -1,22 +1,73 @@
 # One libFuzzer program per <name>_fuzz.cpp; its corpus is corpus/<name>/. The stage `fuzz` runs each.
-fuzz_deps = []
-foreach name : ['mailbox_dep', 'amqp091_codec_dep']
-  if is_variable(name)
-    fuzz_deps += get_variable(name)
-  endif
+#
+# This build enters no folder above mailbox/ but the AMQP codec. A library below contains only those sources of a higher
+# layer that its fuzzers need, so that the build stays cheap.
+fuzz_root = meson.project_source_root()
+fuzz_capnp = generator(capnp, output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
+  arguments: ['compile', '-oc++:@BUILD_DIR@', '--src-prefix=@SOURCE_DIR@', '@INPUT@'])
+
+fuzz_libraries = {
+  'links': {
+    'schemas': ['cluster/links/link.capnp'],
+    'sources': ['cluster/links/greeting.cpp', 'cluster/links/lane.cpp'],
+  },
+  'consensus': {
+    'schemas': ['cluster/consensus/consensus.capnp'],
+    'sources': ['cluster/consensus/group_wire.cpp', 'cluster/consensus/peer_message.cpp', 'cluster/groups/group_frames.cpp'],
+  },
+  'access': {
+    'sources': ['access/definitions/definitions.cpp', 'access/definitions/definitions_entry.cpp',
+      'access/definitions/topology_definitions.cpp', 'access/definitions/unread_definitions.cpp', 'access/json_term.cpp',
+      'access/limits.cpp', 'access/password.cpp', 'access/pattern.cpp', 'access/permissions.cpp', 'access/policy.cpp',
+      'access/policy_index.cpp', 'access/policy_json.cpp', 'access/policy_key.cpp', 'access/promotion.cpp',
+      'access/replica_count.cpp', 'access/user.cpp'],
+    'packages': ['re2'],
+  },
+  'persist': {
+    'schemas': ['persist/group_change.capnp', 'persist/schema.capnp'],
+    'sources': ['persist/lmdb/crash_record.cpp', 'persist/lmdb/damage_guard.cpp', 'persist/lmdb/damage_remedy.cpp',
+      'persist/lmdb/environment.cpp', 'persist/lmdb/fatal_signals.cpp', 'persist/lmdb/file_system.cpp',
+      'persist/lmdb/lock_file.cpp', 'persist/lmdb/page_layout.cpp', 'persist/lmdb/pages_ahead.cpp', 'persist/lmdb/record.cpp',
+      'persist/lmdb/store_room.cpp', 'persist/lmdb/transaction.cpp',
+      'persist/replicas/decoded_change.cpp', 'persist/store/backup_gate.cpp', 'persist/store/commit_log.cpp',
+      'persist/store/store_copy.cpp', 'persist/tables/actor_records.cpp', 'persist/tables/bin_table.cpp',
+      'persist/tables/definitions.cpp', 'persist/tables/message_record.cpp', 'persist/tables/shared_bodies.cpp',
+      'persist/tools/archive.cpp'],
+    'packages': ['lmdb'],
+  },
+  'http': {'sources': ['net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'], 'packages': ['openssl']},
+  'form': {'sources': ['net/http/form.cpp']},
+  'page': {'sources': ['persist/lmdb/page_layout.cpp']},
+  'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
+}
+# A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
+fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
+  'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
+  'store_record_fuzz': 'persist'}
+
+fuzz_deps = {}
+foreach name, parts : fuzz_libraries
+  sources = []
+  foreach path : parts['sources']
+    sources += files(fuzz_root / path)
+  endforeach
+  foreach path : parts.get('schemas', [])
+    sources += fuzz_capnp.process(fuzz_root / path, preserve_path_from: fuzz_root)
+  endforeach
+  deps = [mailbox_dep, xxhash_dep, threads_dep]
+  foreach package : parts.get('packages', [])
+    deps += dependency(package, include_type: 'system')
+  endforeach
+  # The normal build checks these sources for warnings.
+  built = static_library('fuzzed_' + name, sources, dependencies: deps, override_options: warnings_off)
+  fuzz_deps += {name: declare_dependency(link_with: built, dependencies: deps)}
 endforeach
 
-# Parts of libraries that stand on Asio, and so are not built here as a whole.
-fuzz_parts = {'proxy_fuzz': files('../../net/network.cpp', '../../net/proxy_protocol.cpp'),
-  'form_fuzz': files('../../net/http/form.cpp'), 'page_fuzz': files('../../persist/lmdb/page_layout.cpp')}
-
-fuzz_sources = run_command('sh', '-c', 'cd "$1" && ls | grep "_fuzz\\.cpp$" || true', 'sh',
+fuzz_sources = run_command('sh', '-c', 'cd "$1" && ls | grep "_fuzz\\.cpp$"', 'sh',
   meson.current_source_dir(), check: true).stdout().strip()
-if fuzz_sources != ''
-  foreach source : fuzz_sources.split('\n')
-    executable(fs.stem(source), source, fuzz_parts.get(fs.stem(source), []),
-      include_directories: root_inc,
-      dependencies: fuzz_deps,
-      link_args: '-fsanitize=fuzzer')
-  endforeach
-endif
+foreach source : fuzz_sources.split('\n')
+  name = fs.stem(source)
+  executable(name, source,
+    dependencies: [fuzz_deps.get(fuzz_library_of.get(name, ''), []), amqp091_codec_dep],
+    link_args: '-fsanitize=fuzzer')
+endforeach
