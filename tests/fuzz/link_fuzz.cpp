@@ -4,7 +4,7 @@
 //   1. A handshake message is incomplete without its last byte, and survives a round trip.
 //   2. A lane returns the same frames and the same verdict however its bytes are split.
 //   3. The frames survive a round trip through another pair of lanes.
-#include "cluster/links/greeting.hpp"
+#include "cluster/links/handshake_message.hpp"
 #include "cluster/links/lane.hpp"
 #include "tests/fuzz/invariant.hpp"
 

@@ -9,7 +9,7 @@ fuzz_capnp = generator(capnp, output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
 fuzz_libraries = {
   'links': {
     'schemas': ['cluster/links/link.capnp'],
-    'sources': ['cluster/links/greeting.cpp', 'cluster/links/lane.cpp'],
+    'sources': ['cluster/links/handshake_message.cpp', 'cluster/links/lane.cpp'],
   },
   'consensus': {
     'schemas': ['cluster/consensus/consensus.capnp'],
@@ -30,7 +30,7 @@ fuzz_libraries = {
       'persist/lmdb/lock_file.cpp', 'persist/lmdb/page_layout.cpp', 'persist/lmdb/pages_ahead.cpp', 'persist/lmdb/record.cpp',
       'persist/lmdb/store_room.cpp', 'persist/lmdb/transaction.cpp',
       'persist/replicas/decoded_change.cpp', 'persist/store/backup_gate.cpp', 'persist/store/commit_log.cpp',
-      'persist/store/store_copy.cpp', 'persist/tables/actor_records.cpp', 'persist/tables/bin_table.cpp',
+      'persist/store/store_copy.cpp', 'persist/tables/actor_records.cpp', 'persist/tables/trash_table.cpp',
       'persist/tables/definitions.cpp', 'persist/tables/message_record.cpp', 'persist/tables/shared_bodies.cpp',
       'persist/tools/archive.cpp'],
     'packages': ['lmdb'],
