@@ -58,7 +58,7 @@ void node::stop() {
   part_.reset();
 }
 
-result<void> node::add_kinds(const std::vector<std::shared_ptr<const actor_kind>>& kinds) {
+result<void> node::add_kinds(std::initializer_list<std::shared_ptr<const actor_kind>> kinds) {
   return broker_->context().actors->add(kinds);
 }
 

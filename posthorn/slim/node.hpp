@@ -26,6 +26,7 @@
 #include <chrono>
 #include <functional>
 #include <future>
+#include <initializer_list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -207,7 +208,7 @@ private:
   node(std::shared_ptr<cluster::cluster_node> part, std::unique_ptr<posthorn::broker> b);
 
   // The parts of the templates above that do not depend on their arguments.
-  [[nodiscard]] result<void> add_kinds(const std::vector<std::shared_ptr<const actor_kind>>& kinds);
+  [[nodiscard]] result<void> add_kinds(std::initializer_list<std::shared_ptr<const actor_kind>> kinds);
   [[nodiscard]] result<envelope_ptr> ask_and_wait(std::string_view to, const typed_message& question,
                                                   std::chrono::milliseconds deadline);
   [[nodiscard]] result<std::unique_ptr<queue_consumer>> consume_type(std::string_view queue,

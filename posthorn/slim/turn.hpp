@@ -45,11 +45,7 @@ template <class Message>
 namespace detail {
 
 // Words for bytes that may stand anywhere.
-inline kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes) {
-  auto words = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
-  if (words.size() != 0) std::memcpy(words.begin(), bytes.data(), words.size() * sizeof(capnp::word));
-  return words;
-}
+kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes);
 
 inline std::span<const std::byte> bytes_of(const kj::Array<capnp::word>& words) {
   const auto bytes = words.asBytes();
@@ -96,6 +92,11 @@ auto as_json(capnp::MallocMessageBuilder& builder, Use&& use) {
   const auto text = encode_json(capnp::Schema::from<Message>(), builder);
   return use(typed_message{name_of<Message>(), std::as_bytes(std::span{text}), body_format::json});
 }
+
+// Replies with the root of a message, in the format of the request. `type` is what `type_of` returns for it.
+void reply_with(raw_turn& turn, std::string type, capnp::StructSchema schema, capnp::MessageBuilder& message);
+// Makes the root of a message the actor's new state.
+void set_state(raw_turn& turn, capnp::MessageBuilder& state, bool handed_out);
 
 // The schema of a reader or a builder.
 template <class Struct>
@@ -270,21 +271,13 @@ public:
 
   // By whoever runs the handler, when it has returned.
   void finish() {
-    if (!builder_) return;
-    const auto words = capnp::messageToFlatArray(*builder_);
-    const auto bytes = detail::bytes_of(words);
-    raw_.set_state_bytes({bytes.begin(), bytes.end()}, handed_out_);
+    if (builder_) detail::set_state(raw_, *builder_, handed_out_);
   }
 
 private:
   template <class Message>
   void reply_root(capnp::MallocMessageBuilder& builder) {
-    if (raw_.format() == body_format::json) {
-      detail::as_json<Message>(builder, [&](const typed_message& m) { raw_.reply_raw(m); });
-      return;
-    }
-    const auto words = capnp::messageToFlatArray(builder);
-    raw_.reply_raw({type_of<Message>(), detail::bytes_of(words), body_format::capnp});
+    detail::reply_with(raw_, type_of<Message>(), capnp::Schema::from<Message>(), builder);
   }
 
   capnp::MallocMessageBuilder& load() {
