@@ -41,7 +41,7 @@ export async function ask<T>(
     text = await answer.text();
   } catch (error) {
     if (error instanceof DOMException && error.name === 'AbortError') throw error;
-    throw new ApiError(0, 'The node does not answer');
+    throw new ApiError(0, 'The node is not responding');
   }
   if (!answer.ok) {
     if (answer.status === 401 && path !== '/api/session') void checkSession();

@@ -24,7 +24,7 @@ export function ordersOfPages(): Found[] {
     ['New virtual host', '/access?see=vhosts&do=new', isAdministrator.value],
     ['New policy', '/policies?do=new', isPolicymaker.value],
     ['Import definitions', '/policies?do=import', isAdministrator.value],
-    ['Drill of an alarm', '/events?do=drill', isAdministrator.value],
+    ['Alarm drill', '/events?do=drill', isAdministrator.value],
   ];
   return all.filter(one => one[2]).map(([name, href]) => ({ kind: 'do', name, href }));
 }

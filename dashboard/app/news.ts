@@ -34,14 +34,14 @@ export function startNews(): void {
 }
 
 async function tellRestart(last: Hello, now: Hello, old: Health | undefined): Promise<void> {
-  const away = lostAt ? `, it was away for ${duration(Math.max(1000, now.started_at - lostAt))}` : '';
-  const start = `The node started again at ${time(now.started_at, isUtc.value)}${away}.`;
+  const away = lostAt ? `, after being down for ${duration(Math.max(1000, now.started_at - lostAt))}` : '';
+  const start = `The node restarted at ${time(now.started_at, isUtc.value)}${away}.`;
   news.value = start;
   isNews.value = true;
   if (!old) return;
   const [why, fresh] = await Promise.all([reasonOfStart(last.started_at), healthSince(now.started_at)]);
   const changes = [change(fresh.queues - old.queues, 'queue'), change(fresh.ready - old.ready, 'message')];
-  const changed = changes.filter(Boolean).join(', ') || 'as many queues and messages as before';
+  const changed = changes.filter(Boolean).join(', ') || 'no change in the number of queues and messages';
   news.value = `${start}${why && ` Why: ${printable(why)}.`} Since then: ${changed}.`;
 }
 
@@ -74,7 +74,7 @@ function offerReload(): void {
   const isBusy = document.querySelector('dialog[open], input:focus, textarea:focus') !== null;
   if (!isBusy && connection.value.state === 'open') location.reload();
   else {
-    news.value = 'The node has a newer version of this page. Load it anew when you are done.';
+    news.value = 'The node has a newer version of this page. Reload it when you are done.';
     isNews.value = true;
   }
 }

@@ -21,7 +21,7 @@ export function Palette() {
     <dialog
       ref={dialog}
       class="palette"
-      aria-label="Find, or do anything"
+      aria-label="Search or run a command"
       onClose={() => {
         isPaletteOpen.value = dialog.current?.open ?? false;
       }}
@@ -79,7 +79,7 @@ function Search() {
         aria-controls="found"
         aria-activedescendant={`found-${at}`}
         aria-label="Name of a page, queue, exchange, actor or user"
-        placeholder="A name, an actor’s path, or an order: empty orders.dead"
+        placeholder="A name, an actor path, or a command such as: empty orders.dead"
         autocomplete="off"
         spellcheck={false}
         value={text}
@@ -98,7 +98,7 @@ function Search() {
           }
         }}
       />
-      <div id="found" role="listbox" aria-label="What was found">
+      <div id="found" role="listbox" aria-label="Search results">
         {all.map((one, index) => (
           // biome-ignore lint/a11y/useKeyWithClickEvents: the field above takes the keys
           <div

@@ -62,7 +62,7 @@ export async function signOut(): Promise<void> {
 
 onSignedOut(() => {
   if (!me.value) return;
-  signOutReason.value = 'Your session has ended. Sign in again, and you are where you were.';
+  signOutReason.value = 'Your session has ended. Sign in again to continue.';
   me.value = null;
 });
 

@@ -31,14 +31,14 @@ export function Shell({ children }: { children: ComponentChildren }) {
   useEffect(() => {
     isMoreOpen.value = false;
   }, [path]);
-  useKey('ctrl k', 'find or do anything', () => {
+  useKey('ctrl k', 'search or run a command', () => {
     isPaletteOpen.value = true;
   });
-  useKey('?', 'all keys of this page', openKeys);
-  useKey('z', 'times in UTC, or your own', () => {
+  useKey('?', 'show keyboard shortcuts', openKeys);
+  useKey('z', 'switch between UTC and local time', () => {
     zone.value = isUtc.value ? 'local' : 'utc';
   });
-  useKey('Escape', 'one step back', () => {
+  useKey('Escape', 'go back', () => {
     const up = path.split('/').slice(0, -1).join('/');
     if (address.value.query.toString()) go(path);
     else if (up && path.split('/').length > 2) go(`/${path.split('/')[1]}`);
@@ -47,7 +47,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
   return (
     <div class={`shell${isLost ? ' lost' : ''}`}>
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
-        To the page
+        Skip to content
       </button>
       <header class="top">
         <a class="brand" href="/">
@@ -60,7 +60,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
             <circle cx="6" cy="6" r="4.2" />
             <path d="M9.2 9.2 13 13" />
           </svg>
-          <span>Find, or do anything</span>
+          <span>Search or run a command</span>
           <kbd>{/mac|iphone|ipad/i.test(navigator.userAgent) ? '⌘' : 'Ctrl'} K</kbd>
         </button>
         <User />
@@ -238,7 +238,7 @@ function Settings() {
         ]}
       />
       <Choice
-        name="Letters as keys"
+        name="Single-key shortcuts"
         of={letterKeys}
         options={[
           ['on', 'On'],
@@ -246,7 +246,7 @@ function Settings() {
         ]}
       />
       <button type="button" class="wide" onClick={openKeys}>
-        All keys
+        Keyboard shortcuts
       </button>
       <button type="button" class="wide" onClick={() => void signOut()}>
         Sign out {me.value?.name}
@@ -275,7 +275,8 @@ function Lost() {
       <Shape kind="trying" />
       <span>
         <b>No connection for {duration(Date.now() - since)}.</b>{' '}
-        {heardAt.value > 0 && `This is from ${time(heardAt.value, isUtc.value)}. `}It is tried again every few seconds.
+        {heardAt.value > 0 && `Showing data from ${time(heardAt.value, isUtc.value)}. `}It is tried again every few
+        seconds.
       </span>
     </p>
   );
@@ -285,7 +286,7 @@ function News() {
   return (
     <p class="banner" role="status">
       <span>{news.value}</span>
-      <button type="button" class="quiet" aria-label="Close this line" onClick={() => (isNews.value = false)}>
+      <button type="button" class="quiet" aria-label="Dismiss" onClick={() => (isNews.value = false)}>
         ×
       </button>
     </p>

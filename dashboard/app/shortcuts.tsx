@@ -21,7 +21,7 @@ export function openKeys(): void {
   ];
   openSheet(
     <Sheet title="Keys" isWide>
-      {letterKeys.value === 'off' && <p>Single letters are switched off, in the menu behind your name.</p>}
+      {letterKeys.value === 'off' && <p>Single-key shortcuts are off. You can turn them on in the user menu.</p>}
       <div class="keys">
         {groups.map(group => (
           <section key={group.title}>

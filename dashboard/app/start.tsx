@@ -38,7 +38,7 @@ function later(load: () => Promise<ComponentType>): ComponentType {
         },
         () => {
           isAsked = false;
-          failure.value = 'This page did not come. Load it anew.';
+          failure.value = 'This page failed to load. Reload it.';
         },
       );
     }
@@ -98,9 +98,9 @@ function Page() {
       return needs('monitoring', 'Events', Events);
     default:
       return (
-        <Empty title="There is no such page">
+        <Empty title="Page not found">
           <p>
-            <a href="/">To the overview</a>
+            <a href="/">Go to the overview</a>
           </p>
         </Empty>
       );
@@ -124,7 +124,7 @@ async function begin(): Promise<void> {
     await loadSession();
     failure.value = '';
   } catch (error) {
-    failure.value = `${reasonOf(error)}. It is asked again every few seconds.`;
+    failure.value = `${reasonOf(error)}. Retrying every few seconds.`;
     setTimeout(begin, 2000);
   }
 }

@@ -102,7 +102,7 @@ export function heirsOf(group: Group, cluster: ClusterState): Member[] {
 export function troubleOf(member: Member): { kind: Severity; text: string } | null {
   if (!member.running) return { kind: 'bad', text: 'down' };
   if (member.alarms.length > 0) return { kind: 'bad', text: `low on ${member.alarms.join(' and ')}` };
-  if (!member.answers) return { kind: 'trying', text: 'not answering' };
+  if (!member.answers) return { kind: 'trying', text: 'not responding' };
   return member.being_drained ? { kind: 'trying', text: 'being drained' } : null;
 }
 
@@ -112,7 +112,7 @@ const standbyLagMax = 60;
 export function troubleOfStandby(standby: Member): { kind: Severity; text: string } | null {
   if (standby.promoted) return { kind: 'bad', text: 'promoted' };
   if (!standby.running) return { kind: 'bad', text: 'down' };
-  if (typeof standby.lag_seconds !== 'number') return { kind: 'trying', text: 'without a whole copy' };
+  if (typeof standby.lag_seconds !== 'number') return { kind: 'trying', text: 'without a complete copy' };
   return standby.lag_seconds > standbyLagMax ? { kind: 'trying', text: 'far behind' } : null;
 }
 
@@ -136,7 +136,7 @@ export function verdictOf(
   if (!majority) {
     return {
       kind: 'bad',
-      title: `No majority: ${nodes.length - down.length} of ${nodes.length} nodes within reach`,
+      title: `No majority: ${nodes.length - down.length} of ${nodes.length} nodes reachable`,
       detail: `${queues}Nothing can be declared, bound or deleted: bring back ${counted(-spare, 'voting node')}.`,
     };
   }
@@ -144,7 +144,7 @@ export function verdictOf(
   const margin =
     spare > 0
       ? `The majority survives the loss of ${counted(spare, 'node')}.`
-      : 'The majority holds, with no node to spare.';
+      : 'Losing one more node would lose the majority.';
   const detail = `${queues}${leads} ${margin}`;
   if (down.length > 1) return { kind: 'bad', title: `${down.length} nodes are down`, detail };
   const worst = down[0] ?? nodes.find(one => troubleOf({ ...one, being_drained: false }));
@@ -162,6 +162,10 @@ export function verdictOf(
     return { kind: 'trying', title: `${who} being drained`, detail };
   }
   const title =
-    nodes.length === 1 ? 'The only node runs' : nodes.length === 2 ? 'Both nodes run' : `All ${nodes.length} nodes run`;
+    nodes.length === 1
+      ? 'The only node is running'
+      : nodes.length === 2
+        ? 'Both nodes are running'
+        : `All ${nodes.length} nodes are running`;
   return { kind: leader === null ? 'trying' : 'calm', title, detail };
 }

@@ -23,7 +23,7 @@ export interface Message {
 }
 
 export interface Body {
-  kind: 'JSON' | 'text' | 'octets' | 'Cap’n Proto';
+  kind: 'JSON' | 'text' | 'binary' | 'Cap’n Proto';
   /** In one line, for lists. */
   line: string;
   /** With its lines, for who looks closer. */
@@ -67,7 +67,7 @@ export function bodyOf(message: Message): Body {
   if (text === null || text.includes('\0')) {
     const shown = hex(octets);
     return {
-      kind: 'octets',
+      kind: 'binary',
       line: [...octets.subarray(0, 40)].map(one => one.toString(16).padStart(2, '0')).join(' '),
       text: shown,
       cutAt,
@@ -95,19 +95,19 @@ export interface DeathGroup {
 
 const deathWords: Record<string, string> = {
   rejected: 'rejected by a consumer',
-  expired: 'waited too long',
+  expired: 'expired',
   maxlen: 'the queue was full',
-  delivery_limit: 'failed too often',
+  delivery_limit: 'delivery limit reached',
 };
 export const deathWord = (reason: string): string => deathWords[reason] ?? reason;
 
 /** Nothing is said of a message that is simply ready. */
 export const stateWord = (message: Message): string =>
-  ({ ready: '', held: 'held', delayed: 'waits for a retry', dead: 'finds no way' })[message.state ?? 'ready'];
+  ({ ready: '', held: 'unacked', delayed: 'awaiting retry', dead: 'unroutable' })[message.state ?? 'ready'];
 
 /** The body as it is written, for an editor; null: it is no whole text. */
 export function editableText(message: Message): string | null {
   const body = bodyOf(message);
-  if (body.kind === 'octets' || body.cutAt > 0) return null;
+  if (body.kind === 'binary' || body.cutAt > 0) return null;
   return message.payload_encoding === 'json' ? body.text : String(message.payload);
 }

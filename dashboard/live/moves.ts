@@ -51,15 +51,15 @@ export function toldMove(move: Move): string {
   const done = {
     'send-back': `${messages} sent back from ${queue}`,
     move: `${messages} moved from ${queue}`,
-    park: `${messages} of ${queue} parked`,
-    empty: `${messages} of ${queue} ${move.can_undo ? 'put into the bin' : 'erased'}`,
+    park: `${messages} from ${queue} parked`,
+    empty: `${messages} of ${queue} ${move.can_undo ? 'moved to the bin' : 'erased'}`,
     delete: `${queue} is deleted`,
     undo: `${messages} back in ${queue}`,
   }[move.action];
   if (goesOn(move)) return move.state === 'paused' ? `Paused: ${done}` : `${done} so far`;
   const why = shortened(move.why ?? '', 200);
   if (move.state === 'failed') return `${done}, then it failed: ${why}`;
-  const rest = move.kept > 0 ? `; ${count(move.kept)} not: ${why}` : why && `; ${why}`;
+  const rest = move.kept > 0 ? `; ${count(move.kept)} skipped: ${why}` : why && `; ${why}`;
   return `${move.state === 'stopped' ? 'Stopped: ' : ''}${done}${rest}`;
 }
 
@@ -68,12 +68,12 @@ export function toldFate(move: Move): string {
   const queue = shortened(move.fate.queue);
   const reason = move.fate.reason && `: ${shortened(deathWord(move.fate.reason), 200)}`;
   return {
-    taken: `It was taken from ${queue}, and did not come back.`,
-    waits: `It waits in ${queue}: nobody has taken it yet.`,
-    held: `A consumer of ${queue} holds it, and has not answered yet.`,
-    fails: `It fails again in ${queue}${reason}.`,
-    died: `It died again in ${queue}${reason}.`,
-    unknown: 'It is sent.',
+    taken: `It was consumed from ${queue} and did not return.`,
+    waits: `It is in ${queue}, and has not been delivered yet.`,
+    held: `A consumer of ${queue} has received it, but not yet acknowledged it.`,
+    fails: `It failed again in ${queue}${reason}.`,
+    died: `It was dead-lettered again from ${queue}${reason}.`,
+    unknown: 'It was sent.',
   }[move.fate.what];
 }
 

@@ -28,7 +28,7 @@ export interface QueueRow {
 
 /** Says why nobody knows how many messages the queue has; their counts are null then. Undefined: they are known. */
 export const uncounted = ({ state }: QueueRow): string | undefined =>
-  ({ starting: 'being read', damaged: 'damaged' })[state];
+  ({ starting: 'loading', damaged: 'damaged' })[state];
 
 export const queueColumns = [
   'name',

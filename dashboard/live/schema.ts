@@ -43,17 +43,17 @@ function readField({ type, values }: Field, text: string, path: string): unknown
     const least = unsigned ? 0n : -span / 2n;
     const value = /^\s*-?\d+\s*$/.test(text) ? BigInt(text) : null;
     if (value === null || value < least || value >= least + span)
-      throw new Error(`${path} is a whole number from ${least} to ${least + span - 1n}`);
+      throw new Error(`${path} must be an integer from ${least} to ${least + span - 1n}`);
     // A number of JSON has 53 bits, so longer ones travel as text.
     return Number.isSafeInteger(Number(value)) ? Number(value) : `${value}`;
   }
   if (/^Float\d+$/.test(type)) {
-    if (!text.trim() || !Number.isFinite(Number(text))) throw new Error(`${path} is a number, such as 1.5`);
+    if (!text.trim() || !Number.isFinite(Number(text))) throw new Error(`${path} must be a number, such as 1.5`);
     return Number(text);
   }
   try {
     return JSON.parse(text);
   } catch {
-    throw new Error(`${path} is a ${type}: write it as JSON, with [ ] around a list and " " around a text`);
+    throw new Error(`${path} is a ${type}: write it as JSON, with [ ] around a list and " " around a string`);
   }
 }

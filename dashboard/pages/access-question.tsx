@@ -38,16 +38,16 @@ export function Question({
     `${path} ${at}`,
   );
   return (
-    <section class="question" aria-label="Ask what a user may do">
+    <section class="question" aria-label="Check a user’s permissions">
       <div class="bar">
         May
-        <select {...field('user', 'Which user')}>{options(users)}</select>
-        <select {...field('permission', 'Do what')}>{options(Object.keys(verbs), one => verbs[one]!)}</select>
+        <select {...field('user', 'User')}>{options(users)}</select>
+        <select {...field('permission', 'Operation')}>{options(Object.keys(verbs), one => verbs[one]!)}</select>
         <input {...field('name', 'Queue or exchange')} placeholder="queue or exchange" spellcheck={false} />
         <input {...field('key', 'Routing key')} placeholder="routing key, if any" spellcheck={false} />
         {vhosts.length > 1 && (
           <>
-            in <select {...field('vhost', 'In which virtual host')}>{options(vhosts)}</select>
+            in <select {...field('vhost', 'Virtual host')}>{options(vhosts)}</select>
           </>
         )}
       </div>
@@ -57,7 +57,7 @@ export function Question({
             <b>{value.allowed ? 'Yes' : 'No'}:</b> {printable(value.reason)}.
           </>
         ) : (
-          <span class="muted">{fault ?? 'Type a name, and the node says which pattern decides.'}</span>
+          <span class="muted">{fault ?? 'Type a name to see which permission pattern applies.'}</span>
         )}
       </p>
     </section>

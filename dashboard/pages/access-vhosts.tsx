@@ -42,8 +42,8 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
       cell: row => <span class="muted">{shortened(row.description ?? '', 100)}</span>,
     },
     { title: 'Users', sort: 'users', width: '60px', isNumber: true, cell: row => row.users || '' },
-    { title: 'Connections at most', width: '140px', isNumber: true, cell: row => row.limits['max-connections'] ?? '' },
-    { title: 'Queues at most', width: '110px', isNumber: true, cell: row => row.limits['max-queues'] ?? '' },
+    { title: 'Max connections', width: '140px', isNumber: true, cell: row => row.limits['max-connections'] ?? '' },
+    { title: 'Max queues', width: '110px', isNumber: true, cell: row => row.limits['max-queues'] ?? '' },
     { title: 'Quota used', width: '150px', from: 900, isNumber: true, cell: quotaOf },
     { title: 'Publishes/s', width: '100px', from: 900, isNumber: true, cell: row => row.limits['quota-rate'] ?? '' },
   ];
@@ -65,10 +65,10 @@ export function Vhosts({ access, at }: { access: Access; at: number }) {
 }
 
 const limitNames: [string, string][] = [
-  ['max-connections', 'Connections at most'],
-  ['max-queues', 'Queues at most'],
+  ['max-connections', 'Max connections'],
+  ['max-queues', 'Max queues'],
   ['quota-bytes', 'Quota in bytes'],
-  ['quota-rate', 'Publishes a second'],
+  ['quota-rate', 'Publishes per second'],
 ];
 
 export function EditVhost({ vhost }: { vhost?: VhostRow }) {
@@ -76,7 +76,7 @@ export function EditVhost({ vhost }: { vhost?: VhostRow }) {
   return (
     <Sheet
       title={vhost ? `Virtual host ${shortened(vhost.name)}` : 'New virtual host'}
-      verb={vhost ? 'Save' : 'Make it'}
+      verb={vhost ? 'Save' : 'Create'}
       isReady={name !== ''}
       run={async fields => {
         await ask('PUT', `${apiPath('vhosts', name)}${vhost ? '' : '?if-new'}`, {
@@ -88,7 +88,9 @@ export function EditVhost({ vhost }: { vhost?: VhostRow }) {
           if (value !== '') await ask('PUT', apiPath('vhost-limits', name, limit), { value: Number(value) });
           else if (before !== undefined) await ask('DELETE', apiPath('vhost-limits', name, limit));
         }
-        return vhost ? `${shortened(name)} is changed` : `${shortened(name)} is there. Give somebody permissions in it`;
+        return vhost
+          ? `${shortened(name)} was updated`
+          : `${shortened(name)} was created. Give a user permissions in it`;
       }}
     >
       {!vhost && (
@@ -135,7 +137,7 @@ function DeleteVhost({ name }: { name: string }) {
   return (
     <Sheet
       title={`Delete the virtual host ${shortened(name)}`}
-      verb="Delete it with all that is in it"
+      verb="Delete it and its contents"
       isDangerous
       typed={name}
       run={async () => {
@@ -143,7 +145,7 @@ function DeleteVhost({ name }: { name: string }) {
         return `${shortened(name)} is deleted`;
       }}
     >
-      <p>Its queues with their messages, its exchanges and policies go with it, and its connections are closed.</p>
+      <p>Its queues, messages, exchanges and policies are deleted, and its connections are closed.</p>
     </Sheet>
   );
 }

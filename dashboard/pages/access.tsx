@@ -18,10 +18,10 @@ import { Question } from './access-question';
 import { EditVhost, Vhosts } from './access-vhosts';
 
 const tags: [string, string][] = [
-  ['administrator', 'does everything'],
+  ['administrator', 'has full access'],
   ['monitoring', 'sees all virtual hosts, queues and actors'],
   ['policymaker', 'sets policies where it has permissions'],
-  ['management', 'sees what concerns itself'],
+  ['management', 'sees its own virtual hosts and connections'],
 ];
 
 interface Permission {
@@ -151,7 +151,7 @@ function Users({ access, at }: { access: Access; at: number }) {
         ),
     },
     {
-      title: 'At most',
+      title: 'Limits',
       width: 'minmax(110px, 1fr)',
       from: 600,
       cell: row =>
@@ -213,11 +213,11 @@ function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
       </header>
       <section>
         <h3>Tags</h3>
-        <p>{own.length > 0 ? own.join(', ') : 'None: it speaks AMQP, and cannot sign in here.'}</p>
+        <p>{own.length > 0 ? own.join(', ') : 'None: this user can use AMQP, but cannot sign in here.'}</p>
       </section>
       <section>
         <h3>Permissions</h3>
-        {user.where.length === 0 && <p>It may enter no virtual host.</p>}
+        {user.where.length === 0 && <p>This user has no access to any virtual host.</p>}
         {user.where.map(one => (
           <div key={one.vhost} class="permission">
             <p>
@@ -275,7 +275,7 @@ function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
 function TagChoice({ own }: { own: string[] }) {
   return (
     <fieldset class="options">
-      <legend>Tags, for this page and the command posthorn</legend>
+      <legend>Tags, for the dashboard and the command line</legend>
       {tags.map(([tag, what]) => (
         <label key={tag} class="tags">
           <input type="checkbox" name="tag" value={tag} defaultChecked={own.includes(tag)} />
@@ -360,7 +360,7 @@ function Password({ name }: { name: string }) {
         return `${shortened(name)} has a new password`;
       }}
     >
-      <p>Connections that are open stay open. Browsers have to sign in again.</p>
+      <p>Existing connections stay open. Browsers have to sign in again.</p>
       <label class="field">
         <span>Password</span>
         <input name="password" type="password" autocomplete="new-password" required />
@@ -382,7 +382,7 @@ function EditPermission({ permission, choices }: { permission: Permission; choic
           write: fields.get('write'),
           read: fields.get('read'),
         });
-        return `${shortened(permission.user)} has its permissions in ${shortened(vhost)}`;
+        return `${shortened(permission.user)} now has these permissions in ${shortened(vhost)}`;
       }}
     >
       {choices && (
@@ -395,7 +395,7 @@ function EditPermission({ permission, choices }: { permission: Permission; choic
           </select>
         </label>
       )}
-      <p class="hint">Patterns are looked for in the names of queues and exchanges: .* is all, nothing is none.</p>
+      <p class="hint">Regular expressions on queue and exchange names: .* allows all, empty allows none.</p>
       {(
         [
           ['configure', 'Declare and delete'],
@@ -415,10 +415,10 @@ function EditPermission({ permission, choices }: { permission: Permission; choic
             run={async () => {
               await ask('DELETE', path);
               closeSheet();
-              return `${shortened(permission.user)} may no longer enter ${shortened(vhost)}`;
+              return `${shortened(permission.user)} no longer has access to ${shortened(vhost)}`;
             }}
           >
-            Take all away
+            Revoke all
           </Act>
         </p>
       )}
@@ -439,7 +439,7 @@ function DeleteUser({ name }: { name: string }) {
         return `${shortened(name)} is deleted`;
       }}
     >
-      <p>Its permissions go, and its connections are closed.</p>
+      <p>Its permissions are removed, and its connections are closed.</p>
     </Sheet>
   );
 }
@@ -457,7 +457,7 @@ function SignOut({ name }: { name: string }) {
     >
       <p>
         All browsers of this user have to sign in again{name === me.value?.name && ', this one too'}. Its AMQP
-        connections stay.
+        connections stay open.
       </p>
     </Sheet>
   );
@@ -476,12 +476,12 @@ function UserLimits({ user }: { user: User }) {
           if (fields.get(what) !== '') await ask('PUT', path, { value: Number(fields.get(what)) });
           else if (`max-${what}` in user.limits) await ask('DELETE', path);
         }
-        return `The limits of ${shortened(user.name)} hold for what it opens from now on`;
+        return `The limits of ${shortened(user.name)} apply to new connections and channels`;
       }}
     >
       {limited.map(what => (
         <label key={what} class="field">
-          <span>At most so many {what}</span>
+          <span>Maximum {what}</span>
           <input
             name={what}
             type="number"

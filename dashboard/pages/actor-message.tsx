@@ -42,7 +42,7 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
         setReply(null);
         const message = { name, type, body: messageOf(fields!, typed) };
         const came = await ask<Reply>('POST', `/api/actors/${asks ? 'ask' : 'send'}`, message);
-        if (!asks) return `${shortened(name)} has the message ${type}`;
+        if (!asks) return `${type} was sent to ${shortened(name)}`;
         setReply(came);
         return null;
       }}
@@ -88,11 +88,11 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
       </Answer>
       {reply && (
         <section class="reply" role="status" ref={reveal}>
-          <h3>{reply.answered ? 'Its answer' : 'No answer came within 5 s'}</h3>
+          <h3>{reply.answered ? 'Reply' : 'No reply within 5 s'}</h3>
           {reply.answered ? (
             <Fields value={reply.body} />
           ) : (
-            <p>The message is sent all the same. Its handler may fail, or never answer.</p>
+            <p>The message was sent. Its handler may have failed, or may not reply.</p>
           )}
         </section>
       )}

@@ -103,7 +103,7 @@ export function ActorPanel({ name, failure }: { name: string; failure: Failure |
         <Answer of={poll.answer.value}>
           {inside => (
             <>
-              <Part title="What it knows" aside={`version ${inside.schema_version}, ${bytes(inside.state_bytes ?? 0)}`}>
+              <Part title="Stored state" aside={`version ${inside.schema_version}, ${bytes(inside.state_bytes ?? 0)}`}>
                 {inside.state === null ? (
                   <p class="muted">This program lacks its schema, or it is larger than 1 MiB.</p>
                 ) : (
@@ -111,7 +111,7 @@ export function ActorPanel({ name, failure }: { name: string; failure: Failure |
                 )}
                 {inside.state_event < inside.last_event && (
                   <p class="hint">
-                    This was so after event {count(inside.state_event)} of {count(inside.last_event)}.
+                    This is the state after event {count(inside.state_event)} of {count(inside.last_event)}.
                   </p>
                 )}
               </Part>
@@ -120,7 +120,7 @@ export function ActorPanel({ name, failure }: { name: string; failure: Failure |
               <Timers title="Timers" all={inside.timers} />
               <Part
                 title="Event journal"
-                aside={inside.events ? counted(inside.last_event, 'event') : 'its kind keeps none'}
+                aside={inside.events ? counted(inside.last_event, 'event') : 'not kept for this kind'}
               >
                 {inside.events?.map(one => (
                   <Entry key={one.number} title={one.type} aside={count(one.number)} body={lineOf(one.body)} />
@@ -128,7 +128,7 @@ export function ActorPanel({ name, failure }: { name: string; failure: Failure |
                 {inside.events &&
                   inside.events.length < eventsAtOnce &&
                   (inside.events.at(-1)?.number ?? inside.last_event + 1) > 1 && (
-                    <p class="hint">Older events are in its state, and gone from the journal.</p>
+                    <p class="hint">Older events were applied to the state and removed from the journal.</p>
                   )}
                 <div class="acts">
                   {before.current > 0 && turnTo(0, 'The newest')}
@@ -140,7 +140,7 @@ export function ActorPanel({ name, failure }: { name: string; failure: Failure |
           )}
         </Answer>
       ) : (
-        <p class="muted">To see what it knows, you need the permission to read its name in the virtual host /.</p>
+        <p class="muted">To see its state, you need the permission to read its name in the virtual host /.</p>
       )}
     </section>
   );
@@ -171,10 +171,10 @@ function Orders({ name, mayRead, isAwake }: { name: string; mayRead: boolean; is
         <p class="hint">
           {isAwake ? (
             <>
-              It is awake, and has its place in <a href={supervisionOf(path)}>Supervision</a>.
+              It is awake; see it in <a href={supervisionOf(path)}>Supervision</a>.
             </>
           ) : (
-            'It does not run until its next message comes.'
+            'It does not run until its next message arrives.'
           )}
         </p>
       )}
@@ -212,7 +212,7 @@ function Mailbox({ name, waiting }: { name: string; waiting: number }) {
       aside={waiting > 0 ? <a href={link('queues', '/', name)}>{count(waiting)} waiting</a> : 'empty'}
     >
       {first.answer.value.value?.map(one => (
-        <Entry key={one.place} title={one.type} aside={`place ${count(one.place)}`} body={bodyOf(one).line} />
+        <Entry key={one.place} title={one.type} aside={`position ${count(one.place)}`} body={bodyOf(one).line} />
       ))}
     </Part>
   );

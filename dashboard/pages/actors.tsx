@@ -31,8 +31,8 @@ const most = 500;
 function State({ actor, failure }: { actor: DurableActor; failure: Failure | undefined }) {
   const [kind, word] = failure
     ? failure.state === 'failed'
-      ? (['bad', 'given up'] as const)
-      : (['trying', 'fails'] as const)
+      ? (['bad', 'failed'] as const)
+      : (['trying', 'retrying'] as const)
     : actor.awake
       ? (['running', 'awake'] as const)
       : (['asleep', 'asleep'] as const);
@@ -84,14 +84,14 @@ export function Actors() {
     <>
       <div class="bar">
         <h1>Durable actors</h1>
-        <Filter label="Beginning of the name" />
+        <Filter label="Name prefix" />
         <span class="muted">
           {shown > 0 && (next || after ? `${count(shown)} are shown` : counted(shown, 'actor'))}
         </span>
         <span class="end">
           {after && (
             <button type="button" onClick={() => setQuery({ after: null })}>
-              The first ones
+              First page
             </button>
           )}
           {next && (
@@ -164,7 +164,7 @@ function NoActor({ prefix, kind }: { prefix: string; kind: Kind | undefined }) {
   if (kind && hello.value?.clustered && !prefix.includes('/')) {
     return (
       <Empty title="Choose a kind">
-        <p>Without one, this lists only the actors that live on {hello.value.node}.</p>
+        <p>Without one, this lists only the actors that run on {hello.value.node}.</p>
       </Empty>
     );
   }
@@ -178,8 +178,8 @@ function NoActor({ prefix, kind }: { prefix: string; kind: Kind | undefined }) {
     <Empty title="No durable actor yet">
       <p>
         {kind
-          ? `A message to “${shortened(kind.name)}/1” is enough to make one. These are the messages that each kind handles:`
-          : 'They live in programs on libposthorn; posthornd alone has none. This begins such a program:'}
+          ? `A message to “${shortened(kind.name)}/1” creates one. Each kind handles these messages:`
+          : 'Durable actors run in programs that link libposthorn, not in plain posthornd. To create such a program:'}
       </p>
       <Command text={kind ? 'posthorn actors kinds' : 'posthorn new shop'} />
     </Empty>

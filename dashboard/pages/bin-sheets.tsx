@@ -22,7 +22,7 @@ function Keeping({ erases, onChange }: { erases: boolean; onChange(erases: boole
     <>
       {!erases && (
         <p>
-          Undo until <When at={until} />, unless the disk gets low.
+          Undo until <When at={until} />, unless disk space runs low.
         </p>
       )}
       <label class="check">
@@ -51,7 +51,7 @@ export function EmptyQueue({ queue, filter = '' }: { queue: QueueRow; filter?: s
       <p>
         {plan ? <b>{`${messages}, ${bytes(plan.bytes)}.`}</b> : (fault ?? 'Counting…')}
         {queue.messages_unacknowledged > 0 &&
-          ` Consumers keep the ${counted(queue.messages_unacknowledged, 'message')} that they hold.`}
+          ` Consumers keep the ${counted(queue.messages_unacknowledged, 'message')} already delivered to them.`}
       </p>
       <Keeping erases={erase} onChange={setErase} />
     </Sheet>
@@ -74,8 +74,8 @@ export function DeleteQueue({ queue }: { queue: QueueRow }) {
       }}
     >
       <p>
-        It goes with its bindings and <b>{`${messages}, ${bytes(queue.message_bytes)}`}</b>.
-        {queue.consumers > 0 && ` ${counted(queue.consumers, 'consumer')} will be told that it is gone.`}
+        This also deletes its bindings and <b>{`${messages}, ${bytes(queue.message_bytes)}`}</b>.
+        {queue.consumers > 0 && ` ${counted(queue.consumers, 'consumer')} will be cancelled.`}
       </p>
       {queue.group ? (
         <p>This cannot be undone: the bin does not keep a replicated queue.</p>
@@ -102,8 +102,8 @@ export function EraseEntries({ entries, typed }: { entries: BinEntry[]; typed: s
       }}
     >
       <p>
-        The store gets room for <b>{bytes(sumOf(entries, 'bytes'))}</b>, and {counted(entries.length, 'action')} can no
-        longer be undone.
+        This frees <b>{bytes(sumOf(entries, 'bytes'))}</b>, and {counted(entries.length, 'action')} can no longer be
+        undone.
       </p>
     </Sheet>
   );

@@ -26,7 +26,7 @@ const nameOf = (entry: BinEntry) =>
 
 const columns: Column<BinEntry>[] = [
   { title: 'Queue', width: 'minmax(140px, 3fr)', cell: nameOf },
-  { title: 'Was', width: '64px', cell: one => one.action },
+  { title: 'Action', width: '64px', cell: one => one.action },
   { title: 'Messages', width: '84px', isNumber: true, cell: one => count(one.messages) },
   { title: 'Size', width: '74px', isNumber: true, cell: one => bytes(one.bytes) },
   { title: 'By', width: 'minmax(60px, 1fr)', from: 760, cell: one => shortened(one.user, 30) },
@@ -40,7 +40,7 @@ export function Bin() {
   const running = useRunningMoves();
   const acts = (entry: BinEntry) =>
     running.some(move => move.id === entry.id) ? (
-      <span class="muted">still moves</span>
+      <span class="muted">in progress</span>
     ) : (
       <span class="in-row">
         <Act run={() => undo(entry.id)}>Undo</Act>
@@ -75,7 +75,7 @@ export function Bin() {
         empty={
           <Empty title="The bin is empty">
             <p>
-              What you empty, move or delete on the page of a <a href="/queues">queue</a> lies here for 24 hours.
+              What you empty, move or delete on the page of a <a href="/queues">queue</a> is kept here for 24 hours.
             </p>
           </Empty>
         }

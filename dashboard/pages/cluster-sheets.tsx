@@ -14,7 +14,7 @@ export function LeadElsewhere({ group, cluster }: { group: Group; cluster: Clust
   const [to, setTo] = useState(heirs[0]?.name ?? '');
   return (
     <Sheet
-      title={`Lead group ${group.id} elsewhere`}
+      title={`Transfer leadership of group ${group.id}`}
       verb={`Let ${shortened(to, 30)} lead`}
       run={async () => {
         await ask('POST', '/api/cluster/transfer', { group: group.id, to });
@@ -61,16 +61,18 @@ export function Drain({ member, cluster: atClick }: { member: Member; cluster: C
       }}
     >
       <p class="name">
-        {led.length > kept ? `Other nodes take the lead of ${groups}. ` : ''}
-        The health checks of {name} tell load balancers to send clients elsewhere, until it is resumed or starts anew.
+        {led.length > kept ? `Other nodes take over leadership of ${groups}. ` : ''}
+        {name} fails its readiness checks, so load balancers send clients elsewhere until it is resumed or restarted.
       </p>
-      {kept > 0 && <p class="why">It keeps the lead of {counted(kept, 'group')} that no other node can take.</p>}
+      {kept > 0 && <p class="why">It still leads {counted(kept, 'group')} that no other node can take over.</p>}
       {unreplicated > 0 && (
-        <p class="why">It keeps {counted(unreplicated, 'queue')} with one replica, which nobody can use if it stops.</p>
+        <p class="why">
+          It keeps {counted(unreplicated, 'queue')} with one replica, which will be unavailable if it stops.
+        </p>
       )}
       <label class="check">
         <input type="checkbox" name="close" />
-        Close its {counted(member.connections ?? 0, 'connection')}, and take no new ones
+        Close its {counted(member.connections ?? 0, 'connection')}, and accept no new ones
       </label>
     </Sheet>
   );
@@ -81,23 +83,23 @@ export function Rebalance({ cluster }: { cluster: ClusterState }) {
   return (
     <Sheet
       title="Rebalance"
-      verb={`Spread ${counted(cluster.groups.length, 'group')}`}
+      verb={`Rebalance ${counted(cluster.groups.length, 'group')}`}
       isCareful
       run={async fields => {
         await ask('POST', `/api/cluster/rebalance?reset=${fields.has('reset')}`);
-        return 'The groups are being spread';
+        return 'The groups are being rebalanced';
       }}
     >
       <p>
-        Leads and replicas move until the nodes in service have equal shares. A lead that moves is a short pause; a
-        replica that moves is copied while clients go on.
+        Leaders and replicas move until they are evenly spread over the nodes in service. Moving a leader causes a short
+        pause; replicas are copied in the background.
       </p>
-      <table class="plain" aria-label="Shares now">
+      <table class="plain" aria-label="Current distribution">
         <thead>
           <tr>
             <th>Node</th>
-            <th class="number">Leads now</th>
-            <th class="number">Replicas now</th>
+            <th class="number">Groups led</th>
+            <th class="number">Replicas</th>
           </tr>
         </thead>
         <tbody>
@@ -142,12 +144,12 @@ export function Forget({ member }: { member: Member }) {
         return `${name} is forgotten`;
       }}
     >
-      <p>This is for a node that is gone for good: it can come back only with an empty data directory.</p>
+      <p>Use this only for a permanently lost node. It can rejoin only with an empty data directory.</p>
       <p class="name">
-        {member.queues > 0 ? <b>{queues} will be lost with all messages</b> : 'No queue lives on it'}
+        {member.queues > 0 ? <b>{queues} will be lost with all messages</b> : 'No queue is stored only on it'}
         {named.length > 0 && `: ${named.join(', ')}`}
         {named.length > 0 && member.queues > named.length && ` and ${count(member.queues - named.length)} more`}.
-        Durable actors and delayed messages that only it keeps are lost. Replicated queues go on with their other
+        Durable actors and delayed messages stored only on it are lost. Replicated queues continue with their other
         replicas.
       </p>
     </Sheet>

@@ -17,7 +17,7 @@ export function Standbys({ standbys, cluster }: { standbys: Member[]; cluster: C
       <div class="bar">
         <h3>Standby site</h3>
         <span class="muted">
-          Its lag is the most that the loss of the main site would cost.
+          The lag is the most data that a loss of the main site can cost.
           {cluster.unreplicated_queues > 0 &&
             ` It has no messages of ${counted(cluster.unreplicated_queues, 'queue')} with one replica.`}
         </span>
@@ -52,7 +52,7 @@ function Standby({ member, mayForget }: { member: Member; mayForget: boolean }) 
         {member.address}
         {complete_until !== null && (
           <>
-            , has all until <When at={complete_until} />
+            , complete up to <When at={complete_until} />
           </>
         )}
       </p>
@@ -65,7 +65,9 @@ function Standby({ member, mayForget }: { member: Member; mayForget: boolean }) 
       {!member.running && (
         <footer>
           <p>
-            {member.promoted ? 'It serves clients in a cluster of its own.' : 'Start it again: it follows by itself.'}
+            {member.promoted
+              ? 'It serves clients in a cluster of its own.'
+              : 'Restart it, and it catches up automatically.'}
           </p>
           {mayForget && (
             <Open kind="no" run={() => openSheet(<Forget member={member} />)}>

@@ -38,10 +38,10 @@ export function Cluster() {
 
 function Alone() {
   return (
-    <Empty title="This node is alone">
+    <Empty title="This node is standalone">
       <p>In a cluster, clients connect to any node and use the queues of all. To try three on your machine:</p>
       <Command text="posthorn cluster start-local 3" />
-      <p>Started with these options, this node founds one and keeps all that it has:</p>
+      <p>Started with these options, this node forms a cluster and keeps its data:</p>
       <Command text="--cluster HOST:25672 --cluster-secret-file FILE" />
       <p>A new node gets the same secret, its own address, and this one to join:</p>
       <Command text="--cluster-nodes HOST:25672" />
@@ -73,12 +73,12 @@ function Members({ all }: { all: ClusterState }) {
       <p class="hint">
         The cluster is called {shortened(cluster.name)}, and is in term {count(cluster.term)}. <b>Outbox</b> counts dead
         letters and other messages that wait for another node. <b>Schema lag</b> counts the changes to queues,
-        exchanges, users and policies that a node has yet to follow.
+        exchanges, users and policies that a node has not applied yet.
         {cluster.groups.length > 0 && (
           <>
             {' '}
-            Replicated queues and actors live in groups, which work while a majority of their replicas runs.{' '}
-            <b>Log lag</b> counts the entries that a node's replicas have yet to write.
+            Replicated queues and actors belong to Raft groups, which are available while a majority of their replicas
+            is up. <b>Log lag</b> counts the entries that a node's replicas have yet to write.
           </>
         )}
       </p>
@@ -111,7 +111,7 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
         {member.uptime !== null && `, version ${member.version}, up for ${duration(member.uptime)}`}
         {member.down_since !== null && (
           <>
-            , gone since <When at={member.down_since} />
+            , down since <When at={member.down_since} />
           </>
         )}
       </p>
@@ -154,7 +154,7 @@ function Service({ member, cluster }: { member: Member; cluster: ClusterState })
     <footer>
       {member.being_drained ? (
         <>
-          <p>It asks load balancers to pass it by.</p>
+          <p>Load balancers send it no new clients.</p>
           <Act run={resume}>Resume</Act>
         </>
       ) : (
@@ -182,7 +182,7 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
           </>
         ) : (
           <td colSpan={4}>
-            <Shape kind={link ? 'trying' : 'bad'} word="" /> {link ? 'connects again' : 'no link'}
+            <Shape kind={link ? 'trying' : 'bad'} word="" /> {link ? 'reconnecting' : 'no link'}
           </td>
         )}
       </tr>
@@ -192,7 +192,7 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
     <table>
       <thead>
         <tr>
-          {['Link to', 'Round trip', 'Sent', 'Received', 'Cuts'].map(title => (
+          {['Link to', 'Round trip', 'Sent', 'Received', 'Disconnects'].map(title => (
             <th key={title}>{title}</th>
           ))}
         </tr>
@@ -248,7 +248,7 @@ function GroupRow({ group, cluster }: { group: Group; cluster: ClusterState }) {
   const mayAct = isAdministrator.value;
   const act = mayAct && heirsOf(group, cluster).length > 0 && (
     <Open kind="link" run={() => openSheet(<LeadElsewhere group={group} cluster={cluster} />)}>
-      Lead elsewhere…
+      Change leader…
     </Open>
   );
   return (
@@ -277,7 +277,7 @@ function ReplicaState({ replica }: { replica: Replica }) {
   if (replica.node === null) return <span class="muted">a forgotten node</span>;
   if (!replica.running) return <NodeIsDown node={replica.node} />;
   const note = replica.gets_copy
-    ? 'gets a copy'
+    ? 'receiving a copy'
     : !replica.votes
       ? 'no vote'
       : replica.lag

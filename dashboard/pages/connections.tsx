@@ -67,12 +67,13 @@ function clientName({ client_properties: own }: Connection): string {
 const addressOf = (one: Connection) => `${one.peer_host}:${one.peer_port}`;
 
 const hindrances: Record<string, string> = {
-  memory: 'The node is low on memory, and takes no publishes until there is room.',
-  'disk space': 'The node is low on disk, and takes no publishes until there is room.',
+  memory: 'The node is low on memory, and has blocked publishers.',
+  'disk space': 'The node is low on disk, and has blocked publishers.',
   disk: 'It publishes faster than its queues can store.',
-  'its own reading': 'The node has more to send than the client or its network takes.',
+  'its own reading': 'The client or its network cannot keep up with what the node sends.',
 };
-const prefetchHindrance = 'A consumer holds all it may while more messages wait: it gets the next when it answers one.';
+const prefetchHindrance =
+  'A consumer has reached its prefetch limit. It gets the next message when it acknowledges one.';
 
 const columns: Column<Connection>[] = [
   {
@@ -137,7 +138,7 @@ export function Connections() {
           {slowest &&
             (slowest.waits_for
               ? `; ${shortened(clientName(slowest), 30)} waits for ${slowest.waits_for}`
-              : '; none has to wait')}
+              : '; none is blocked')}
         </span>
       </div>
       <Table
@@ -156,8 +157,8 @@ export function Connections() {
           detail: one.waits_for ? `waits for ${one.waits_for}` : `${one.user}, from ${addressOf(one)}`,
         })}
         empty={
-          <Empty title="Nobody is connected">
-            <p>Clients speak AMQP 0-9-1 with this node. To see how that looks:</p>
+          <Empty title="No connections">
+            <p>Clients connect with AMQP 0-9-1. To generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>
         }
@@ -194,7 +195,7 @@ export function ConnectionPage() {
     return (
       <Empty title="This connection is closed">
         <p>
-          <a href="/connections">Those that are open</a>
+          <a href="/connections">Open connections</a>
         </p>
       </Empty>
     );
@@ -246,7 +247,7 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
       <Channels connection={connection} />
       <h2 class="above">Consumers</h2>
       <Consumers connection={connection} />
-      <h2 class="above">What the client says of itself</h2>
+      <h2 class="above">Client properties</h2>
       <dl class="facts narrow">
         {properties.map(([key, value]) => (
           <div key={key}>
@@ -265,7 +266,7 @@ function Channels({ connection }: { connection: Connection }) {
     <Answer of={answer.value}>
       {all =>
         all.length === 0 ? (
-          <p class="muted">It has none open.</p>
+          <p class="muted">No open channels.</p>
         ) : (
           <div class="wide-table">
             <table class="plain">
@@ -292,7 +293,7 @@ function Channels({ connection }: { connection: Connection }) {
                       {one.messages_unacknowledged > 0 && count(one.messages_unacknowledged)}
                       {one.prefetch_count > 0 &&
                         one.messages_unacknowledged >= one.prefetch_count * Math.max(1, one.consumer_count) && (
-                          <span class="tag">holds all it may</span>
+                          <span class="tag">at prefetch limit</span>
                         )}
                     </td>
                     <td class="number">{one.messages_unconfirmed > 0 && count(one.messages_unconfirmed)}</td>
@@ -315,7 +316,7 @@ function Consumers({ connection }: { connection: Connection }) {
     <Answer of={answer.value}>
       {all => {
         const own = all.filter(one => one.channel_details.connection_name === connection.name);
-        if (own.length === 0) return <p class="muted">It has none.</p>;
+        if (own.length === 0) return <p class="muted">No consumers.</p>;
         return (
           <div class="wide-table">
             <table class="plain" aria-label="Consumers">
@@ -367,11 +368,11 @@ function Close({ connection }: { connection: Connection }) {
       }}
     >
       <p>
-        It holds {counted(connection.messages_unacknowledged, 'message')}; what it has not acknowledged goes to other
-        consumers. Most clients connect again by themselves.
+        It has {counted(connection.messages_unacknowledged, 'unacknowledged message')}, which will be requeued. Most
+        clients reconnect automatically.
       </p>
       <label class="field">
-        <span>Why? The client reads it.</span>
+        <span>Reason, sent to the client</span>
         <input
           value={reason}
           maxLength={200}

@@ -20,13 +20,13 @@ import type { Happening as Event } from '../picture/past';
 
 const words: Record<string, [string, Kind]> = {
   started: ['started', 'running'],
-  restarted: ['started again', 'running'],
+  restarted: ['restarted', 'running'],
   stopped: ['stopped', 'stopped'],
   failed: ['failed', 'trying'],
   start_failed: ['did not start', 'trying'],
-  overran: ['hung in a message', 'trying'],
-  escalated: ['gave up its group', 'bad'],
-  gave_up: ['was given up', 'bad'],
+  overran: ['was stuck in a handler', 'trying'],
+  escalated: ['escalated', 'bad'],
+  gave_up: ['failed permanently', 'bad'],
   node_started: ['node started', 'running'],
   node_stopped: ['node stopped', 'stopped'],
   node_down: ['node down', 'bad'],
@@ -161,7 +161,7 @@ export function Events() {
           detail: printable(one.reason) || one.path,
         })}
         empty={
-          <Empty title="Nothing happened in this time">
+          <Empty title="No events in this period">
             <p>
               The node keeps its last {count(eventsKept)} events. <a href="/events">Show all of them</a>
             </p>
@@ -174,7 +174,7 @@ export function Events() {
 
 function inShort(events: Event[]): string {
   const troubles = events.filter(one => ['bad', 'trying'].includes(wordOf(one.kind)[1])).length;
-  return `${counted(events.length, 'event')}, ${troubles ? count(troubles) : 'none'} of them about trouble.`;
+  return `${counted(events.length, 'event')}, ${troubles ? count(troubles) : 'none'} of them about problems.`;
 }
 
 function save(events: Event[]): void {
@@ -192,20 +192,20 @@ function Drill() {
     .value.value?.object_totals;
   return (
     <Sheet
-      title="Drill: publishers have to wait"
-      verb="Begin the drill"
+      title="Drill: block publishers"
+      verb="Start the drill"
       isDangerous
       run={async fields => {
         await ask('POST', `/api/alarms/${fields.get('resource')}/raise`);
-        return 'Publishers wait now. The overview ends the drill';
+        return 'Publishers are blocked. End the drill on the overview';
       }}
     >
       <p>
-        All publishers{totals && ` among ${counted(totals.connections, 'connection')}`} wait until the drill is ended on
-        the overview. So you see what your programs do then. Nothing gets lost.
+        All publishers{totals && ` among ${counted(totals.connections, 'connection')}`} are blocked until you end the
+        drill on the overview. Use this to test how your programs react. No messages are lost.
       </p>
       <label class="field">
-        <span>As if this was low</span>
+        <span>Alarm to simulate</span>
         <select name="resource">
           <option>memory</option>
           <option>disk</option>

@@ -38,25 +38,25 @@ const hrefOf = (one: Exchange) => link('exchanges', one.vhost, one.name || 'amq.
 const keyOf = (one: Exchange) => `${one.vhost}\n${one.name}`;
 
 const typeWords: Record<string, string> = {
-  direct: 'to the queues that are bound with its key',
-  fanout: 'to all that is bound',
-  topic: 'to what is bound with a pattern that fits its key',
-  headers: 'to what is bound with headers that it has',
-  'x-consistent-hash': 'to one of those bound, always the same for a key',
-  'x-modulus-hash': 'to one of those bound, by its key’s hash',
-  'x-random': 'to any one of those bound',
-  'x-local-random': 'to any one of those bound',
-  'x-recent-history': 'to all that is bound; who comes later gets the last ones',
-  'x-delayed-message': 'on when its time has come',
-  'x-message-deduplication': 'to all that is bound, the same one once',
+  direct: 'to the bindings that equal its routing key',
+  fanout: 'to all bindings',
+  topic: 'to the bindings whose pattern matches its routing key',
+  headers: 'to the bindings that match its headers',
+  'x-consistent-hash': 'to one binding, by a consistent hash of its key',
+  'x-modulus-hash': 'to one binding, by a hash of its key',
+  'x-random': 'to one random binding',
+  'x-local-random': 'to one random binding',
+  'x-recent-history': 'to all bindings; new bindings receive the most recent messages',
+  'x-delayed-message': 'to its bindings after its delay',
+  'x-message-deduplication': 'to all bindings, unless it is a duplicate',
 };
 
 function traits(one: Exchange): string {
   return [
     one.durable ? '' : 'transient',
-    one.auto_delete ? 'goes with its last binding' : '',
-    one.internal ? 'for other exchanges only' : '',
-    one.arguments['alternate-exchange'] ? `else to ${one.arguments['alternate-exchange']}` : '',
+    one.auto_delete ? 'auto-delete' : '',
+    one.internal ? 'internal' : '',
+    one.arguments['alternate-exchange'] ? `alternate: ${one.arguments['alternate-exchange']}` : '',
   ]
     .filter(Boolean)
     .join(', ');
@@ -64,7 +64,7 @@ function traits(one: Exchange): string {
 
 function trafficOf({ message_stats: { publish_in_details, unroutable_details } }: Exchange): string {
   if (publish_in_details.rate < 0.05) return '';
-  return `gets ${rate(publish_in_details.rate)}/s${unroutable_details.rate < 0.05 ? '' : `, and nobody wants ${rate(unroutable_details.rate)}/s`}`;
+  return `gets ${rate(publish_in_details.rate)}/s${unroutable_details.rate < 0.05 ? '' : `, ${rate(unroutable_details.rate)}/s of them unroutable`}`;
 }
 
 const unwanted = 'message_stats.unroutable_details.rate';
@@ -73,7 +73,7 @@ const columns: Column<Exchange>[] = [
   { title: 'Name', sort: 'name', width: 'minmax(140px, 2fr)', cell: one => <a href={hrefOf(one)}>{titleOf(one)}</a> },
   { title: 'Type', sort: 'type', width: 'minmax(70px, 150px)', cell: one => one.type },
   {
-    title: 'Also',
+    title: 'Features',
     width: 'minmax(80px, 2fr)',
     from: 1000,
     cell: one => <span class="muted">{shortened(traits(one), 80)}</span>,
@@ -81,7 +81,7 @@ const columns: Column<Exchange>[] = [
   rateColumn('In/s', 'message_stats.publish_in_details.rate'),
   rateColumn('Out/s', 'message_stats.publish_out_details.rate'),
   figureColumn('Bindings', 'binding_count', 64, count, 640),
-  rateColumn('Nobody wanted/s', unwanted, 138),
+  rateColumn('Unroutable/s', unwanted, 138),
 ];
 
 const fields = [
@@ -113,7 +113,7 @@ export function Exchanges() {
           {slice && !name && counted(slice.total, 'exchange')}
           {worst &&
             (worst.message_stats.unroutable_details.rate < 0.05
-              ? '; none drops messages now'
+              ? '; none is dropping messages'
               : `; ${titleOf(worst)} ${trafficOf(worst)}`)}
         </span>
         <span class="end">
@@ -137,7 +137,7 @@ export function Exchanges() {
           figure: <span class="muted">{one.type}</span>,
           detail: trafficOf(one) || typeWords[one.type],
         })}
-        empty={<Empty title="You see no virtual host" />}
+        empty={<Empty title="You have access to no virtual host" />}
       />
       {slice && !isNarrow.value && <TryAny among={[...slice.rows.values()]} />}
     </>
@@ -194,7 +194,7 @@ function Shown({ exchange }: { exchange: Exchange }) {
           <h1>{titleOf(exchange)}</h1>
           <p class="muted">
             A {exchange.type} exchange{vhost === '/' ? '' : ` in ${shortened(vhost, 40)}`}: a message goes{' '}
-            {name === '' ? 'to the queue that its key names' : typeWords[exchange.type]}
+            {name === '' ? 'to the queue named by its routing key' : typeWords[exchange.type]}
             {more && `; ${more}`}
           </p>
         </div>
@@ -217,14 +217,14 @@ function Shown({ exchange }: { exchange: Exchange }) {
         figures={{
           'in/s': rate(exchange.message_stats.publish_in_details.rate),
           'out/s': rate(exchange.message_stats.publish_out_details.rate),
-          'nobody wanted/s': rate(exchange.message_stats.unroutable_details.rate),
+          'unroutable/s': rate(exchange.message_stats.unroutable_details.rate),
         }}
       />
       <h2 class="above">Where would a message go?</h2>
       <TryRoute exchange={exchange} />
       {name === '' ? (
         <Empty title="Every queue is bound to it by its name">
-          <p>Nobody can bind or unbind anything here.</p>
+          <p>These bindings cannot be changed.</p>
         </Empty>
       ) : (
         <Bindings exchange={exchange} />
@@ -268,7 +268,7 @@ function Bindings({ exchange }: { exchange: Exchange }) {
       ),
     },
     {
-      title: 'Leads to',
+      title: 'Destination',
       sort: 'destination',
       width: 'minmax(140px, 2fr)',
       cell: one => (
@@ -301,8 +301,8 @@ function Bindings({ exchange }: { exchange: Exchange }) {
           detail: shortened(one.routing_key, 60) || 'without a key',
         })}
         empty={
-          <Empty title="Nothing is bound to it">
-            <p>What is published here now goes to its alternate exchange, or is dropped if it has none.</p>
+          <Empty title="No bindings">
+            <p>Messages published here go to the alternate exchange, or are dropped if there is none.</p>
           </Empty>
         }
       />
@@ -326,7 +326,7 @@ function Unbind({ one, of }: { one: Binding; of: number }) {
       }}
     >
       <p>
-        From then on, {outcome}. It keeps those that it has, and {shortened(one.source)} keeps{' '}
+        From then on, {outcome}. It keeps its current messages, and {shortened(one.source)} keeps{' '}
         {counted(of - 1, 'binding')}.
       </p>
     </Sheet>
@@ -377,7 +377,7 @@ function Bind({ exchange }: { exchange: Exchange }) {
         <input name="key" autocomplete="off" spellcheck={false} />
       </label>
       <label class="field">
-        <span>Arguments, one a line</span>
+        <span>Arguments, one per line</span>
         <textarea
           name="arguments"
           rows={exchange.type === 'headers' ? 4 : 2}
@@ -396,7 +396,7 @@ function NewExchange({ vhost }: { vhost: string }) {
   return (
     <Sheet
       title="New exchange"
-      verb="Make it"
+      verb="Create"
       isReady={name !== ''}
       run={async fields => {
         const alternate = String(fields.get('alternate'));
@@ -409,7 +409,7 @@ function NewExchange({ vhost }: { vhost: string }) {
           },
         });
         go(link('exchanges', where, name));
-        return `${shortened(name)} is there`;
+        return `${shortened(name)} was created`;
       }}
     >
       {openVhosts.value.length > 1 && (
@@ -442,11 +442,11 @@ function NewExchange({ vhost }: { vhost: string }) {
       </label>
       <p class="hint">A message goes {typeWords[type]}.</p>
       <label class="field">
-        <span>What nobody wants goes to the exchange</span>
-        <input name="alternate" placeholder="none: it is dropped" autocomplete="off" spellcheck={false} />
+        <span>Alternate exchange, for unroutable messages</span>
+        <input name="alternate" placeholder="none: they are dropped" autocomplete="off" spellcheck={false} />
       </label>
       <label class="field">
-        <span>Further arguments, one a line</span>
+        <span>Other arguments, one per line</span>
         <textarea name="arguments" rows={2} placeholder="name: value" spellcheck={false} />
       </label>
     </Sheet>
@@ -466,8 +466,8 @@ function Delete({ exchange }: { exchange: Exchange }) {
       }}
     >
       <p>
-        It gets {rate(exchange.message_stats.publish_in_details.rate)} messages a second now, and who publishes to it
-        afterwards gets an error. Queues and their messages stay.
+        It gets {rate(exchange.message_stats.publish_in_details.rate)} messages per second now. Publishing to it
+        afterwards is an error. Queues and their messages stay.
       </p>
     </Sheet>
   );

@@ -45,7 +45,7 @@ export function MessageFacts(props: Props & { mayMove: boolean }) {
       {message.death && (
         <div class="why">
           <b>{message.death.text ? printable(message.death.text) : deathWord(message.death.reason)}</b>
-          <p>It died in {shortened(message.death.queue, 60)}.</p>
+          <p>Dead-lettered from {shortened(message.death.queue, 60)}.</p>
         </div>
       )}
       {message.state === 'held' && <Holder vhost={props.vhost} id={message.consumer_id} />}
@@ -97,7 +97,7 @@ function factsOf(message: Message): [string, string][] {
     ['exchange', message.exchange || 'default'],
     ['key', message.routing_key],
     ['state', stateWord(message)],
-    ['here for', message.age_ms === undefined ? '' : duration(message.age_ms)],
+    ['age', message.age_ms === undefined ? '' : duration(message.age_ms)],
     ['failures', message.failures ? count(message.failures) : ''],
     ...Object.entries(properties).map(([name, value]): [string, unknown] => [name.replace('_', ' '), value]),
     // The box above the body tells of its death.
@@ -111,14 +111,14 @@ function factsOf(message: Message): [string, string][] {
 function Holder({ vhost, id }: { vhost: string; id: number | undefined }) {
   const consumers = usePath<Consumer[]>(apiPath('consumers', vhost), 10_000).answer.value.value;
   const client = consumers?.find(one => one.id === id)?.channel_details;
-  if (!client) return <p>A client holds it, and has not answered yet.</p>;
+  if (!client) return <p>Delivered to a client, and not yet acknowledged.</p>;
   return (
     <p>
-      Held by {shortened(client.user, 30)} at{' '}
+      Delivered to {shortened(client.user, 30)} at{' '}
       <a href={link('connections', client.connection_name)}>
         {client.peer_host}:{client.peer_port}
       </a>
-      , who has not answered yet.
+      , and not yet acknowledged.
     </p>
   );
 }

@@ -33,7 +33,7 @@ const origin = (message: Message): string => message.death?.queue || message.exc
 function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<Message>[] {
   return [
     {
-      title: isStream ? 'Offset' : 'Place',
+      title: isStream ? 'Offset' : 'Position',
       // As wide as the greatest.
       width: `${Math.max(5, count(last).length)}ch`,
       isNumber: true,
@@ -46,7 +46,11 @@ function columnsOf(isStream: boolean, hasDeaths: boolean, last: number): Column<
       from: 620,
       cell: one => one.age_ms !== undefined && duration(one.age_ms),
     },
-    { title: hasDeaths ? 'Died in' : 'Came from', width: 'minmax(90px, 1fr)', cell: one => shortened(origin(one), 40) },
+    {
+      title: hasDeaths ? 'Source queue' : 'Exchange',
+      width: 'minmax(90px, 1fr)',
+      cell: one => shortened(origin(one), 40),
+    },
     ...(hasDeaths
       ? [
           {
@@ -84,7 +88,7 @@ export function Messages({ queue }: { queue: QueueRow }) {
       {!isStream && (filter || answer.value?.some(one => one.death)) && <Reasons queue={queue} filter={filter} />}
       <div class="bar wide-filter">
         <Filter label="Words, key:order.*, /amount<0" />
-        <span class="muted quiet-text">Looking changes nothing.</span>
+        <span class="muted quiet-text">Browsing does not affect messages.</span>
         <span class="end">{tools}</span>
       </div>
       <List queue={queue} answer={answer} isStream={isStream} />
@@ -208,7 +212,7 @@ function useFound(queue: QueueRow, filter: string): Shown {
         ) : (
           !isDone && (
             <button type="button" onClick={scanner.goOn}>
-              Look for more
+              Search further
             </button>
           )
         )}
@@ -228,7 +232,7 @@ function List({ queue, answer, isStream }: ListProps) {
   const messages = answer.value ?? [];
   const list = useWhole<Message>(answer, { sort: '', name: '', textOf: () => '' });
   const filter = filterOf();
-  useKey('Escape', 'close the message, then one step back', () => {
+  useKey('Escape', 'close the message, or go back', () => {
     if (chosen) setChosen(null);
     else if (filter) setQuery({ name: null });
     else history.back();
@@ -275,7 +279,7 @@ function List({ queue, answer, isStream }: ListProps) {
               </button>
             </Empty>
           ) : (
-            <Empty title={queue.messages > 0 ? 'No message from this place on' : 'It is empty'}>
+            <Empty title={queue.messages > 0 ? 'No messages from this position on' : 'It is empty'}>
               <p>Messages that are published to it appear here.</p>
             </Empty>
           )

@@ -10,7 +10,7 @@ import { Sheet } from '../parts/sheet';
 import { bytes, count, counted, printableText, shortened } from '../parts/words';
 
 const ways = {
-  back: { label: 'where each of them died', route: 'send-back', verb: 'Send back' },
+  back: { label: 'each message’s original queue', route: 'send-back', verb: 'Send back' },
   queue: { label: 'a queue', route: 'move', verb: 'Move' },
   exchange: { label: 'an exchange', route: 'move', verb: 'Move' },
   park: { label: 'the queue “parked”, to be sent back later', route: 'park', verb: 'Park' },
@@ -102,7 +102,7 @@ function Speed() {
       <select name="rate">
         {[0, 1000, 100, 10, 1].map(rate => (
           <option key={rate} value={rate}>
-            {rate === 0 ? 'as fast as the disk allows' : `${count(rate)} a second`}
+            {rate === 0 ? 'as fast as the disk allows' : `${count(rate)} per second`}
           </option>
         ))}
       </select>
@@ -210,7 +210,7 @@ function Changes({ changes, onChange }: { changes: Change[]; onChange(changes: C
     onChange(changes.map(one => (one === old ? { ...one, ...more } : one)));
   return (
     <div class="field">
-      <span>Change on the way</span>
+      <span>Edit while moving</span>
       {changes.map((one, index) => (
         <div key={`${index} ${one.what}`} class="change">
           <span>{changeWords[one.what]}</span>
@@ -235,7 +235,7 @@ function Changes({ changes, onChange }: { changes: Change[]; onChange(changes: C
           <button
             type="button"
             class="quiet"
-            aria-label="Leave this change out"
+            aria-label="Remove this change"
             onClick={() => onChange(changes.filter(other => other !== one))}
           >
             ×
@@ -261,7 +261,7 @@ function PlanInWords({ planned: { plan, fault } }: { planned: PlannedMove }) {
     <>
       {largest.slice(0, 4).map(one => (
         <p key={one.queue}>
-          <b>{shortened(one.queue) || 'The exchange, for later,'}</b> gets {counted(one.count, 'message')}
+          <b>{shortened(one.queue) || 'The delayed exchange'}</b> gets {counted(one.count, 'message')}
         </p>
       ))}
       {others > 0 && <p>Others get {counted(others, 'message')}</p>}
@@ -273,15 +273,15 @@ function PlanInWords({ planned: { plan, fault } }: { planned: PlannedMove }) {
       <p class="muted">
         {plan.count === 0
           ? 'No message would go.'
-          : `${bytes(plan.bytes)}; ${plan.moved_before === 0 ? 'none' : count(plan.moved_before)} of them sent back or moved before. Stopping at any moment loses and doubles none.`}
-        {!plan.complete && ' The queue is too long to be counted to its end.'}
+          : `${bytes(plan.bytes)}; ${plan.moved_before === 0 ? 'none' : count(plan.moved_before)} of them sent back or moved before. You can stop at any time without losing or duplicating messages.`}
+        {!plan.complete && ' The queue is too long to count completely.'}
       </p>
     </>
   );
 }
 
 function Trial({ path, fields, isReady, onDone }: { path: string; fields: object; isReady: boolean; onDone(): void }) {
-  const waiting = 'Waiting for what becomes of it…';
+  const waiting = 'Waiting for the result…';
   const [told, setTold] = useState('');
   const run = async () => {
     setTold(waiting);

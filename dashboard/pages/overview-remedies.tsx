@@ -21,7 +21,7 @@ function Deaths({ vhost, queue }: { vhost: string; queue: string }) {
   const reasons = new Set(
     value.flatMap(({ death }) => (death ? shortened(`${death.text || deathWord(death.reason)} (${death.queue})`) : [])),
   );
-  return reasons.size > 0 ? <p>Why the oldest died: {[...reasons].slice(0, 3).join('; ')}</p> : null;
+  return reasons.size > 0 ? <p>Reasons for the oldest: {[...reasons].slice(0, 3).join('; ')}</p> : null;
 }
 
 function Largest() {

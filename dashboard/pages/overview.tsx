@@ -35,7 +35,7 @@ export function Overview() {
     return (
       <>
         <h1 class="unseen">Overview</h1>
-        {error ? <Failed title="The node does not say how it is" reason={error.reason} /> : <Loading />}
+        {error ? <Failed title="The node’s status is unavailable" reason={error.reason} /> : <Loading />}
       </>
     );
   }
@@ -56,11 +56,11 @@ export function Overview() {
         </ul>
       )}
       {problems.length > shownMax && (
-        <p class="hint">And {counted(problems.length - shownMax, 'other')}, of less weight.</p>
+        <p class="hint">And {counted(problems.length - shownMax, 'other')}, less severe.</p>
       )}
       {hello.value?.clustered && (
         <p class="hint">
-          The figures below are those of {hello.value.node}, one node of the <a href="/cluster">cluster</a>.
+          The metrics below are for {hello.value.node}, one node of the <a href="/cluster">cluster</a>.
         </p>
       )}
       <Charts />
@@ -92,7 +92,7 @@ function ProblemRow({ problem }: { problem: Problem }) {
   const told = tell(problem);
   return (
     <li>
-      <Shape kind={problem.severity} word={problem.severity === 'bad' ? 'broken' : 'needs a look'} />
+      <Shape kind={problem.severity} word={problem.severity === 'bad' ? 'broken' : 'warning'} />
       <div>
         <b>{told.title}</b>
         {told.detail && <p>{told.detail}</p>}
@@ -111,10 +111,10 @@ function ProblemRow({ problem }: { problem: Problem }) {
           <Act
             run={async () => {
               await ask('POST', `${apiPath('actors', 'restart')}?path=${encodeURIComponent(told.restart!)}`);
-              return `${actorName(told.restart!)} starts again`;
+              return `${actorName(told.restart!)} is restarting`;
             }}
           >
-            Start again
+            Restart
           </Act>
         )}
         {told.href && (
@@ -143,8 +143,8 @@ function EndDrill({ resource }: { resource: string }) {
       run={async () => {
         await ask('POST', apiPath('alarms', resource, 'clear'));
         return own.measured
-          ? 'The drill is over, but the alarm is a real one by now'
-          : 'The drill is over: publishers go on';
+          ? 'The drill is over, but there is now a real alarm'
+          : 'The drill is over: publishers are unblocked';
       }}
     >
       End the drill
@@ -188,7 +188,7 @@ function Charts() {
         format={rate}
       />
       <Timeline
-        title="Messages that wait"
+        title="Queued messages"
         lines={[{ label: 'waiting', colour: 'accent', isFilled: true }]}
         values={[
           times,
@@ -201,7 +201,7 @@ function Charts() {
         format={count}
       />
       <Timeline
-        title="A disk sync takes"
+        title="Disk sync latency"
         lines={[{ label: 'time', colour: 'accent', isFilled: true }]}
         values={[
           times,
@@ -228,7 +228,7 @@ function Limits() {
         used={now.memory_bytes}
         limit={now.memory_limit_bytes}
         text={bytes(now.memory_bytes) + (now.memory_limit_bytes ? ` of ${bytes(now.memory_limit_bytes)}` : '')}
-        beyond={now.memory_limit_bytes ? 'beyond it, publishers wait' : 'no limit is set'}
+        beyond={now.memory_limit_bytes ? 'publishers are blocked above the limit' : 'no limit is set'}
       />
       {node && (
         <Meter
@@ -236,7 +236,7 @@ function Limits() {
           used={node.store_used}
           limit={node.store_used + Math.max(0, now.disk_free_bytes - node.disk_free_limit)}
           text={`${bytes(now.disk_free_bytes)} free, ${bytes(node.store_used)} of messages`}
-          beyond={`below ${bytes(node.disk_free_limit)}, publishers wait`}
+          beyond={`publishers are blocked below ${bytes(node.disk_free_limit)}`}
         />
       )}
     </div>

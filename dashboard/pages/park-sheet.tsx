@@ -69,9 +69,9 @@ export function ParkSheet({ actors }: { actors: string[] }) {
     >
       <p>
         They go to the queue <b>parked</b>, each with its reason, and all other messages are handled as usual. There you
-        can mend them and send them back.
+        can fix them and send them back.
       </p>
-      {count === 0 && <p class="muted">No message fails there any more.</p>}
+      {count === 0 && <p class="muted">No messages are failing there any more.</p>}
       {error && <p class="fault">{error.reason}</p>}
     </Sheet>
   );

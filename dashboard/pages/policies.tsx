@@ -47,14 +47,14 @@ const columns: Column<Row>[] = [
     ),
   },
   {
-    title: 'For names like',
+    title: 'Pattern',
     sort: 'pattern',
     width: 'minmax(90px, 1fr)',
     cell: row => <span class="mono">{shortened(row.pattern, 50)}</span>,
   },
-  { title: 'Of', sort: 'appliesTo', width: '110px', from: 700, cell: row => row.appliesTo.replace('_', ' ') },
+  { title: 'Applies to', sort: 'appliesTo', width: '110px', from: 700, cell: row => row.appliesTo.replace('_', ' ') },
   {
-    title: 'Lays down',
+    title: 'Definition',
     width: 'minmax(160px, 3fr)',
     cell: row => <span class="muted">{shortened(rulesOf(row.definition), 160)}</span>,
   },
@@ -135,7 +135,9 @@ export function Policies() {
         })}
         empty={
           <Empty title="No policy yet">
-            <p>A policy lays something down for all queues whose names match, also for those that come later.</p>
+            <p>
+              A policy applies settings to every queue whose name matches a pattern, including queues declared later.
+            </p>
             <Command text={`posthorn policies set few '^orders' '{"max-length": 1000}' --apply-to queues`} />
           </Empty>
         }
@@ -148,7 +150,7 @@ function parsed(text: string, what: string): Record<string, unknown> {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new Error(`${what} is no JSON: ${(error as Error).message}`);
+    throw new Error(`${what} is not valid JSON: ${(error as Error).message}`);
   }
 }
 
@@ -165,7 +167,7 @@ function Edit({ policy }: { policy?: Row }) {
   const path = (called: string) => apiPath(isOperators ? 'operator-policies' : 'policies', vhost, called);
   const body = () => ({
     pattern,
-    definition: parsed(rules, 'What it lays down'),
+    definition: parsed(rules, 'The definition'),
     priority: Number(priority),
     'apply-to': target,
   });
@@ -223,7 +225,7 @@ function Edit({ policy }: { policy?: Row }) {
           />
         </label>
         <label class="field">
-          <span>Of</span>
+          <span>Applies to</span>
           <select value={target} onChange={event => setTarget(event.currentTarget.value)}>
             {targets.map(one => (
               <option key={one} value={one}>
@@ -239,13 +241,13 @@ function Edit({ policy }: { policy?: Row }) {
       </div>
       <p class="hint">Of several policies that match a name, only the one with the highest priority applies.</p>
       <label class="field">
-        <span>It lays down</span>
+        <span>Definition</span>
         <textarea rows={4} spellcheck={false} value={rules} onInput={event => setRules(event.currentTarget.value)} />
       </label>
       {!policy && isAdministrator.value && (
         <label class="check">
           <input type="checkbox" checked={isOperators} onChange={event => setOperators(event.currentTarget.checked)} />
-          An operator’s policy: it has the last word on limits, and only administrators change it
+          Operator policy: it caps limits, and only administrators can change it
         </label>
       )}
       {policy && (
@@ -304,7 +306,9 @@ function Import() {
     return (
       <Sheet
         title={
-          said.length === 0 ? 'All of it is imported' : `Imported, but for ${counted(report.left_out.length, 'thing')}`
+          said.length === 0
+            ? 'Everything was imported'
+            : `Imported, except for ${counted(report.left_out.length, 'item')}`
         }
         isWide
       >
@@ -325,8 +329,8 @@ function Import() {
       }}
     >
       <p>
-        Users, virtual hosts, queues, exchanges, bindings and policies, as Posthorn and RabbitMQ export them. What is
-        here and not in the file stays.
+        Users, virtual hosts, queues, exchanges, bindings and policies, as Posthorn and RabbitMQ export them.
+        Definitions that are not in the file are kept.
       </p>
       <label class="field">
         <span>File</span>

@@ -44,7 +44,11 @@ export function Preview({ of: { value: plan, fault, isOld } }: { of: Planned<Pol
     <section class="preview" aria-label="What would change" aria-busy={isOld}>
       <p role="status" class={fault ? 'fault' : ''}>
         {fault ??
-          (plan ? <b>{changedBy(plan)} would change</b> : <span class="muted">Here stands what would change.</span>)}
+          (plan ? (
+            <b>{changedBy(plan)} would change</b>
+          ) : (
+            <span class="muted">A preview of the changes appears here.</span>
+          ))}
       </p>
       {plan?.warnings.map(one => (
         <p key={one} class="hint">

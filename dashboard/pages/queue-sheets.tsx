@@ -13,9 +13,9 @@ import { headersOf } from './headers';
 import { Destination, type Plan } from './route';
 
 const types: [string, string][] = [
-  ['classic', 'For most things.'],
-  ['quorum', 'Gives up a message after 20 failed deliveries.'],
-  ['stream', 'Messages stay, and any number of readers read them from where they like.'],
+  ['classic', 'For general use.'],
+  ['quorum', 'Drops or dead-letters a message after 20 failed deliveries.'],
+  ['stream', 'Messages are retained, and any number of readers can read from any offset.'],
 ];
 
 /** A number of a form, or nothing where the field is empty. */
@@ -31,7 +31,7 @@ export function NewQueue({ vhost }: { vhost: string | null }) {
   return (
     <Sheet
       title="New queue"
-      verb="Make it"
+      verb="Create"
       isReady={name !== ''}
       run={async fields => {
         const given = String(fields.get('arguments') ?? '').trim();
@@ -45,7 +45,7 @@ export function NewQueue({ vhost }: { vhost: string | null }) {
         };
         await ask('PUT', apiPath('queues', where, name), { durable: true, arguments: wanted });
         go(link('queues', where, name));
-        return `${shortened(name)} is there`;
+        return `${shortened(name)} was created`;
       }}
     >
       {openVhosts.value.length > 1 && (
@@ -80,21 +80,21 @@ export function NewQueue({ vhost }: { vhost: string | null }) {
       {type !== 'stream' && (
         <div class="pair">
           <label class="field">
-            <span>At most so many messages</span>
+            <span>Maximum number of messages</span>
             <input name="length" type="number" min="0" placeholder="no limit" />
           </label>
           <label class="field">
-            <span>They expire after, in seconds</span>
+            <span>Message TTL, in seconds</span>
             <input name="ttl" type="number" min="0" placeholder="never" />
           </label>
           <label class="field">
-            <span>Dead letters go to</span>
-            <input name="dead" placeholder="an exchange, or nowhere" autocomplete="off" spellcheck={false} />
+            <span>Dead-letter exchange</span>
+            <input name="dead" placeholder="none" autocomplete="off" spellcheck={false} />
           </label>
         </div>
       )}
       <label class="field">
-        <span>Further arguments, as JSON</span>
+        <span>Other arguments, as JSON</span>
         <input
           name="arguments"
           class="mono"
@@ -160,16 +160,16 @@ export function Publish({ vhost, exchange, routingKey }: { vhost: string; exchan
         const { routed } = await ask<{ routed: boolean }>('POST', path, message);
         lastSent.unshift(form);
         lastSent.length = Math.min(lastSent.length, 10);
-        if (!routed) throw new Error('Nobody wanted it: no binding matches this key, and the message was dropped');
+        if (!routed) throw new Error('Unroutable: no binding matches this key, so the message was dropped');
         const reached = form.exchange ? plan.queues.filter(Boolean).join(', ') : form.key;
         return reached && plan.by_chance.length === 0
-          ? `It is in ${shortened(reached, 120)}`
+          ? `Routed to ${shortened(reached, 120)}`
           : `Published to ${shortened(form.exchange)}`;
       }}
     >
       {lastSent.length > 0 && (
         <label class="field">
-          <span>As before</span>
+          <span>Recent messages</span>
           <select
             onChange={event => {
               const chosen = lastSent[Number(event.currentTarget.value)];
@@ -222,7 +222,7 @@ export function Publish({ vhost, exchange, routingKey }: { vhost: string; exchan
           <input value={form.type} autocomplete="off" onInput={event => set({ type: event.currentTarget.value })} />
         </label>
         <label class="field">
-          <span>Headers, one a line</span>
+          <span>Headers, one per line</span>
           <textarea
             rows={2}
             placeholder="name: value"
@@ -232,7 +232,7 @@ export function Publish({ vhost, exchange, routingKey }: { vhost: string; exchan
           />
         </label>
         <label class="field">
-          <span>Properties, one a line</span>
+          <span>Properties, one per line</span>
           <textarea
             rows={2}
             placeholder="priority: 5"
@@ -284,13 +284,13 @@ export function TakeOne({ queue }: { queue: QueueRow }) {
           ackmode: 'ack_requeue_false',
           encoding: 'auto',
         });
-        if (!first) throw new Error('The queue is empty by now');
+        if (!first) throw new Error('The queue is now empty');
         setTaken(first);
         return null;
       }}
     >
       <p>
-        The oldest one that waits is shown here, and leaves the queue for good. To look without taking, open it in the
+        The oldest ready message is shown here and permanently removed. To view it without removing it, open it in the
         list.
       </p>
     </Sheet>

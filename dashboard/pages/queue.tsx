@@ -41,7 +41,7 @@ function Damaged({ queue }: { queue: QueueDetail }) {
       <h1 class="name">{shortened(queue.name, 120)}</h1>
       <Empty title="It is damaged, and has stopped">
         <p>
-          The store has lost one of its messages. Restore a backup, or give up all of its messages by deleting it with{' '}
+          The store has lost one of its messages. Restore a backup, or discard all its messages by deleting it with{' '}
           <code>posthorn delete_queue</code>.
         </p>
       </Empty>
@@ -56,8 +56,8 @@ function Down({ queue }: { queue: QueueDetail }) {
       <Empty title={queue.group ? 'It has no leader' : `Its node ${shortened(queue.node, 40)} is down`}>
         <p>
           {queue.group
-            ? `Nobody can use the queue until a majority of its replicas runs: ${replicasOf(queue)}.`
-            : 'The queue lives there, and nobody can use it until that node is back.'}
+            ? `The queue is unavailable until a majority of its replicas is up: ${replicasOf(queue)}.`
+            : 'The queue is stored there, and is unavailable until that node returns.'}
         </p>
         {isMonitoring.value && (
           <a class="button" href="/cluster">
@@ -115,7 +115,7 @@ function Shown({ queue }: { queue: QueueDetail }) {
           <Messages queue={queue} />
         ) : (
           <Empty title="You may not read this queue">
-            <p>Its messages are for users with the permission to read it.</p>
+            <p>You need read permission to see its messages.</p>
           </Empty>
         ))}
       {part === 'consumers' && <Consumers queue={queue} />}
@@ -175,8 +175,8 @@ function Figures({ queue }: { queue: QueueDetail }) {
   const { message_stats: stats } = queue;
   const { stream } = queue;
   const held: [string, number][] = [
-    ['wait for a retry', queue.messages_delayed],
-    ['wait to be dead letters', queue.messages_dead_waiting],
+    ['awaiting retry', queue.messages_delayed],
+    ['awaiting dead-lettering', queue.messages_dead_waiting],
   ];
   const figures: [string, string][] = [
     [stream ? 'messages' : 'ready', uncounted(queue) ?? count(queue.messages_ready)],
@@ -184,7 +184,7 @@ function Figures({ queue }: { queue: QueueDetail }) {
       ? ([
           ['first offset', count(stream.first_offset)],
           ['next offset', count(stream.next_offset)],
-          ...(queue.consumers > 0 ? [['greatest lag', count(stream.reader_lag_max)]] : []),
+          ...(queue.consumers > 0 ? [['maximum lag', count(stream.reader_lag_max)]] : []),
         ] as [string, string][])
       : ([['unacknowledged', count(queue.messages_unacknowledged)]] as [string, string][])),
     ...held.filter(([, n]) => n > 0).map(([name, n]): [string, string] => [name, count(n)]),
@@ -204,7 +204,7 @@ function Figures({ queue }: { queue: QueueDetail }) {
       {future && !stream && (
         <div>
           <dd>{future}</dd>
-          <dt>if it goes on so</dt>
+          <dt>at the current rate</dt>
         </div>
       )}
     </dl>
@@ -219,10 +219,10 @@ function Consumers({ queue }: { queue: QueueDetail }) {
         const own = all.filter(one => one.queue.name === queue.name);
         if (own.length === 0) {
           return (
-            <Empty title="Nobody consumes from it">
+            <Empty title="No consumers">
               <p>
                 {queue.messages > 0
-                  ? `${counted(queue.messages, 'message')} wait for somebody who does.`
+                  ? `${counted(queue.messages, 'message')} waiting for a consumer.`
                   : 'Messages will wait here.'}
               </p>
             </Empty>
@@ -235,7 +235,7 @@ function Consumers({ queue }: { queue: QueueDetail }) {
                 <th>Client</th>
                 <th>User</th>
                 <th>Tag</th>
-                <th class="number">Holds</th>
+                <th class="number">Unacked</th>
                 <th class="number">Prefetch</th>
                 <th>Acknowledges</th>
               </tr>
@@ -247,7 +247,7 @@ function Consumers({ queue }: { queue: QueueDetail }) {
                     <a href={link('connections', one.channel_details.connection_name)}>
                       {one.channel_details.peer_host}:{one.channel_details.peer_port}
                     </a>
-                    {!one.active && <span class="tag">waits for its turn</span>}
+                    {!one.active && <span class="tag">inactive</span>}
                     {one.exclusive && <span class="tag">exclusive</span>}
                   </td>
                   <td>{shortened(one.channel_details.user, 30)}</td>

@@ -127,11 +127,7 @@ export function Queues() {
               <NodeIsDown node={row.node} />
             ) : (
               [
-                row.consumers === 0
-                  ? row.messages > 0
-                    ? 'nobody takes them'
-                    : 'no consumers'
-                  : counted(row.consumers, 'consumer'),
+                row.consumers === 0 ? 'no consumers' : counted(row.consumers, 'consumer'),
                 trend(row.messages_ready, row.messages_ready_details.rate),
               ]
                 .filter(Boolean)
@@ -140,7 +136,7 @@ export function Queues() {
         })}
         empty={
           <Empty title={`No queue${vhost === null ? '' : ` in ${vhost}`} yet`}>
-            <p>A client declares one, you make one here, or a load does, to see how that looks:</p>
+            <p>Declare a queue from a client, create one here, or generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>
         }

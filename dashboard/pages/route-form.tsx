@@ -31,7 +31,7 @@ export function TryRoute({ exchange: { vhost, name, internal, binding_count }, c
         payload_encoding: 'string',
       },
     );
-    return `Published to ${shortened(name) || 'the default exchange'}${routed ? '' : ', and dropped: nobody wanted it'}`;
+    return `Published to ${shortened(name) || 'the default exchange'}${routed ? '' : ', and dropped as unroutable'}`;
   }
   return (
     <section class="asks tried" aria-label="Where would a message go?">

@@ -65,7 +65,7 @@ export function Destination({ tried }: { tried: Tried }) {
   if (!planned) return <p class="hint">&nbsp;</p>;
   if ('fault' in planned) return <p class="hint">{planned.fault}</p>;
   const { queues } = planned.plan;
-  if (queues.length === 0) return <p class="fault">Nobody would get it: it would be dropped.</p>;
+  if (queues.length === 0) return <p class="fault">Unroutable: it would be dropped.</p>;
   const named = queues.slice(0, 3).map(name => shortened(name, 40));
   return (
     <p class="hint">
@@ -100,7 +100,7 @@ export function RoutePicture({ tried }: { tried: Tried }) {
         {exchanges.map(name => (
           <li key={name}>
             <b>{shortened(name, 40) || 'default exchange'}</b>
-            {plan.alternates.includes(name) && <span class="muted"> as nobody else wants it</span>}
+            {plan.alternates.includes(name) && <span class="muted"> as the alternate exchange</span>}
           </li>
         ))}
       </ol>
@@ -112,11 +112,11 @@ export function RoutePicture({ tried }: { tried: Tried }) {
             : bindings.map((one, index) => [middle(exchanges.indexOf(one.source)), middle(index)])
         }
       />
-      <ol aria-label="Bindings that fit">
-        {bindings.length === 0 && <li class="muted">{isDefault ? 'the key is its name' : 'no binding fits'}</li>}
+      <ol aria-label="Matching bindings">
+        {bindings.length === 0 && <li class="muted">{isDefault ? 'the key is its name' : 'no binding matches'}</li>}
         {bindings.map(one => (
           <li key={`${one.source} ${one.destination_type} ${one.destination} ${whyOf(one)}`}>
-            <span class="mono">{isDrawn(one.destination) ? 'one of them, by chance' : whyOf(one)}</span>
+            <span class="mono">{isDrawn(one.destination) ? 'one of them, at random' : whyOf(one)}</span>
             {one.destination_type === 'exchange' && <span class="muted"> to {shortened(one.destination, 30)}</span>}
           </li>
         ))}
@@ -134,14 +134,14 @@ export function RoutePicture({ tried }: { tried: Tried }) {
               })
         }
       />
-      <ol aria-label="Queues that get it">
+      <ol aria-label="Destination queues">
         {ends.map(name => (
           <li key={name}>
             <a href={link('queues', tried.vhost, name)}>{shortened(name, 60)}</a>
           </li>
         ))}
         {ends.length === 0 && (
-          <li class={tried.key || tried.headers ? 'fault' : 'muted'}>Nobody gets it: it is dropped</li>
+          <li class={tried.key || tried.headers ? 'fault' : 'muted'}>No queue matches: it is dropped</li>
         )}
       </ol>
       {plan.queues.length > most && <p class="hint">And {plan.queues.length - most} more.</p>}

@@ -20,7 +20,7 @@ export function SignIn() {
     } catch (failure) {
       setError(
         failure instanceof ApiError && failure.status === 401
-          ? 'Name or password is wrong. Both are those of AMQP clients.'
+          ? 'Name or password is wrong. Use the same login as for AMQP.'
           : reasonOf(failure),
       );
       setAsking(false);
@@ -51,11 +51,11 @@ export function SignIn() {
         </button>
         <p class="hint">
           {isLocal.value
-            ? 'A new node knows guest, password guest.'
+            ? 'A new node has the user guest, password guest.'
             : 'guest may sign in on the node’s own machine only.'}
         </p>
         {location.protocol !== 'https:' && !isLocal.value && (
-          <p class="hint">This page came without TLS: your password travels in the clear.</p>
+          <p class="hint">This connection does not use TLS: your password is sent unencrypted.</p>
         )}
       </form>
     </main>

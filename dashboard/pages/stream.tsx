@@ -133,7 +133,7 @@ const atOnce = 50;
 
 const columns: Column<Entry>[] = [
   { title: 'Offset', width: '80px', isNumber: true, cell: one => count(one.offset) },
-  { title: 'Came', width: '140px', cell: one => <When at={one.at} /> },
+  { title: 'Received', width: '140px', cell: one => <When at={one.at} /> },
   { title: 'Key', width: 'minmax(80px, 1fr)', cell: one => shortened(one.routing_key) },
   { title: 'Body', width: 'minmax(120px, 4fr)', cell: one => <code>{shortened(bodyOf(one).line, 400)}</code> },
   { title: 'Size', width: '64px', isNumber: true, cell: one => bytes(one.payload_bytes) },
@@ -203,7 +203,7 @@ function Reading({ stream }: { stream: Stream }) {
             detail: shortened(bodyOf(one).line, 200),
           })}
           empty={
-            <Empty title={stream.next_offset > 0 ? 'No message from there on' : 'Nothing was published to it yet'}>
+            <Empty title={stream.next_offset > 0 ? 'No messages from there on' : 'Nothing was published to it yet'}>
               <p>The next one gets the offset {count(stream.next_offset)}.</p>
             </Empty>
           }

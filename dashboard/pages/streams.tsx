@@ -29,7 +29,7 @@ const keyOf = (row: Stream) => `${row.vhost}\n${row.name}`;
 
 export function lagOf({ reader_count, lag, lag_ms }: Stream): string {
   if (reader_count === 0) return 'no reader';
-  const behind = `${reader_count > 1 ? 'the slowest ' : 'who is '}${counted(lag, 'message')} and ${duration(lag_ms)} behind`;
+  const behind = `${reader_count > 1 ? 'the slowest ' : ''}${counted(lag, 'message')} and ${duration(lag_ms)} behind`;
   return `${counted(reader_count, 'reader')}, ${lag > 0 ? behind : 'up to date'}`;
 }
 
@@ -87,7 +87,7 @@ export function Streams() {
         })}
         empty={
           <Empty title="No stream yet">
-            <p>A stream is a queue whose messages stay, for any number of readers.</p>
+            <p>A stream is a queue that retains its messages for any number of readers.</p>
             <Command text="posthorn queues declare audit --type stream" />
           </Empty>
         }

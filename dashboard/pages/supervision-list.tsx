@@ -109,9 +109,7 @@ export function List({ top, followed, filter, chosen, troubles }: Props) {
   if (lines.length === 0) {
     return (
       <Empty
-        title={
-          isEmpty(filter) ? 'Nobody is in it yet' : `Nothing matches “${address.value.query.get('find') ?? 'this'}”`
-        }
+        title={isEmpty(filter) ? 'No children yet' : `Nothing matches “${address.value.query.get('find') ?? 'this'}”`}
       >
         {!isEmpty(filter) && (
           <button type="button" onClick={() => setQuery({ find: null, show: null })}>
@@ -130,7 +128,7 @@ export function List({ top, followed, filter, chosen, troubles }: Props) {
       ref={box}
       class="tree"
       role="tree"
-      aria-label="Actors by their supervisors"
+      aria-label="Actors by supervisor"
       onKeyDown={onKeyDown}
       onScroll={event => setView({ top: event.currentTarget.scrollTop, height: event.currentTarget.clientHeight })}
     >

@@ -15,11 +15,11 @@ const later = (ms: number) => new Promise(resolve => setTimeout(resolve, ms));
 
 /** Why an order cannot be given now; null: it can. */
 export function whyOff(order: Order, actor: Actor): string | null {
-  if (actor.path === '/' && order === 'restart') return 'The root ends only with the node.';
+  if (actor.path === '/' && order === 'restart') return 'The root stops only with the node.';
   if (order === 'kill' && (actor.state === 'failed' || actor.state === 'stopped')) {
     return 'It does not run, so there is nothing to kill. Restart starts it again.';
   }
-  if (actor.state === 'stopping') return 'It is just ending.';
+  if (actor.state === 'stopping') return 'It is already stopping.';
   return null;
 }
 
@@ -67,17 +67,17 @@ export function outcome(
 ): string {
   const name = nameOf(before.path);
   const begin = order === 'kill' ? `${name} was killed` : `${name} was restarted`;
-  if (!now) return `${begin}, and has no successor.`;
-  if (now.state === 'failed') return `${begin}, and is given up: ${now.last_failure?.reason ?? 'it failed too often'}.`;
-  if (now.state === 'backing_off')
-    return `${begin}, and will be tried again: ${now.last_failure?.reason ?? 'it failed'}.`;
-  if (now.state !== 'running') return `${begin}; its successor is ${now.state} still.`;
-  const runs = order === 'kill' ? '; its successor runs' : ' and runs';
+  if (!now) return `${begin}, and was not restarted.`;
+  if (now.state === 'failed')
+    return `${begin}, and has failed permanently: ${now.last_failure?.reason ?? 'it failed too often'}.`;
+  if (now.state === 'backing_off') return `${begin}, and will be retried: ${now.last_failure?.reason ?? 'it failed'}.`;
+  if (now.state !== 'running') return `${begin}; it is still ${now.state}.`;
+  const runs = order === 'kill' ? ' and has restarted' : ' and is running';
   if (consumersBefore && consumersNow === consumersBefore) {
-    return `${begin}${runs}, and its ${counted(consumersBefore, 'consumer')} noticed nothing.`;
+    return `${begin}${runs}, and its ${counted(consumersBefore, 'consumer')} stayed connected.`;
   }
   if (consumersBefore && consumersNow !== null) {
-    return `${begin}${runs}, with ${counted(consumersNow, 'consumer')} where ${consumersBefore} were.`;
+    return `${begin}${runs}, with ${counted(consumersNow, 'consumer')} instead of ${consumersBefore}.`;
   }
   return `${begin}${runs}.`;
 }

@@ -61,14 +61,12 @@ export function Panel({ path, followed, reasons, past }: Props) {
       {error && reason && !severity && <p class="why bad name">{printable(reason.text)}</p>}
       {!actor && !error && <Loading lines={5} />}
       {error && (
-        <p class="muted">
-          {error.status === 404 ? 'It is not there any more: it ended, or was deleted.' : error.reason}
-        </p>
+        <p class="muted">{error.status === 404 ? 'It no longer exists: it stopped or was deleted.' : error.reason}</p>
       )}
       {actor && !error && (
         <>
           {!isPast && isAdministrator.value && <Orders actor={actor} followed={followed} />}
-          {isPast && <p class="hint">What follows is of now: the node keeps only life and death.</p>}
+          {isPast && <p class="hint">The details below are current: the node records only starts and stops.</p>}
           <Message
             actor={actor}
             isFailing={!!severity}
@@ -93,7 +91,7 @@ interface WhyProps {
 }
 
 function Why({ path, actor, failure, reason, severity }: WhyProps) {
-  const text = failure?.reason || actor?.last_failure?.reason || 'It did not say why';
+  const text = failure?.reason || actor?.last_failure?.reason || 'No reason given';
   const next = failure?.next_try_at ?? actor?.next_try_at;
   const times = failure?.count ?? 0;
   const since = failure?.first_at ?? 0;
@@ -106,10 +104,10 @@ function Why({ path, actor, failure, reason, severity }: WhyProps) {
         {times > 1 ? ` ${counted(times, 'time')}` : ''}
         {since > 0 ? `, first ${duration(Date.now() - since)} ago` : ''}.{' '}
         {severity === 'bad'
-          ? 'It is not tried again by itself.'
+          ? 'It is not restarted automatically.'
           : next
             ? `Next try ${next > Date.now() ? `in ${soon(next - Date.now())}` : 'now'}.`
-            : 'It is tried again.'}
+            : 'It is being retried.'}
       </p>
       {others.length > 0 && (
         <details>
@@ -192,7 +190,7 @@ function Message({ actor, isFailing, mayMend, alike }: MessageProps) {
   return (
     <section>
       <h3>
-        <span>{isFailing ? 'The message it fails on' : 'The message in front'}</span>
+        <span>{isFailing ? 'The failing message' : 'The next message'}</span>
         <span>{bytes(message.payload_bytes)}</span>
       </h3>
       <p class="muted name">
@@ -241,12 +239,12 @@ function Restarts({ actor, parent }: { actor: Actor; parent: Supervisor | undefi
       </p>
       <p class="muted">
         {!isSupervisor
-          ? 'At 0, one more failure gives this actor up, and no other.'
+          ? 'At 0, one more failure stops this actor permanently. Others are not affected.'
           : actor.path === '/'
-            ? 'At 0, one more failure ends the node; it starts again from its store.'
+            ? 'At 0, one more failure stops the node, which then restarts from its store.'
             : isAlone
-              ? 'At 0, one more failure gives this group up, and no other.'
-              : `At 0, one more failure ends this group, and ${parent?.path === '/' ? 'the node' : parent?.name} answers for it.`}
+              ? 'At 0, one more failure stops this group permanently. Others are not affected.'
+              : `At 0, one more failure stops this group and escalates to ${parent?.path === '/' ? 'the root' : parent?.name}.`}
       </p>
     </section>
   );
@@ -285,22 +283,24 @@ function State({ path }: { path: string }) {
 }
 
 const strategies: Record<string, string> = {
-  one_for_one: 'that one starts again',
-  one_for_all: 'all of them start again',
-  rest_for_one: 'it and those after it start again',
-  dynamic: 'that one starts again',
+  one_for_one: 'that child restarts',
+  one_for_all: 'all children restart',
+  rest_for_one: 'it and all later children restart',
+  dynamic: 'that child restarts',
 };
 
 const words: Record<string, string> = {
-  backing_off: 'waiting for its next try',
-  failed: 'given up',
+  backing_off: 'waiting to retry',
+  failed: 'failed permanently',
 };
 
 function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
   const facts: [string, unknown][] = [
     [
       'is',
-      isFailing && actor.state === 'running' ? 'running, but for this message' : (words[actor.state] ?? actor.state),
+      isFailing && actor.state === 'running'
+        ? 'running, but failing on this message'
+        : (words[actor.state] ?? actor.state),
     ],
     ['kind', actor.kind.replaceAll('_', ' ')],
     ['since', actor.since ? <When at={actor.since} /> : null],
@@ -308,14 +308,14 @@ function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
     ['when a child fails', actor.strategy ? (strategies[actor.strategy] ?? actor.strategy) : null],
     ['waiting', actor.mailbox_depth === null ? null : count(actor.mailbox_depth)],
     ['handled', actor.handled === null ? null : count(actor.handled)],
-    ['one takes', actor.processing_mean_us ? micros(actor.processing_mean_us) : null],
+    ['time per message', actor.processing_mean_us ? micros(actor.processing_mean_us) : null],
     ['busy for', actor.busy_for_us && actor.busy_for_us > 100_000 ? micros(actor.busy_for_us) : null],
     ['restarts', actor.restarts > 0 ? count(actor.restarts) : null],
-    ['failed last', actor.last_failure ? <When at={actor.last_failure.at} /> : null],
+    ['last failure', actor.last_failure ? <When at={actor.last_failure.at} /> : null],
   ];
   return (
     <section>
-      <h3>Its work</h3>
+      <h3>Activity</h3>
       <dl>
         {facts
           .filter(([, value]) => value !== null)
@@ -353,7 +353,7 @@ function Orders({ actor, followed }: { actor: Actor; followed: Followed }) {
   useKey('r', 'restart what is selected', () => document.querySelector<HTMLElement>('.orders .restart')?.click());
   const byLink = (order: Order) =>
     !whyOff(order, actor) &&
-    (() => ask(order, questions[order] ?? 'Its successor goes on with the messages that wait.'));
+    (() => ask(order, questions[order] ?? 'After the restart, it continues with its queued messages.'));
   useOrder({ restart: byLink('restart'), kill: byLink('kill') });
   return (
     <div class="orders">
@@ -391,20 +391,20 @@ function Orders({ actor, followed }: { actor: Actor; followed: Followed }) {
 function questionOf(order: Order, actor: Actor, left: number | null | undefined): string | null {
   const name = lastName(actor.path);
   if (/^\/amqp\/connections\/[^/]+$/.test(actor.path)) {
-    return 'The connection of this client is closed. What it had not acknowledged goes to other consumers.';
+    return 'The connection of this client is closed. Its unacknowledged messages are requeued.';
   }
   if (order === 'kill' && left !== null && left !== undefined && left <= 1) {
     return `A kill counts as a failure, and ${left === 0 ? 'no restart is' : 'this is the last restart that is'} left: ${
-      left === 0 ? 'it will not start again by itself' : 'one more failure, and it is given up'
+      left === 0 ? 'it will not restart automatically' : 'one more failure stops it permanently'
     }.`;
   }
   if (actor.strategy !== null) {
     return order === 'kill'
-      ? `Its ${counted(actor.children ?? 0, 'child goes', 'children go')} on meanwhile: its successor finds them as they are.`
-      : `Its ${counted(actor.children ?? 0, 'child ends', 'children end')} before it, and ${actor.children === 1 ? 'starts' : 'start'} again with it.`;
+      ? `Its ${counted(actor.children ?? 0, 'child keeps', 'children keep')} running, and the restarted supervisor takes over.`
+      : `Its ${counted(actor.children ?? 0, 'child stops', 'children stop')} first, and ${actor.children === 1 ? 'restarts' : 'restart'} with it.`;
   }
   if (name === 'journal')
-    return 'Publishers and consumers wait until its successor runs. Nothing that was confirmed is lost.';
-  if (name === 'topology') return 'Who declares a queue, an exchange or a binding waits until its successor runs.';
+    return 'Publishers and consumers wait until it has restarted. Nothing that was confirmed is lost.';
+  if (name === 'topology') return 'Declarations of queues, exchanges and bindings wait until it has restarted.';
   return null;
 }

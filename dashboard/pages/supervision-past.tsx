@@ -102,7 +102,7 @@ export function Past({ past }: { past: PastView }) {
   const oldest = happenings.at(-1)?.at ?? Date.now() - 60_000;
   const span: Span = { from: length ? Date.now() - length : oldest, until: Date.now() };
 
-  useKey('l', 'live again', () => {
+  useKey('l', 'return to live', () => {
     setSpeed(0);
     go(null);
   });
@@ -142,8 +142,8 @@ export function Past({ past }: { past: PastView }) {
   return (
     <section class="past" aria-label="What happened">
       <p>
-        {at === null ? <b>Live</b> : <b class="then">{time(at, isUtc.value)}, not now</b>}
-        <span class="muted">failures above, what started again below</span>
+        {at === null ? <b>Live</b> : <b class="then">{time(at, isUtc.value)}, not live</b>}
+        <span class="muted">failures above, restarts below</span>
         <span class="end">
           {at !== null && (
             <button type="button" class="go" title="L" onClick={() => go(null)}>
@@ -175,7 +175,7 @@ export function Past({ past }: { past: PastView }) {
         class="line-of-time"
         role="slider"
         tabIndex={0}
-        aria-label="The moment that is shown"
+        aria-label="Point in time"
         aria-valuemin={span.from}
         aria-valuemax={span.until}
         aria-valuenow={at ?? span.until}
@@ -195,7 +195,7 @@ export function Past({ past }: { past: PastView }) {
       >
         <canvas ref={canvas} aria-hidden="true" />
         {!happenings.some(one => one.at >= span.from && isFailure(one)) && (
-          <span class="muted">{length ? 'Nothing failed in this time' : 'Nothing has failed'}</span>
+          <span class="muted">{length ? 'Nothing failed in this period' : 'Nothing has failed'}</span>
         )}
       </div>
     </section>

@@ -236,9 +236,9 @@ export function Picture(props: Props) {
   useKey('ArrowUp', 'to the neighbour above', () => arrow('ArrowUp'));
   useKey('ArrowDown', 'to the neighbour below', () => arrow('ArrowDown'));
   useKey('ArrowRight', 'to the next one', () => arrow('ArrowRight'));
-  useKey('ArrowLeft', 'to the one before, or the supervisor', () => arrow('ArrowLeft'));
+  useKey('ArrowLeft', 'to the previous one, or the supervisor', () => arrow('ArrowLeft'));
 
-  const sentence = `${count(totalOf(top))} actors in ${top.path}; ${count(troubles.length)} of all are broken`;
+  const sentence = `${count(totalOf(top))} actors in ${top.path}; ${count(troubles.length)} failing in total`;
   return (
     <div class="picture" ref={place}>
       <div style={{ width: `${room.width}px`, height: `${height}px` }}>
@@ -385,9 +385,9 @@ function Hint(props: {
   );
 }
 
-const waits = (depth: number | null): string => (depth ? `${count(depth)} waiting` : 'nothing waits');
+const waits = (depth: number | null): string => (depth ? `${count(depth)} waiting` : 'mailbox empty');
 
-const classes = ['nothing waits', '1 or more', '10 or more', '100 or more', '1,000 or more'];
+const classes = ['mailbox empty', '1 or more', '10 or more', '100 or more', '1,000 or more'];
 
 function hintOf(spot: Spot | null, mark: Mark | null): string | null {
   const first = mark?.troubles[0];
@@ -409,7 +409,7 @@ export function Level({ top, isPast, children }: { top: Supervisor; isPast: bool
   const low = restartsAreLow(top);
   return (
     <div class="level">
-      <nav aria-label="The way from the root">
+      <nav aria-label="Path from the root">
         {way.map((group, index) => (
           <a key={group.path} href={levelOf(group)} aria-current={group === top ? 'location' : undefined}>
             {index === 0 ? 'node' : group.name}

@@ -92,7 +92,7 @@ export function Supervision() {
     choose(paths[(now + by + paths.length + (now < 0 && by < 0 ? 1 : 0)) % paths.length] ?? null);
   };
   useKey('n', 'the next failure', event => step(event.shiftKey ? -1 : 1));
-  useKey('Escape', 'one step back', () => {
+  useKey('Escape', 'go back', () => {
     const up = top && top.path !== '/' ? (top.parent?.path ?? '/') : null;
     if (chosen) choose(null);
     else if (query.get('find')) setQuery({ find: null });
@@ -100,7 +100,7 @@ export function Supervision() {
   });
 
   if (followed.error.value && version === 0) {
-    return <Failed title="The tree of actors did not come" reason={followed.error.value.reason} />;
+    return <Failed title="The supervision tree failed to load" reason={followed.error.value.reason} />;
   }
   if (!top) return <Loading lines={12} />;
   if (isNarrow.value && chosen) return <Panel path={chosen} followed={followed} reasons={facts.reasons} past={past} />;
@@ -117,7 +117,7 @@ export function Supervision() {
             value={show}
             options={[
               ['all', 'All'],
-              ['broken', `Broken ${some(facts.troubles.length)}`],
+              ['broken', `Failing ${some(facts.troubles.length)}`],
               ['busy', isNow ? `Busy ${some(busyIn(tree))}` : 'Busy'],
             ]}
             onChoose={value => setQuery({ show: value === 'all' ? null : value })}
@@ -188,7 +188,7 @@ function Reasons({ reasons, chosen }: { reasons: Reason[]; chosen: string | null
   const shown = reasons.slice(0, most);
   const rest = reasons.length - shown.length;
   return (
-    <section class="reasons" aria-label="What fails, by reason">
+    <section class="reasons" aria-label="Failures by reason">
       {shown.map(reason => (
         <button
           key={reason.key}
@@ -266,7 +266,7 @@ function Legend({ figure, isPast }: { figure: Figure; isPast: boolean }) {
   return (
     <p class="legend">
       {isPast ? (
-        <span>who was down then; nobody kept how much waited</span>
+        <span>actors that were down then; mailbox sizes are not recorded</span>
       ) : (
         <>
           <span>
@@ -282,7 +282,7 @@ function Legend({ figure, isPast }: { figure: Figure; isPast: boolean }) {
           </span>
           <span>
             <u class="ember" />
-            failed, runs again
+            failed recently, running again
           </span>
         </>
       )}

@@ -28,7 +28,7 @@ export function StartTrace({ watch }: { watch: Watch | null }) {
       throw error;
     }
     go('/trace');
-    return `The next messages to ${shortened('queue' in watch ? watch.queue : watch.exchange)} are followed`;
+    return `The next messages to ${shortened('queue' in watch ? watch.queue : watch.exchange)} are traced`;
   };
   return <Act run={start}>Trace</Act>;
 }

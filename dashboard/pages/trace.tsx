@@ -41,7 +41,7 @@ const columns: Column<Row>[] = [
     cell: row => shortened(row.exchange) || <span class="muted">default</span>,
   },
   { title: 'Key', sort: 'routing_key', width: 'minmax(80px, 1fr)', cell: row => shortened(row.routing_key) },
-  { title: 'Last station', width: 'minmax(150px, 2fr)', cell: lastOf },
+  { title: 'Last stage', width: 'minmax(150px, 2fr)', cell: lastOf },
   { title: 'After', sort: 'took', width: '80px', isNumber: true, cell: row => micros(row.took) },
 ];
 
@@ -71,9 +71,7 @@ export function Trace() {
     <>
       <div class="bar">
         <h1>Trace</h1>
-        {!!slice?.total && (
-          <Filter label="Filter by key, id or station" matching={slice.matching} total={slice.total} />
-        )}
+        {!!slice?.total && <Filter label="Filter by key, id or stage" matching={slice.matching} total={slice.total} />}
         <span class="muted name">{trace && <Summary trace={trace} />}</span>
         <span class="end">
           {!!slice?.total && <Act run={save}>Save</Act>}
@@ -102,12 +100,12 @@ export function Trace() {
             empty={
               trace?.state === 'none' ? (
                 <Empty title="No trace yet">
-                  <p>Say above which messages to follow, and each shows its stations. The same from a terminal:</p>
+                  <p>Choose above which messages to trace, or use the command line:</p>
                   <Command text="posthorn trace start --queue orders" />
                 </Empty>
               ) : (
-                <Empty title={isRunning ? 'No such message has come yet' : 'No such message came'}>
-                  <p>A trace follows messages that are published while it runs, not those that wait already.</p>
+                <Empty title={isRunning ? 'No matching message yet' : 'No message matched'}>
+                  <p>A trace follows messages that are published while it runs, not those already queued.</p>
                 </Empty>
               )
             }
@@ -142,7 +140,7 @@ const conditions = [
 ] as const;
 
 function Summary({ trace: { state, watch, messages, ends_at, stations_lost } }: { trace: TraceAnswer }) {
-  if (!watch) return <>Nothing is followed.</>;
+  if (!watch) return <>No trace is running.</>;
   const own = messages.filter(one => !one.cause).length;
   return (
     <>
@@ -157,7 +155,7 @@ function Summary({ trace: { state, watch, messages, ends_at, stations_lost } }: 
           It {state === 'watching' ? 'watches' : 'follows these'} until <When at={ends_at!} />.
         </>
       )}
-      {stations_lost > 0 && ` The oldest ${count(stations_lost)} stations have made room.`}
+      {stations_lost > 0 && ` The oldest ${count(stations_lost)} stages were discarded.`}
     </>
   );
 }
@@ -238,7 +236,7 @@ function Way({ message }: { message: Traced }) {
     </button>
   );
   return (
-    <section class="panel" aria-label="Its way">
+    <section class="panel" aria-label="Message path">
       <header>
         <h2>Message {message.number}</h2>
         <button type="button" class="quiet" aria-label="Close" onClick={() => setQuery({ message: null })}>
@@ -252,7 +250,7 @@ function Way({ message }: { message: Traced }) {
         {cause && <>, because of {other(cause)}</>}
       </p>
       {!stations && <Loading />}
-      <ol class="stations" aria-label="Stations">
+      <ol class="stations" aria-label="Stages">
         {stations?.slice(0, stationsShown).map((one, index) => (
           <li key={index}>
             <Shape kind={shapeOf(one)} word="" />
@@ -270,7 +268,7 @@ function Way({ message }: { message: Traced }) {
         ))}
       </ol>
       {stations && stations.length > stationsShown && (
-        <p class="hint">Save has {count(stations.length - stationsShown)} more.</p>
+        <p class="hint">The saved file has {count(stations.length - stationsShown)} more.</p>
       )}
       {traceIdOf(message.traceparent) && <Tracer traceparent={message.traceparent} />}
     </section>

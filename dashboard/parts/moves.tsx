@@ -30,7 +30,7 @@ export async function followMove(first: Move): Promise<void> {
     const isCutOff = error instanceof ApiError && [0, 404, 503].includes(error.status);
     say(
       isCutOff
-        ? 'The node went away during the move. No message is lost or doubled: see what is left.'
+        ? 'The connection was lost during the move. No message is lost or duplicated; check what remains.'
         : reasonOf(error),
       true,
     );
@@ -55,8 +55,8 @@ function show(move: Move): void {
   const isPaused = move.state === 'paused';
   const acts = goesOn(move) ? (
     <>
-      <progress aria-label="How far it is" value={move.read} max={move.total || 1} />
-      <Act run={steer(isPaused ? 'resume' : 'pause')}>{isPaused ? 'Go on' : 'Pause'}</Act>
+      <progress aria-label="Progress" value={move.read} max={move.total || 1} />
+      <Act run={steer(isPaused ? 'resume' : 'pause')}>{isPaused ? 'Resume' : 'Pause'}</Act>
       <Act run={steer('stop')}>Stop</Act>
     </>
   ) : (

@@ -45,7 +45,7 @@ export function actorName(path: string): string {
 /** Many fail alike: those of the same kind, or in the same group. */
 function alike(problem: Problem): string {
   const [area, second] = namesIn(problem.path ?? '');
-  const group = (area === 'actors' || area === 'user') && second ? ` of ${shortened(second, 30)}` : ' actors';
+  const group = (area === 'actors' || area === 'user') && second ? ` ${shortened(second, 30)} actors` : ' actors';
   return `${count(problem.count ?? 1)}${group}`;
 }
 
@@ -59,10 +59,10 @@ export function tell(problem: Problem): ToldProblem {
   const inCluster = { detail: printable(problem.reason), href: '/cluster', look: 'See the cluster', restart: null };
   if (problem.code === 'no_majority') return { ...inCluster, title: 'The cluster has no majority' };
   if (problem.code === 'node_down') return { ...inCluster, title: `${shortened(problem.path ?? '', 40)} is down` };
-  if (problem.code === 'forgotten') return { ...inCluster, title: 'This node serves no client' };
+  if (problem.code === 'forgotten') return { ...inCluster, title: 'This node is not serving clients' };
   if (problem.code === 'standby_promoted') return { ...inCluster, title: 'A standby was promoted' };
   if (problem.code === 'clock_skew') {
-    return { ...inCluster, title: `The clock of ${shortened(problem.path ?? '', 40)} differs` };
+    return { ...inCluster, title: `Clock skew on ${shortened(problem.path ?? '', 40)}` };
   }
   const groups = counted(problem.count ?? 1, 'group');
   if (problem.code === 'no_leader') return { ...inCluster, title: `No leader for ${groups}` };
@@ -77,7 +77,7 @@ export function tell(problem: Problem): ToldProblem {
 function tellOfNode(problem: Problem): ToldProblem {
   const path = problem.path ?? '/';
   const many = (problem.count ?? 1) > 1;
-  const seen = { href: supervisionOf(path), look: 'Look at it', restart: null };
+  const seen = { href: supervisionOf(path), look: 'Inspect', restart: null };
   const detail = printable(problem.reason);
   const vhost = problem.vhost ?? '/';
   const queue = shortened(path, 40) + (vhost === '/' ? '' : ` (${shortened(vhost, 20)})`);
@@ -88,13 +88,13 @@ function tellOfNode(problem: Problem): ToldProblem {
     case 'disk':
       return {
         title: detail.endsWith('drill')
-          ? `Publishers wait: a drill of low ${problem.code}`
+          ? `Publishers are blocked: ${problem.code} alarm drill`
           : problem.code === 'memory'
-            ? 'Publishers wait: memory is low'
-            : 'Publishers wait: the disk is almost full',
+            ? 'Publishers are blocked: memory is low'
+            : 'Publishers are blocked: the disk is almost full',
         detail: detail.endsWith('drill')
-          ? 'Somebody has raised the alarm by hand. Consumers go on.'
-          : 'Consumers go on, and make room.',
+          ? 'An operator raised this alarm. Consumers are not affected.'
+          : 'Consumers keep running, which frees space.',
         href: '/queues?sort=-message_bytes',
         look: 'The largest queues',
         restart: null,
@@ -102,17 +102,17 @@ function tellOfNode(problem: Problem): ToldProblem {
     case 'quota':
       return {
         ...seen,
-        title: 'Publishers wait for a quota',
+        title: 'Publishers are throttled by a quota',
         detail,
         href: '/access?see=vhosts',
         look: 'See the quotas',
       };
     case 'given_up':
       if (hasLeftTheTree(problem))
-        return { ...seen, title: `${actorName(path)} is given up`, detail: `${detail}; ${problem.remedy}` };
+        return { ...seen, title: `${actorName(path)} has failed permanently`, detail: `${detail}; ${problem.remedy}` };
       return many
-        ? { ...seen, title: `${alike(problem)} are given up alike`, detail }
-        : { ...seen, title: `${actorName(path)} is given up`, detail, restart: path };
+        ? { ...seen, title: `${alike(problem)} have failed permanently with the same error`, detail }
+        : { ...seen, title: `${actorName(path)} has failed permanently`, detail, restart: path };
     case 'unable':
       return {
         ...seen,
@@ -122,31 +122,33 @@ function tellOfNode(problem: Problem): ToldProblem {
     case 'handler_stuck':
       return {
         ...seen,
-        title: many ? `${alike(problem)} hang in a message` : `${actorName(path)} hangs in a message`,
+        title: many ? `${alike(problem)} are stuck in a handler` : `${actorName(path)} is stuck in a handler`,
         detail,
       };
     case 'failing':
       return {
         ...seen,
-        title: many ? `${alike(problem)} fail alike` : `${actorName(path)} fails and is tried again`,
+        title: many
+          ? `${alike(problem)} are failing with the same error`
+          : `${actorName(path)} is failing and retrying`,
         detail,
       };
     case 'unknown_type':
-      return { ...seen, title: `Messages wait for a program that knows their type`, detail };
+      return { ...seen, title: `Messages are waiting for a program that handles their type`, detail };
     case 'journal':
       return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
     case 'restarts_low':
-      return { ...seen, title: `${actorName(path)} runs out of restarts`, detail };
+      return { ...seen, title: `${actorName(path)} is running out of restarts`, detail };
     case 'certificate':
       return { ...seen, href: null, title: detail, detail: `To renew it, ${problem.remedy}.` };
     case 'damaged':
       return { ...inQueue, title: `${queue} is damaged, and has stopped`, detail: `${detail}; ${problem.remedy}` };
     case 'nobody_takes':
-      return { ...inQueue, title: `Nobody takes the messages of ${queue}${others}` };
+      return { ...inQueue, title: `No consumers for ${queue}${others}` };
     case 'stuck':
-      return { ...inQueue, title: `The consumers of ${queue}${others} do not answer` };
+      return { ...inQueue, title: `The consumers of ${queue}${others} are not acknowledging` };
     case 'filling':
-      return { ...inQueue, title: `${queue}${others} ${many ? 'fill' : 'fills'} up` };
+      return { ...inQueue, title: `${queue}${others} ${many ? 'are' : 'is'} filling up` };
     case 'outbox':
       return {
         ...seen,
@@ -158,8 +160,8 @@ function tellOfNode(problem: Problem): ToldProblem {
     case 'dead_letters':
       return {
         ...inQueue,
-        title: `${counted(problem.count ?? 1, 'dead letter')} ${many ? 'wait' : 'waits'} in ${queue}`,
-        look: 'Look, and send back',
+        title: `${counted(problem.count ?? 1, 'dead letter')} in ${queue}`,
+        look: 'Inspect and send back',
       };
     default:
       return { ...seen, href: problem.path ? seen.href : null, title: detail, detail: '' };
@@ -174,7 +176,7 @@ export function headline(problems: Problem[]): { kind: 'bad' | 'trying' | 'calm'
   return {
     kind: worst.severity,
     text: tell(worst).title,
-    rest: others === 0 ? 'Nothing else is wrong.' : `${counted(others, 'other thing')} to look at.`,
+    rest: others === 0 ? 'No other problems.' : `${counted(others, 'other problem')}.`,
   };
 }
 
@@ -191,15 +193,14 @@ export function summary(problems: Problem[]): string {
     down > 0 && `${counted(down, 'node')} ${down === 1 ? 'is' : 'are'} down`,
     sum('no_leader') > 0 && 'queues have no leader',
     sum('journal') > 0 && 'the store cannot write',
-    sum('memory', 'disk', 'quota') > 0 && 'publishers have to wait',
+    sum('memory', 'disk', 'quota') > 0 && 'publishers are blocked',
     sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
-    ended > 0 && `${counted(ended, 'actor')} ${ended === 1 ? 'is' : 'are'} given up`,
-    trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'tries' : 'try'} again`,
-    piled > 0 && `messages pile up in ${counted(piled, 'queue')}`,
-    sum('dead_letters') > 0 && 'dead letters wait',
+    ended > 0 && `${counted(ended, 'actor')} failed permanently`,
+    trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'is' : 'are'} retrying`,
+    piled > 0 && `backlog in ${counted(piled, 'queue')}`,
+    sum('dead_letters') > 0 && 'dead letters are waiting',
   ].filter(part => part !== false);
-  if (parts.length === 0)
-    return problems.length === 0 ? 'All is well' : `${counted(problems.length, 'thing')} to look at`;
+  if (parts.length === 0) return problems.length === 0 ? 'All is well' : counted(problems.length, 'problem');
   const text = parts.slice(0, 2).join(', ');
   return text[0]!.toUpperCase() + text.slice(1);
 }

@@ -5,8 +5,8 @@ import type { ChildState } from '../live/protocol';
 export type Kind = 'bad' | 'trying' | 'calm' | 'running' | 'waiting' | 'starting' | 'stopped' | 'asleep';
 
 const words: Record<Kind, string> = {
-  bad: 'given up',
-  trying: 'trying again',
+  bad: 'error',
+  trying: 'warning',
   calm: 'fine',
   running: 'running',
   waiting: 'waiting',

@@ -109,7 +109,7 @@ export function Sheet(props: Props) {
         {typed !== undefined && (
           <label class="field">
             <span>
-              This cannot be undone. To go on, type <b class="name">{typed}</b>
+              This cannot be undone. To confirm, type <b class="name">{typed}</b>
             </span>
             <input
               value={text}

@@ -55,7 +55,7 @@ export function Stale({ of }: { of: Polled<unknown> }) {
   if (!of.error || of.value === undefined) return null;
   return (
     <p class="stale" role="alert">
-      {of.error.reason}, since {time(of.error.since, isUtc.value)}. It is asked again every few seconds; this is from{' '}
+      {of.error.reason}, since {time(of.error.since, isUtc.value)}. Retrying every few seconds; showing data from{' '}
       {time(of.at, isUtc.value)}.
     </p>
   );
@@ -73,10 +73,10 @@ export function Answer<T>({ of, children }: { of: Polled<T>; children: (value: T
   }
   if (!of.error) return <Loading />;
   if (of.error.status === 401 || of.error.status === 403) {
-    return <Empty title="You may not see this">{<p>{of.error.reason}</p>}</Empty>;
+    return <Empty title="Permission denied">{<p>{of.error.reason}</p>}</Empty>;
   }
-  if (of.error.status === 404) return <Empty title="There is no such thing">{<p>{of.error.reason}</p>}</Empty>;
-  return <Failed title="This did not come" reason={of.error.reason} />;
+  if (of.error.status === 404) return <Empty title="Not found">{<p>{of.error.reason}</p>}</Empty>;
+  return <Failed title="Failed to load" reason={of.error.reason} />;
 }
 
 /** Says what failed, since when, and that it is tried again. */
@@ -85,7 +85,7 @@ export function Failed({ title, reason }: { title: string; reason: string }) {
   return (
     <Empty title={title}>
       <p>
-        {reason}, since {time(since, isUtc.value)}. It is asked again every few seconds.
+        {reason}, since {time(since, isUtc.value)}. Retrying every few seconds.
       </p>
     </Empty>
   );

@@ -96,7 +96,7 @@ function Rows<Row>(props: Props<Row> & { slice: Slice<Row> }) {
   }
   const hasFocus = () => box.current?.contains(document.activeElement) ?? false;
   useKey('j', 'next row', () => move(hasFocus() ? active + 1 : active));
-  useKey('k', 'row before', () => move(hasFocus() ? active - 1 : active));
+  useKey('k', 'previous row', () => move(hasFocus() ? active - 1 : active));
 
   useKey('x', 'select the row', () => {
     const row = slice.rows.get(active);

@@ -40,7 +40,7 @@ export function Toasts() {
           <span aria-live={isBusy ? 'off' : undefined}>{text}</span>
           {acts}
           {!isBusy && (
-            <button type="button" class="quiet" aria-label="Close this line" onClick={() => dropLine(id)}>
+            <button type="button" class="quiet" aria-label="Dismiss" onClick={() => dropLine(id)}>
               ×
             </button>
           )}

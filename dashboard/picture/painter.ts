@@ -346,13 +346,13 @@ function whyEmpty(group: Supervisor): string {
     case 'queues':
       return 'no queue has been used yet';
     case 'exchanges':
-      return 'no exchange keeps messages';
+      return 'no delayed or deduplicating exchanges';
     case 'connections':
-      return 'nobody is connected';
+      return 'no connections';
     case 'clients':
-      return 'nobody outside talks to actors';
+      return 'no actor clients';
     default:
-      return 'nobody is in it yet';
+      return 'no children yet';
   }
 }
 

@@ -64,7 +64,7 @@ export function flagsOf(happenings: readonly Happening[], span: Span, nameOf: (p
   for (const one of [...happenings].sort((a, b) => a.at - b.at)) {
     if (one.at < span.from || one.at > span.until) continue;
     if (one.kind === 'gave_up' || one.kind === 'escalated') {
-      flags.push({ at: one.at, text: `${nameOf(one.path)} given up`, severity: 'bad' });
+      flags.push({ at: one.at, text: `${nameOf(one.path)} failed permanently`, severity: 'bad' });
     } else if (isFailure(one)) {
       const reason = gist(one.reason).replace(/[\s:,…]+$/, '') || 'failures';
       let storm = storms.findLast(each => each.reason === reason);

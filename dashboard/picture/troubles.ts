@@ -110,7 +110,7 @@ export function reasonsOf(
       key,
       severity,
       title: titleOf(paths, severity),
-      text: (rows[last] as Failure).reason || 'It did not say why',
+      text: (rows[last] as Failure).reason || 'No reason given',
       since: Math.min(...rows.map(row => row.first_at || row.last_at)),
       count: paths.length,
       path: paths[last] as string,
@@ -126,7 +126,7 @@ export function reasonsOf(
       title: `${nameOf(group.path)}: ${low.left === 0 ? 'no' : low.left.toLocaleString()} restarts left`,
       text:
         low.left === 0
-          ? 'one more failure ends this group'
+          ? 'one more failure stops this group'
           : `of ${low.of.toLocaleString()}: its children fail too often`,
       since: 0,
       count: 1,
@@ -156,9 +156,9 @@ export function nameOf(path: string): string {
 
 function titleOf(paths: readonly string[], severity: 'bad' | 'trying'): string {
   const first = paths[0] as string;
-  if (paths.length === 1) return `${nameOf(first)} ${severity === 'bad' ? 'is given up' : 'fails'}`;
+  if (paths.length === 1) return `${nameOf(first)} ${severity === 'bad' ? 'has failed permanently' : 'is failing'}`;
   const parent = parentOf(first);
   const isFamily = paths.every(path => parentOf(path) === parent);
-  const of = isFamily ? ` of ${readable(lastName(parent)) || 'the node'}` : '';
-  return `${paths.length.toLocaleString()}${of} ${severity === 'bad' ? 'are given up' : 'fail alike'}`;
+  const of = isFamily ? ` ${readable(lastName(parent)) || 'top-level'} actors` : '';
+  return `${paths.length.toLocaleString()}${of} ${severity === 'bad' ? 'have failed permanently' : 'are failing with the same error'}`;
 }

@@ -24,7 +24,7 @@ test('text, JSON and octets are told apart', () => {
   assert.equal(bodyOf(aMessage({ payload: '{not json' })).kind, 'text');
   assert.equal(bodyOf(aMessage({ payload: '' })).kind, 'text');
   const octets = aMessage({ payload: base64(Uint8Array.of(0, 255)), payload_encoding: 'base64', payload_bytes: 2 });
-  assert.equal(bodyOf(octets).kind, 'octets');
+  assert.equal(bodyOf(octets).kind, 'binary');
   assert.equal(bodyOf(octets).line, '00 ff');
   assert.equal(bodyOf(aMessage({ payload: { a: 1 }, payload_encoding: 'json' })).kind, 'Cap’n Proto');
 });

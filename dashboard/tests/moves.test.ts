@@ -19,6 +19,6 @@ test('the difference of two texts is what lies between their equal ends', () => 
 
 test('a move says what it has done, and what not', () => {
   const move = { action: 'undo', state: 'done', queue: 'q', sent: 3, kept: 1, why: 'they were taken' } as Move;
-  assert.equal(toldMove(move), '3 messages back in q; 1 not: they were taken');
+  assert.equal(toldMove(move), '3 messages back in q; 1 skipped: they were taken');
   assert.equal(toldMove({ ...move, state: 'paused' }), 'Paused: 3 messages back in q');
 });

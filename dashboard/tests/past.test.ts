@@ -47,7 +47,7 @@ test('a storm has one name, whatever differs between its failures', () => {
   const flags = flagsOf([...storm, at(5000, 'gave_up', '/b')], { from: 0, until: 10_000 }, path => path.slice(1));
   assert.deepEqual(
     flags.map(flag => flag.text),
-    ['lost after … ms: 41 times', 'b given up'],
+    ['lost after … ms: 41 times', 'b failed permanently'],
   );
 });
 

@@ -13,16 +13,22 @@ const aProblem = (code: string, path = '/', count = 1, reason = 'why'): Problem 
 
 test('what is wrong is told in a few words, the worst first', () => {
   assert.equal(summary([]), 'All is well');
-  assert.equal(summary([aProblem('given_up'), aProblem('failing', '/', 37)]), '1 actor is given up, 37 try again');
-  assert.equal(summary([aProblem('failing')]), '1 actor tries again');
-  assert.equal(summary([aProblem('dead_letters', 'x', 9)]), 'Dead letters wait');
-  assert.equal(summary([aProblem('certificate')]), '1 thing to look at');
+  assert.equal(
+    summary([aProblem('given_up'), aProblem('failing', '/', 37)]),
+    '1 actor failed permanently, 37 are retrying',
+  );
+  assert.equal(summary([aProblem('failing')]), '1 actor is retrying');
+  assert.equal(summary([aProblem('dead_letters', 'x', 9)]), 'Dead letters are waiting');
+  assert.equal(summary([aProblem('certificate')]), '1 problem');
 });
 
 test('a problem names its actor as people do', () => {
-  assert.equal(tell(aProblem('given_up', '/actors/uploads/7')).title, 'uploads/7 is given up');
-  assert.equal(tell(aProblem('failing', '/actors/order/1', 37)).title, '37 of order fail alike');
-  assert.equal(tell(aProblem('given_up', '/vhosts/%2F/queues/a%2Fb')).title, 'queue a/b is given up');
+  assert.equal(tell(aProblem('given_up', '/actors/uploads/7')).title, 'uploads/7 has failed permanently');
+  assert.equal(
+    tell(aProblem('failing', '/actors/order/1', 37)).title,
+    '37 order actors are failing with the same error',
+  );
+  assert.equal(tell(aProblem('given_up', '/vhosts/%2F/queues/a%2Fb')).title, 'queue a/b has failed permanently');
 });
 
 test('dead letters lead to their queue, and only what was given up can be started again', () => {
@@ -33,7 +39,7 @@ test('dead letters lead to their queue, and only what was given up can be starte
 
 test('a problem of a queue leads into its virtual host, whatever its name is', () => {
   const told = tell({ ...aProblem('nobody_takes', 'a/b', 3), vhost: 'shop' });
-  assert.equal(told.title, 'Nobody takes the messages of a/b (shop) and 2 more queues');
+  assert.equal(told.title, 'No consumers for a/b (shop) and 2 more queues');
   assert.equal(told.href, '/queues/shop/a%2Fb');
 });
 

@@ -29,7 +29,7 @@ test('37 actors that fail alike are one reason that says 37', () => {
   const [restarts, alike, ...others] = reasonsOf(tree, failures);
   assert.equal(others.length, 0);
   assert.equal(restarts!.title, 'workers: 2 restarts left');
-  assert.equal(alike!.title, '37 of order fail alike');
+  assert.equal(alike!.title, '37 order actors are failing with the same error');
   assert.equal(alike!.path, '/actors/order/o36', 'the one that failed last is shown');
   assert.equal(alike!.text, 'amount of "shop 36" is -36.50');
 });
@@ -42,14 +42,18 @@ test('who is given up stands first, also beside many that are tried again', () =
   ]);
   assert.deepEqual(
     reasonsOf(tree, failures).map(reason => reason.title),
-    ['workers/mailer is given up', 'workers: 2 restarts left', '2 of order fail alike'],
+    [
+      'workers/mailer has failed permanently',
+      'workers: 2 restarts left',
+      '2 order actors are failing with the same error',
+    ],
   );
 });
 
 test('inside a supervisor, only its own reasons count', () => {
   const failures = new Map([['/actors/order/o1', failure(1, 'no money')]]);
   assert.equal(reasonsOf(tree, failures, '/user').length, 1);
-  assert.equal(reasonsOf(tree, failures, '/actors')[0]!.title, 'order/o1 fails');
+  assert.equal(reasonsOf(tree, failures, '/actors')[0]!.title, 'order/o1 is failing');
 });
 
 test('the gist of a reason has neither numbers nor quoted words', () => {

@@ -24,8 +24,8 @@ test('whole numbers keep all their digits', () => {
 });
 
 test('a text that does not fit its type names the field', () => {
-  assert.throws(() => messageOf(fields, { small: '128' }), /small is a whole number from -128 to 127/);
-  assert.throws(() => messageOf(fields, { 'price.cents': '1.5' }), /price\.cents is a whole number/);
-  assert.throws(() => messageOf(fields, { weight: '1,5' }), /weight is a number/);
+  assert.throws(() => messageOf(fields, { small: '128' }), /small must be an integer from -128 to 127/);
+  assert.throws(() => messageOf(fields, { 'price.cents': '1.5' }), /price\.cents must be an integer/);
+  assert.throws(() => messageOf(fields, { weight: '1,5' }), /weight must be a number/);
   assert.throws(() => messageOf(fields, { notes: 'fragile' }), /notes is a List\(Text\)/);
 });

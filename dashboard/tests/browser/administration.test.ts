@@ -67,7 +67,7 @@ test('Access says whether a user may write to a name, by which pattern, and sets
 test('a drill is a problem with its remedy, and its events are shown and saved', async () => {
   const { page } = await look(node, '/events');
   await page.getByRole('button', { name: 'Drill…' }).click();
-  await page.getByRole('button', { name: 'Begin the drill' }).click();
+  await page.getByRole('button', { name: 'Start the drill' }).click();
   await page
     .getByRole('row', { name: /action POST \/api\/alarms\/memory\/raise user 'guest' from 127.0.0.1/ })
     .waitFor();
@@ -86,7 +86,7 @@ test('a drill is a problem with its remedy, and its events are shown and saved',
   );
   await visit(page, '/events');
   await page.getByLabel('to', { exact: true }).fill('2020-01-01T03:07');
-  await page.getByText('Nothing happened in this time').waitFor();
+  await page.getByText('No events in this period').waitFor();
 });
 
 test('an order in the palette asks as its button does', async () => {

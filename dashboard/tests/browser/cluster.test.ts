@@ -17,7 +17,7 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
 
   const { page } = await look(mq1, '/cluster');
   const card = page.getByRole('listitem', { name: 'mq3' });
-  await page.getByRole('heading', { name: 'All 3 nodes run' }).waitFor();
+  await page.getByRole('heading', { name: 'All 3 nodes are running' }).waitFor();
   await page.getByText('The majority survives the loss of 1 node').waitFor();
   assert.equal(await page.getByText('leader', { exact: true }).count(), 1);
   assert.match(await card.innerText(), /1\s+queue\b[\s\S]*mq[12][\s\S]*mq[12]/);
@@ -39,11 +39,11 @@ test('a node of three goes down, is named with its queues, and is forgotten', as
   assert.ok(await confirm.isDisabled());
   await page.getByRole('dialog').getByRole('textbox').fill('mq3');
   await confirm.click();
-  await page.getByRole('heading', { name: 'Both nodes run' }).waitFor();
+  await page.getByRole('heading', { name: 'Both nodes are running' }).waitFor();
   assert.deepEqual(await mq1.ask('GET', 'queues'), []);
 
   await mq2.stop();
-  await page.getByRole('heading', { name: 'No majority: 1 of 2 nodes within reach' }).waitFor();
+  await page.getByRole('heading', { name: 'No majority: 1 of 2 nodes reachable' }).waitFor();
   assert.equal(await page.getByRole('button', { name: 'Forget…' }).count(), 0);
   await closePages();
 });
@@ -72,7 +72,7 @@ test('a replicated queue shows its leader and replicas, and the page Cluster its
   await page.getByText(/^1 queue cannot be used/).waitFor();
   await visit(page, '/queues');
   await page.getByRole('gridcell', { name: 'no leader' }).click();
-  await page.getByText('a majority of its replicas runs: mq1, mq2 (down), mq3 (down)').waitFor();
+  await page.getByText('a majority of its replicas is up: mq1, mq2 (down), mq3 (down)').waitFor();
   await closePages();
 });
 
@@ -94,7 +94,7 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   await card.getByText('zone west').waitFor();
   await page
     .getByRole('row', { name: new RegExp(`^${group} mq1 1 `) })
-    .getByRole('button', { name: 'Lead elsewhere…' })
+    .getByRole('button', { name: 'Change leader…' })
     .click();
   assert.equal(await sheet.getByRole('radio').count(), 2);
   await sheet.getByRole('radio', { name: /mq3/ }).check();
@@ -109,7 +109,7 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   await page.getByRole('heading', { name: 'mq3 is being drained' }).waitFor();
   await until(async () => /0\s+groups led/.test(await card.innerText()));
   assert.equal(await isInService(), false);
-  await page.getByRole('button', { name: 'Lead elsewhere…' }).first().click();
+  await page.getByRole('button', { name: 'Change leader…' }).first().click();
   assert.equal(await sheet.getByRole('radio').count(), 1);
   await page.keyboard.press('Escape');
   await checkFitness(page);
@@ -119,7 +119,7 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   assert.equal(await watcher.locator('.cluster').getByRole('button').count(), 0);
 
   await card.getByRole('button', { name: 'Resume' }).click();
-  await page.getByRole('heading', { name: 'All 3 nodes run' }).waitFor();
+  await page.getByRole('heading', { name: 'All 3 nodes are running' }).waitFor();
   assert.equal(await isInService(), true);
 
   await mq1.ask('DELETE', 'queues/quorum/%2F/orders/replicas/delete', { node: 'mq2' });
@@ -128,8 +128,8 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   await page.getByRole('button', { name: 'Rebalance…' }).click();
   await sheet.getByRole('checkbox', { name: /placed by hand, in 1 group/ }).check();
   await checkFitness(page);
-  await sheet.getByRole('button', { name: /^Spread \d+ group/ }).click();
-  await page.getByText('The groups are being spread').waitFor();
+  await sheet.getByRole('button', { name: /^Rebalance \d+ group/ }).click();
+  await page.getByText('The groups are being rebalanced').waitFor();
   await until(async () => (await orders()).online.length === 3);
   await closePages();
 });
@@ -145,9 +145,9 @@ test('a standby shows its lag apart from the members, and counts for no majority
 
   const { page } = await look(mq1, '/cluster');
   const card = page.getByRole('listitem', { name: 'far1' });
-  await page.getByRole('heading', { name: 'The only node runs' }).waitFor();
+  await page.getByRole('heading', { name: 'The only node is running' }).waitFor();
   await page.getByText('It has no messages of 1 queue with one replica').waitFor();
-  await until(async () => /has all until[\s\S]*\d m?s\s+lag\s+0\s+entries behind/.test(await card.innerText()));
+  await until(async () => /complete up to[\s\S]*\d m?s\s+lag\s+0\s+entries behind/.test(await card.innerText()));
   assert.equal(await card.getByRole('button').count(), 0);
   await checkFitness(page);
 

@@ -46,7 +46,7 @@ test('[4] with 50,000 actors the page takes below 200 MB, and a mark has 9 px', 
   const page = await see(shop);
   await page.getByRole('img', { name: /^50,0\d\d actors/ }).waitFor();
   await shop.charge(25_250, -1);
-  await card(page, 'order/25250 fails').waitFor();
+  await card(page, 'order/25250 is failing').waitFor();
   const size = await markSize(page);
   assert.ok(
     size.every(px => px >= 9 && px < 30),

@@ -46,7 +46,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await sheet.getByLabel('One of').selectOption('shipTo');
     await sheet.getByLabel('shipTo Text').fill('Berlin');
     await sheet.getByRole('button', { name: 'Send Put' }).click();
-    await sheet.getByText('pieces is a whole number from 0 to 4294967295').waitFor();
+    await sheet.getByText('pieces must be an integer from 0 to 4294967295').waitFor();
     await sheet.getByLabel('pieces').fill('2');
     await sheet.getByRole('button', { name: 'Send Put' }).click();
     await page.getByRole('button', { name: 'cart 1 awake 1 turn' }).click();
@@ -63,7 +63,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
       notes: ['fragile'],
       shipTo: 'Berlin',
     });
-    await part('What it knows').getByText('500').waitFor();
+    await part('Stored state').getByText('500').waitFor();
     await part('Reminders').getByText('abandoned').waitFor();
     await part('Timers').getByText('every 1 h').waitFor();
     await checkFitness(page);
@@ -71,7 +71,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await page.getByRole('button', { name: 'Ask…' }).click();
     await sheet.getByLabel('Message').selectOption('Put');
     await sheet.getByRole('button', { name: 'Ask Put' }).click();
-    assert.match(await sheet.locator('.reply').innerText(), /Its answer\s+pieces\s+3\s+cents\s+500/);
+    assert.match(await sheet.locator('.reply').innerText(), /Reply\s+pieces\s+3\s+cents\s+500/);
     await page.keyboard.press('Escape');
 
     await page.getByRole('button', { name: 'Kill' }).click();
@@ -120,7 +120,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await page.getByText('No trace yet').waitFor();
     await page.getByLabel('Header').fill(`tenant=${markup}`);
     await page.getByRole('button', { name: 'Start' }).click();
-    await page.getByText('No such message has come yet').waitFor();
+    await page.getByText('No matching message yet').waitFor();
     const id = '0123456789abcdef'.repeat(2);
     for (const tenant of ['another', markup]) {
       await shop.ask('POST', 'exchanges/%2F/amq.default/publish', {
@@ -139,7 +139,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await page.getByRole('row', { name: 'acknowledged order/cleo' }).waitFor();
     await page.getByText(`1 message with the header tenant=<img`).waitFor();
     await page.getByRole('row', { name: 'cart/cleo' }).click();
-    const stations = page.getByRole('list', { name: 'Stations' });
+    const stations = page.getByRole('list', { name: 'Stages' });
     await stations
       .getByText(/^\+[\d,]+ µs$/)
       .first()
@@ -179,10 +179,10 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await shop.charge(2, -5);
     await page.getByText('1 message to order/2').waitFor();
     await page.getByRole('row', { name: 'order/2' }).click();
-    await page.getByRole('list', { name: 'Stations' }).getByText('amount is negative: -5').first().waitFor();
+    await page.getByRole('list', { name: 'Stages' }).getByText('amount is negative: -5').first().waitFor();
 
     await page.getByRole('link', { name: 'Durable actors' }).click();
-    await page.locator('[data-at="0"]', { hasText: /order\/2\s*fails/ }).click();
+    await page.locator('[data-at="0"]', { hasText: /order\/2\s*retrying/ }).click();
     await page.locator('.why').getByText('amount is negative: -5').waitFor();
     await page.getByRole('region', { name: 'Mailbox' }).getByText('{"amount":-5}').waitFor();
   });
@@ -202,7 +202,7 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await shop.stop();
     await shop.run();
     const { page } = await look(shop, '/actors?actor=cart/dora');
-    await page.getByRole('region', { name: 'What it knows' }).getByText('42').waitFor();
+    await page.getByRole('region', { name: 'Stored state' }).getByText('42').waitFor();
     await page.getByRole('row', { name: 'cart/dora asleep' }).waitFor();
     assert.ok(await page.getByRole('button', { name: 'Kill' }).isDisabled());
     assert.equal((await shop.ask<{ awake: boolean }>('GET', 'actors/inside?name=cart/dora')).awake, false);

@@ -103,7 +103,7 @@ test('[20] a queue is found, opened and left by keys, and the focus comes back w
   await visit(page, actor);
   await page.getByRole('button', { name: 'Restart', exact: true }).waitFor();
   await page.keyboard.press('r');
-  await page.getByText('was restarted and runs').waitFor();
+  await page.getByText('was restarted and is running').waitFor();
 });
 
 test('[21] at 390 px no page scrolls sideways, and an actor is restarted by touch', async () => {
@@ -120,5 +120,5 @@ test('[21] at 390 px no page scrolls sideways, and an actor is restarted by touc
   const restart = page.getByRole('button', { name: 'Restart', exact: true });
   assert.ok((await restart.boundingBox())!.height >= 44);
   await restart.tap();
-  await page.getByText('directory was restarted and runs').waitFor();
+  await page.getByText('directory was restarted and is running').waitFor();
 });

@@ -86,20 +86,20 @@ test('[9] filtered, changed, tried and sent back, with the node killed in the mi
   await page.getByText('orders gets 100 messages').waitFor();
   await page.getByText('refunds gets 100 messages').waitFor();
   await button(page, 'Try with one').click();
-  await page.getByText('It waits in orders').waitFor();
+  await page.getByText('It is in orders').waitFor();
   await page.getByLabel('How fast').selectOption('10');
   await button(page, 'Send back 199 messages').click();
   await button(page, 'Pause').click();
-  await button(page, 'Go on').waitFor();
+  await button(page, 'Resume').waitFor();
   const paused = await countOf('orders');
-  await button(page, 'Go on').click();
+  await button(page, 'Resume').click();
   await until(async () => (await countOf('orders')) > paused);
   await node.stop('SIGKILL');
   await node.run();
   const left = (await countOf('dead')) - 100;
   assert.ok(left > 1 && left < 199, `${left} are left`);
 
-  await page.getByText('The node went away during the move').waitFor();
+  await page.getByText('The connection was lost during the move').waitFor();
   await prepare();
   await button(page, `Send back ${left} messages`).click();
   await page.getByText(`${left} messages sent back from dead`, { exact: true }).waitFor();
@@ -160,7 +160,7 @@ test('a message is published and taken; the queue is deleted, and comes back fro
   await page.getByText('It is empty').waitFor();
   await button(page, 'Publish…').click();
   await page.getByRole('dialog').getByLabel('Body').fill('{"hello": "world"}');
-  await page.getByRole('dialog').getByLabel('Headers, one a line').fill('tries: 3\nfrom: me');
+  await page.getByRole('dialog').getByLabel('Headers, one per line').fill('tries: 3\nfrom: me');
   await button(page, 'Publish').click();
   await page.getByRole('row').filter({ hasText: 'hello' }).waitFor();
   await node.publish('busy', ['second']);
@@ -206,7 +206,7 @@ describe('messages on which actors fail', withShop, () => {
   test('[21] are parked, mended and sent back by touch at 390 px', async () => {
     const { page } = await look(shop, '/supervision', { width: 390 });
     for (const order of [1, 2, 3]) await shop.charge(order, -order);
-    await card(page, /3 of order/).tap();
+    await card(page, /3 order actors/).tap();
     await button(page, /^Park/).tap();
     await button(page, 'Park 3 messages').tap();
     await page.getByRole('link', { name: 'Open parked' }).tap();
@@ -216,7 +216,7 @@ describe('messages on which actors fail', withShop, () => {
     await page.getByLabel('Field', { exact: true }).fill('amount');
     await page.getByLabel('Value').fill('5');
     await button(page, 'Try with one').tap();
-    await page.getByText('It was taken from order/').waitFor();
+    await page.getByText('It was consumed from order/').waitFor();
     await button(page, 'Send back 2 messages').tap();
     for (const order of [1, 2, 3]) await hasPaid(order, 5);
   });

@@ -89,7 +89,7 @@ test('[14] a name that is markup is its characters on every page, in the palette
     .getByRole('row')
     .filter({ hasText: `${evil} as a body` })
     .waitFor();
-  assert.equal(await page.title(), `(1) 1 dead letter waits in ${evil} – ${evil} – Posthorn`);
+  assert.equal(await page.title(), `(1) 1 dead letter in ${evil} – ${evil} – Posthorn`);
   await page.keyboard.press('Control+k');
   await page.getByRole('dialog').getByRole('combobox').fill('<img');
   await page.getByRole('option', { name: evil }).first().waitFor();
@@ -181,7 +181,7 @@ test('[17] the node goes and comes back: grey data with its time, then why and w
   const row = page.getByRole('row').filter({ hasText: 'keeps-160' });
   await row.waitFor();
   await own.stop();
-  await page.getByText(/No connection for .* This is from .*\d\d:\d\d:\d\d/).waitFor();
+  await page.getByText(/No connection for .* Showing data from .*\d\d:\d\d:\d\d/).waitFor();
   assert.ok(await row.isVisible());
   assert.equal(await table.evaluate(it => getComputedStyle(it.closest('main > *')!).filter), 'grayscale(1)');
   assert.ok(await page.getByRole('button', { name: 'New queue…' }).isDisabled());
@@ -189,7 +189,7 @@ test('[17] the node goes and comes back: grey data with its time, then why and w
   const banner = page.getByText('Since then');
   assert.match(
     await banner.innerText(),
-    /^The node started again at .*, it was away for \d+ s\. Why: the previous run was stopped by SIGTERM\. Since then: 2 queues fewer, 3 messages fewer\.$/,
+    /^The node restarted at .*, after being down for \d+ s\. Why: the previous run was stopped by SIGTERM\. Since then: 2 queues fewer, 3 messages fewer\.$/,
   );
   await page.getByText('200 queues').waitFor();
   assert.equal(await table.evaluate(it => it.scrollTop), 1400);
@@ -205,18 +205,18 @@ test('[23] each page says why it is empty, and what to do next', async t => {
   const { page } = await look(fresh, '/', { provokes: /status of 404.*nowhere/ });
   const sentences: Record<string, RegExp> = {
     '/': /All is well/,
-    '/supervision': /Nothing failed in this time/,
+    '/supervision': /Nothing failed in this period/,
     '/queues': /No queue yet.*posthorn bench/,
     '/exchanges?name=zzz': /0 of \d+ match “zzz”.*Clear/,
-    '/connections': /Nobody is connected/,
+    '/connections': /No connections/,
     '/streams': /No stream yet/,
     '/actors': /No durable actor yet/,
     '/access?name=zzz': /0 of 1 match “zzz”.*Clear/,
     '/policies': /No policy yet.*posthorn policies set/,
-    '/events?to=1000': /Nothing happened in this time.*Show all/,
+    '/events?to=1000': /No events in this period.*Show all/,
     '/trace': /No trace yet/,
-    '/queues/%2F/nowhere': /There is no such thing/,
-    '/nowhere': /There is no such page/,
+    '/queues/%2F/nowhere': /Not found/,
+    '/nowhere': /Page not found/,
   };
   for (const [path, sentence] of Object.entries(sentences)) {
     await visit(page, path);
@@ -249,7 +249,7 @@ test('[23] each page has its frame and grey lines while it loads, and says what 
     assert.ok(await page.locator('.menu').isVisible());
     fail();
     await page
-      .getByText(/the disk is full, since .*\d\d:\d\d.* It is asked again/)
+      .getByText(/the disk is full, since .*\d\d:\d\d.* Retrying/)
       .first()
       .waitFor();
   }
@@ -258,7 +258,7 @@ test('[23] each page has its frame and grey lines while it loads, and says what 
   const table = page.getByRole('grid').first();
   await table.waitFor();
   await breakRequests();
-  await page.getByText(/the disk is full, since .* this is from/).waitFor();
+  await page.getByText(/the disk is full, since .* showing data from/).waitFor();
   assert.equal(await table.evaluate(it => getComputedStyle(it).opacity), '0.55');
 });
 

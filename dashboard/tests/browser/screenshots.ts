@@ -67,7 +67,7 @@ for (const left of [4, 3, 2]) {
       (await shop.ask<{ restarts_left: number }>('GET', 'actors/show?path=/user/workers')).restarts_left <= left,
   );
 }
-await card(picture, '37 of order').click();
+await card(picture, '37 order actors').click();
 await panel(picture).locator('pre').waitFor();
 await picture.getByText('Nothing failed').waitFor({ state: 'hidden' });
 await picture.screenshot({ path: `${folder}/supervision.png` });

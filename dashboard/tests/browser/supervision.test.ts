@@ -42,7 +42,7 @@ describe('a failure', withShop, () => {
     assert.deepEqual(await markSize(page), [0, 0]);
     const { seenAt } = await failOrder(shop, page);
     assert.ok((await markSize(page)).every(px => px >= 9));
-    await card(page, 'order/73 fails').click();
+    await card(page, 'order/73 is failing').click();
     await panel(page).getByText('"amount": -1250').waitFor();
     const [problem] = await shop.ask<{ since: number }[]>('GET', 'problems');
     assert.ok(problem!.since <= seenAt, 'the problem is as old as the first failure');
@@ -52,7 +52,7 @@ describe('a failure', withShop, () => {
     const shop = await aShop(t);
     const page = await see(shop);
     for (let order = 100; order < 137; order++) await shop.charge(order, -order);
-    await card(page, '37 of order fail alike').waitFor();
+    await card(page, '37 order actors are failing with the same error').waitFor();
     assert.equal(await card(page, '').count(), 1);
   });
 
@@ -116,12 +116,12 @@ describe('orders', withShop, () => {
       await left(rest);
     }
     await card(page, 'workers: 2 restarts left').waitFor();
-    await page.getByRole('link', { name: 'workers runs out of restarts' }).waitFor();
+    await page.getByRole('link', { name: 'workers is running out of restarts' }).waitFor();
     await left(5);
     await killWorkers(shop, [4, 3, 2, 1, 0]);
     assert.equal((await show(shop, '/user/workers')).last_failure, null);
     await killWorkers(shop);
-    await card(page, 'workers is given up').waitFor();
+    await card(page, 'workers has failed permanently').waitFor();
     await visit(page, '/supervision');
     // The outline of /user stands in the first column of boxes.
     await page.waitForFunction(() => {
@@ -154,7 +154,7 @@ describe('orders', withShop, () => {
     const actor = `/vhosts/%2F/queues/${(await busy()).name}`;
     await visit(page, `/supervision?${new URLSearchParams({ actor })}`);
     await panel(page).getByRole('button', { name: 'Kill' }).click();
-    await page.getByText('was killed; its successor runs, and its 1 consumer noticed nothing').waitFor();
+    await page.getByText('was killed and has restarted, and its 1 consumer stayed connected').waitFor();
     assert.equal((await show(shop, actor)).restarts, 1);
     const delivered = (await busy()).message_stats.deliver_get;
     await until(async () => (await busy()).message_stats.deliver_get > delivered + 500);
@@ -169,7 +169,7 @@ describe('orders', withShop, () => {
     const shop = await aShop(t);
     const page = await see(shop, '/supervision?actor=/amqp');
     await panel(page).getByRole('button', { name: 'Kill…' }).click();
-    await page.getByRole('dialog').getByText('its successor finds them as they are').waitFor();
+    await page.getByRole('dialog').getByText('the restarted supervisor takes over').waitFor();
     await page.keyboard.press('Enter');
     const { restarts } = await shop.ask<{ restarts: number }>('GET', 'actors/show?path=/amqp');
     assert.equal(restarts, 0);
@@ -194,7 +194,7 @@ describe('the past', withShop, () => {
     const page = await see(shop);
     await page.locator('.past').getByRole('button', { name: 'All' }).click();
     await page.getByText('Nothing has failed').waitFor({ state: 'hidden' });
-    assert.equal(await card(page, 'given up').count(), 0);
+    assert.equal(await card(page, 'failed permanently').count(), 0);
     const line = page.getByRole('slider');
     const box = (await line.boundingBox())!;
     await page.mouse.move(box.x + box.width - 2, box.y + 30);
@@ -206,14 +206,14 @@ describe('the past', withShop, () => {
       return Math.abs(Number(await line.getAttribute('aria-valuenow')) - then) < 400;
     });
     await page.mouse.up();
-    await page.getByText('not now').waitFor();
-    await card(page, 'workers/mailer is given up').click();
-    await panel(page).getByText('Its work').waitFor();
+    await page.getByText('not live').waitFor();
+    await card(page, 'workers/mailer has failed permanently').click();
+    await panel(page).getByText('Activity').waitFor();
     const orders = panel(page).getByRole('button', { name: /Kill|Restart|Park/ });
     assert.equal(await orders.count(), 0);
     await page.keyboard.press('l');
     await orders.first().waitFor();
-    assert.equal(await card(page, 'given up').count(), 0);
+    assert.equal(await card(page, 'failed permanently').count(), 0);
     assert.equal(new URL(page.url()).searchParams.get('time'), null);
   });
 });

@@ -99,9 +99,9 @@ test('[12] the routing picture names the queues that a real publish then reaches
     assert.deepEqual(reaches === 1 ? reached.length : reached.sort(), reaches, what);
     const isByChance = exchange === 'random' || exchange === 'local';
     assert.deepEqual(named.sort(), isByChance ? ['a', 'b'] : reached, what);
-    assert.equal(words.includes('one of them, by chance'), isByChance, what);
-    assert.equal(words.includes('Nobody gets it: it is dropped'), reached.length === 0, what);
-    assert.equal(words.includes('as nobody else wants it'), reached.includes('rest'), what);
+    assert.equal(words.includes('one of them, at random'), isByChance, what);
+    assert.equal(words.includes('No queue matches: it is dropped'), reached.length === 0, what);
+    assert.equal(words.includes('as the alternate exchange'), reached.includes('rest'), what);
   }
 });
 
@@ -129,7 +129,7 @@ test('an exchange whose messages nobody wants stands first, and unbinding and de
   await checkFitness(page);
   await page.getByRole('button', { name: 'Unbind…' }).first().click();
   await page.getByRole('button', { name: 'Unbind 1 of 2' }).click();
-  await page.getByText('Nobody gets it').waitFor();
+  await page.getByText('No queue matches').waitFor();
   await page.getByRole('button', { name: 'Delete…' }).click();
   await page.getByRole('button', { name: 'Delete it with 1 binding' }).click();
   await page.getByText('void is deleted').waitFor();
@@ -197,11 +197,11 @@ test('a connection says what it waits for, and is closed with a reason that its 
     .waitFor();
   await checkFitness(page);
   await page.getByRole('button', { name: 'Close…' }).click();
-  await page.getByLabel('Why?').fill('too slow');
+  await page.getByLabel('Reason, sent').fill('too slow');
   const close = page.getByRole('button', { name: 'Close it' });
   assert.ok(await close.isDisabled());
-  await page.getByLabel('To go on, type').fill(await page.locator('dialog b.name').innerText());
+  await page.getByLabel('To confirm, type').fill(await page.locator('dialog b.name').innerText());
   await close.click();
   await until(async () => slow.hasHeard('too slow'));
-  await page.getByText('1 client; none has to wait').waitFor();
+  await page.getByText('1 client; none is blocked').waitFor();
 });
