@@ -79,8 +79,6 @@ bool is_stored_actor(const node_context& node, std::string_view name) {
 
 }  // namespace
 
-raw_turn::raw_turn(const parts& p) : p_{p} {}
-
 std::int64_t raw_turn::now() const noexcept { return p_.node.clock.date_of(p_.when.now); }
 
 std::string raw_turn::idempotency_key() const {

@@ -78,7 +78,7 @@ public:
     std::string type;
     std::vector<std::byte> body;
   };
-  explicit raw_turn(const parts& p);
+  explicit raw_turn(const parts& p) : p_{p} {}
 
   // "kind/id", and the id.
   [[nodiscard]] const std::string& self() const noexcept { return p_.name; }
