@@ -288,7 +288,7 @@ error actor_registry::why_nowhere(std::string_view name) const {
     const std::lock_guard guard{mutex_};
     return kinds_.contains(kind);
   }();
-  const auto nothing = "unknown destination '" + std::string{name} + "': ";
+  const auto nothing = "nothing has the name '" + std::string{name} + "': ";
   if (has_kind && id.empty())
     return refused(nothing + "this is the name of a kind; add the id of one of its actors, as in \"" + kind +
                    "/1\"");
@@ -298,7 +298,7 @@ error actor_registry::why_nowhere(std::string_view name) const {
                    "/\"; write '-' or '_' instead");
   }
   return refused(
-      "unknown destination '" + std::string{name} +
+      "nothing has the name '" + std::string{name} +
       "': send to an actor of a known kind (\"kind/id\"), to a router (\"routers/name\"), or to a queue "
       "that was declared");
 }

@@ -79,7 +79,7 @@ public:
                                                {.chance = context.next_chance()});
     if (targets.empty()) {
       throw test_failure{
-          "unknown destination '" + std::string{message->routing_key()} +
+          "nothing has the name '" + std::string{message->routing_key()} +
           "': send to an actor of a kind that was added (\"kind/id\"), to a probe of this node, or to "
           "a queue that was declared"};
     }

@@ -171,7 +171,7 @@ void unconfirmed_messages::on_settled(std::uint64_t tag, bool is_multiple, bool 
 
 void unconfirmed_messages::on_returned(const envelope& message) {
   end(id_in(message_id_of(message.properties())),
-      refused("unknown destination '" + std::string{message.routing_key()} +
+      refused("nothing has the name '" + std::string{message.routing_key()} +
               "': send to an actor of a kind that a node has added (\"kind/id\"), or to a queue that was "
               "declared"));
 }

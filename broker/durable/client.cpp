@@ -243,9 +243,9 @@ struct client::state : std::enable_shared_from_this<client::state> {
       const auto found = asking.find(deadlines.begin()->second);
       deadlines.erase(deadlines.begin());
       auto& late = found->second;
-      late.answered.set_value(overloaded("no reply from '" + late.to + "' within " +
+      late.answered.set_value(overloaded("no answer of '" + late.to + "' came within " +
                                          std::to_string(late.timeout.count()) +
-                                         " ms; a late reply will be dropped"));
+                                         " ms; it may still come, and is then dropped"));
       asking.erase(found);
     }
     arm();

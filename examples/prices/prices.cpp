@@ -190,11 +190,11 @@ int main(int argc, char** argv) {
     bool right = expect("3 apples and 2 pears:", ask_total(*node, "till/1", {{"apple", 3}, {"pear", 2}}, 10s),
                         "180 cents");
     right &= expect("A truffle, within 100 ms:", ask_total(*node, "till/1", {{"truffle", 1}}, 100ms),
-                    "no reply from 'till/1' within 100 ms; a late reply will be dropped");
+                    "no answer of 'till/1' came within 100 ms; it may still come, and is then dropped");
     right &= expect("A truffle and an apple, within 10 s:",
                     ask_total(*node, "till/1", {{"truffle", 1}, {"apple", 1}}, 10s), "90030 cents");
     right &= expect("At a market that is not there:", ask_total(*node, "market/1", {{"apple", 1}}, 10s),
-                    "unknown destination 'market/1'");
+                    "nothing has the name 'market/1'");
     right &= expect("100 questions at once:", ask_a_hundred(*node), "100 got the answer to their own");
     return right ? EXIT_SUCCESS : EXIT_FAILURE;
   } catch (const std::exception& e) {

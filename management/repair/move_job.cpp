@@ -91,7 +91,7 @@ public:
                      quoted_name(key));
     const bool is_actor = node_.actors_vhost.lock() == source_.vhost.port && node_.actors->knows(key);
     if (queues.empty() && !is_actor && order_.kind != move_kind::park)
-      return refused("unknown destination " + quoted_name(key));
+      return refused("nothing has the name " + quoted_name(key));
     if (queues.size() > 1) copy = copy_of(seen, {});
     return way{std::move(*copy), std::move(queues)};
   }

@@ -400,12 +400,12 @@ TEST_CASE("a send to a name that does not exist fails where it was made, and say
     const auto refused = p.deposit(to, 1);
     REQUIRE_FALSE(refused);
     CHECK(refused.error().code == errc::refused);
-    CHECK(refused.error().text.find("unknown destination '" + to + "'") == 0);
+    CHECK(refused.error().text.find("nothing has the name '" + to + "'") == 0);
 
     const auto began = std::chrono::steady_clock::now();
     const auto unanswered = p.n->ask<bank::Ask, bank::Balance>(to, soon, [](auto) {});
     REQUIRE_FALSE(unanswered);
-    CHECK(unanswered.error().text.find("unknown destination '" + to + "'") == 0);
+    CHECK(unanswered.error().text.find("nothing has the name '" + to + "'") == 0);
     CHECK(std::chrono::steady_clock::now() - began < soon);
 
     REQUIRE(p.send<bank::Transfer>("account/anna", [&](auto m) {
@@ -413,7 +413,7 @@ TEST_CASE("a send to a name that does not exist fails where it was made, and say
       m.setAmount(1);
     }));
     CHECK(p.next_dead_letter().reason == "delivery_limit");
-    CHECK(p.last_failure("/actors/account/anna").find("unknown destination '" + to + "'") == 0);
+    CHECK(p.last_failure("/actors/account/anna").find("nothing has the name '" + to + "'") == 0);
   }
   const std::string long_name = "account/" + std::string(300, 'a');
   CHECK_FALSE(p.deposit(long_name, 1));

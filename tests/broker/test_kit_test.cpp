@@ -146,7 +146,7 @@ TEST_CASE("what is not as expected is said", "[test_kit]") {
   CHECK(failure([&] { probe.expect_nothing(); }).starts_with("probe/1 expected nothing, and has 1 messages"));
   CHECK(failure([&] { probe.expect<bank::Deposit>([](auto m) { return m.getAmount() == 2; }); }) ==
         "probe/1 has another Deposit than it expected: (amount = 1)");
-  CHECK(failure([&] { deposit(node, "nobody/1", 1); }).starts_with("unknown destination 'nobody/1'"));
+  CHECK(failure([&] { deposit(node, "nobody/1", 1); }).starts_with("nothing has the name 'nobody/1'"));
   CHECK(failure([&] { node.fail_at("no.point"); }).starts_with("'no.point' is not a fault point"));
   CHECK(failure([&] {
           node.ask<bank::Deposit, bank::Balance>(

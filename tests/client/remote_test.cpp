@@ -85,7 +85,7 @@ TEST_CASE("another process sends to actors, asks them, and hears what befalls th
 
   const auto nobody = far.send<bank::Deposit>("acount/anna", [](auto) {}).get();
   REQUIRE_FALSE(nobody.has_value());
-  CHECK(nobody.error().text.find("unknown destination 'acount/anna'") == 0);
+  CHECK(nobody.error().text.find("nothing has the name 'acount/anna'") == 0);
   CHECK_FALSE(far.ask<bank::Ask, bank::Account>("acount/anna", 10s, [](auto) {}).has_value());
   const auto silent = far.ask<bank::Transfer, bank::Account>("account/anna", 50ms, [](auto) {});
   REQUIRE_FALSE(silent.has_value());

@@ -137,7 +137,7 @@ test('[11] a move without a target cannot be started, and Enter does nothing unt
   await sheet.getByText('Choose where they go').waitFor();
   assert.equal(await sheet.getByRole('button', { name: /^Move/ }).count(), 0);
   await sheet.locator('input[list]').fill('nowhere');
-  await sheet.getByText("unknown destination 'nowhere'").waitFor();
+  await sheet.getByText("nothing has the name 'nowhere'").waitFor();
   assert.ok(await button(page, 'Move 0 messages').isDisabled());
   await page.keyboard.press('Enter');
   await button(page, 'Cancel').click();

@@ -226,7 +226,8 @@ TEST_CASE("several questions wait at once, each with its own deadline", "[bound]
   CHECK((*answer)->get().getAmount() == 0);
   const auto none = late.get();
   REQUIRE_FALSE(none);
-  CHECK(none.error().text == "no reply from 'silent' within 20 ms; a late reply will be dropped");
+  CHECK(none.error().text ==
+        "no answer of 'silent' came within 20 ms; it may still come, and is then dropped");
   CHECK_FALSE(later.get());
   CHECK_FALSE(n.running->ask_later<bank::Ask>("nobody", timeout, nothing).get());
 }

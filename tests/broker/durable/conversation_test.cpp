@@ -328,7 +328,7 @@ TEST_CASE("what nobody handles, and names that cannot be, are refused at once", 
   CHECK(why[1].find("does not handle") != std::string::npos);
   CHECK(why[2].find("must not contain '/', '%', spaces") != std::string::npos);
   CHECK(why[3].find("add the id") != std::string::npos);
-  CHECK(why[4].find("unknown destination 'nobody'") != std::string::npos);
+  CHECK(why[4].find("nothing has the name 'nobody'") != std::string::npos);
 }
 
 }  // namespace conversation_test

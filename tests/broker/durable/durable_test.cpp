@@ -287,7 +287,7 @@ TEST_CASE("bad use is told: unknown names, unknown messages, kinds that cannot b
   a_bank b;
   auto nowhere = b.running->send<bank::Deposit>("acount/anna", [](auto) {}).get();
   REQUIRE_FALSE(nowhere);
-  CHECK(nowhere.error().text.find("unknown destination 'acount/anna'") == 0);
+  CHECK(nowhere.error().text.find("nothing has the name 'acount/anna'") == 0);
   CHECK_FALSE(b.running->send<bank::Deposit>("account/", [](auto) {}).get());
   CHECK_FALSE(b.running->send<bank::Deposit>("account/a b", [](auto) {}).get());
   CHECK_FALSE(b.running->add(accounts(b.seen)));

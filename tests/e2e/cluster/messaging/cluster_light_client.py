@@ -114,8 +114,8 @@ def test_an_actor_takes_once_what_a_frozen_node_delivers_late(t):
 
     client.fails("bind south/1 nowhere", "refused", "no exchange 'nowhere'")
     client.do("deposit east/1 1", "ask east/1 30000", "exchange all", "bind west/2 all")
-    client.fails("next", "refused", "unknown destination 'east/1'")
-    client.fails("answer", "refused", "unknown destination 'east/1'")
+    client.fails("next", "refused", "nothing has the name 'east/1'")
+    client.fails("answer", "refused", "nothing has the name 'east/1'")
 
     for each in (south, west):
         each.kill()
@@ -181,7 +181,7 @@ def test_one_wrong_message_fails_alone_and_all_waiting_is_bounded(t):
     client.do("next")
     client.fails("next", "overloaded", "was not sent", "waiting_size_max")
     client.do("next")
-    client.fails("next", "refused", "unknown destination 'nobody'")
+    client.fails("next", "refused", "nothing has the name 'nobody'")
     client.fails("next", "overloaded", "5 messages", "waiting_max")
     client.do("publish - jobs 17000000")
     client.fails("next", "refused", "larger than configured max size")
