@@ -5,11 +5,13 @@ Each lane of the load is a publisher and a reader with a connection each. The le
 - no connection or channel is closed, and no consumer is cancelled, except the connections that are made to fail;
 - every publish gets exactly one ack or nack, and every acknowledged one reaches the reader whole;
 - the reader of a stream gets each offset once and in order;
-- in a lane whose queue never fails, nothing is rejected, repeated, marked as redelivered or out of order.
+- in a lane whose queue never fails, nothing is rejected, repeated, marked as redelivered or out of order. An exception in
+  its own Raft group changes the leader, which marks the waiting messages as redelivered, and has no other effect.
 """
 import collections
 import http.client
 import itertools
+import math
 import os
 import random
 import re
@@ -104,7 +106,7 @@ class lane:
         self.name, self.queue, self.exchange, self.arguments, self.is_spared = name, queue or name, exchange, arguments or {}, is_spared
         self.published, self.open, self.acked, self.nacked = 0, set(), set(), set()
         self.received, self.newest, self.repeated, self.offset = set(), 0, 0, -1
-        self.is_paused = False
+        self.is_paused, self.marked_up_to = False, 0
 
     def on_answer(self, method):
         numbers = {n for n in self.open if n <= method.delivery_tag} if method.multiple else {method.delivery_tag}
@@ -118,7 +120,8 @@ class lane:
         name = load.read_body(method.body)
         require(name is not None and name[1] <= self.published, "a message that was never published")
         if self.is_spared:
-            require(name[1] == self.newest + 1 and not method.redelivered, f"{method} with {name[1]} after {self.newest}")
+            require(name[1] == self.newest + 1, f"{method} with {name[1]} after {self.newest}")
+            require(name[1] <= self.marked_up_to or not method.redelivered, f"{method} with {name[1]} is marked as redelivered")
         if self.arguments == STREAM:
             offset = method.properties["headers"]["x-stream-offset"].value
             require(offset > self.offset and name[1] > self.newest, f"offset {offset} after {self.offset}")
@@ -229,7 +232,8 @@ class storm:
             targets[""] = ["outbox.arrived", "outbox.sent", "outbox.receipt"]
         self.sites = {subject: itertools.cycle(self.chance.sample(sites, len(sites))) for subject, sites in targets.items()}
         self.cluster_sites = [itertools.cycle(self.chance.sample(sites, len(sites))) for sites in (
-            [(site, "") for site in LINK_SITES], [("timer.tick", name) for name in TIMERS], RAFT_SITES)]
+            [(site, "") for site in LINK_SITES], [("timer.tick", name) for name in TIMERS])]
+        self.raft_sites = itertools.cycle(self.chance.sample(RAFT_SITES, len(RAFT_SITES)))
         self.cookies = {node: live.browser(node).sign_in().cookie for node in self.nodes}
         self.clients = [declarer(self, "the declarer", self.at(1)), administrator(self, "the administrator", self.at(2))]
         self.repeaters = list(self.clients)
@@ -299,17 +303,21 @@ class storm:
             pass
         socket.socket.close()
 
-    def fail_cluster_thread(self):
-        """Makes a link, a timer and a Raft replica fail on each node."""
+    def fail_cluster_thread(self, with_raft):
+        """Makes a link and a timer fail on each node, and a Raft replica of any group if `with_raft`."""
         for each in self.injectors:
-            for sites in self.cluster_sites:
+            for sites in self.cluster_sites + [self.raft_sites] * with_raft:
                 each.throw(*next(sites))
 
     def one_round(self, number):
         """Each actor fails twice at most, since its request is tried again twice. Then it gets the time to count as healthy."""
         self.fail_connections(self.injectors[number % len(self.injectors)])
+        with_raft = len(self.nodes) > 1 and number % 3 != 0
+        may_change_leader = [each for each in self.lanes if with_raft and each.arguments == QUORUM]
+        for each in may_change_leader:
+            each.marked_up_to = math.inf
         if len(self.nodes) > 1:
-            self.fail_cluster_thread()
+            self.fail_cluster_thread(with_raft)
         for subject, sites in self.sites.items():
             for site in (next(sites), next(sites)):
                 for each in self.injectors:
@@ -320,6 +328,8 @@ class storm:
             each.clear()
         self.wait_for_progress()
         self.wait("the actors count as healthy", not_yet_healthy(self.nodes))
+        for each in may_change_leader:
+            each.marked_up_to = each.published
 
     def run(self, count):
         """Injects at least `count` exceptions, with some in every kind of actor and connection. Returns a summary."""
@@ -336,7 +346,7 @@ class storm:
             lacking = [kind for kind in kinds if not any(re.match(kind, f"{site} in {subject}") for site, subject in thrown)]
             if len(thrown) >= count and not lacking:
                 break
-            require(number < 10 or not lacking, f"no exception was thrown in {lacking}")
+            require(number < 20 or not lacking, f"no exception was thrown in {lacking}")
             self.one_round(number)
         self.finish()
         by_kind = collections.Counter(site.partition(".")[0] for site, _ in thrown)
