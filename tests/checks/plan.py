@@ -121,16 +121,17 @@ def states_of(repository: Repository, records: Records, stages: Sequence[Stage] 
 
 
 def next_stage(states: Sequence[State], done: Collection[str], elapsed: int, warm: bool) -> State | None:
-    """The due stage that passed longest ago, among those that end before the limit.
+    """The due stage that passed longest ago, among those that end before the target. The run's first may end at the limit.
 
     A run that has had no stage but a sanitizer then takes one that is not due, in the same order, if it ends before the target.
     """
+    target = TARGET_WARM if warm else TARGET_COLD
     had_sanitizer = any(state.stage.programs for state in states if state.stage.name in done)
     had_other = any(not state.stage.programs for state in states if state.stage.name in done)
     waiting = [state for state in states if state.stage.name not in done and not (state.stage.programs and had_sanitizer)]
-    due = [state for state in waiting if state.reasons and elapsed + state.minutes() <= LIMIT]
+    due = [state for state in waiting if state.reasons and elapsed + state.minutes() <= (target if done else LIMIT)]
     rotating = [state for state in waiting if not (state.reasons or state.stage.programs or had_other)
-                and elapsed + state.minutes() <= (TARGET_WARM if warm else TARGET_COLD)]
+                and elapsed + state.minutes() <= target]
     return max(due or rotating, key=lambda state: state.age) if due or rotating else None
 
 
@@ -163,7 +164,8 @@ def self_test() -> int:
         ("code without threads", due([], ["cli/a.cpp"]), {"asan": ("node",)}),
         ("a test with threads", due([], ["tests/cluster/a_test.cpp"]), {"tsan": ("cluster",), "asan": ("cluster", "simulator")}),
         ("suppressions select all programs", due(["tests/tsan.supp"], ["broker/a.cpp"])["tsan"], ()),
-        ("the longest overdue first", chosen(30, fuzz=1, package=5, install=3), ["package", "install", "fuzz"]),
+        ("the longest overdue first", chosen(20, fuzz=1, package=5, install=3), ["package", "install", "fuzz"]),
+        ("only the first may pass the target", chosen(TARGET_COLD - 5, fuzz=1, package=5), ["package"]),
         ("one sanitizer", chosen(0, asan=2, tsan=9), ["tsan"]),
         ("the other sanitizer if the first does not fit", chosen(LIMIT - 30, asan=9, tsan=2), ["tsan"]),
         ("what does not fit is deferred", chosen(LIMIT - 15, source=9, package=5, fuzz=3), ["package"]),
