@@ -7,39 +7,27 @@ Clients are on one node of two, the front, and the queue is on the other, its ho
 All figures are medians of rounds in which the two sides take turns. The stores lie in the temporary directory.
 """
 import argparse
-import pathlib
 import statistics
-import sys
-import tempfile
 
-from compare import Bench, processor_time
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "e2e"))
-import harness  # noqa: E402
-from pairs import pair  # noqa: E402
+import launcher
+from cases import options_of
 
 RATE_MIN, P99_MAX_MS = 150_000, 1.5
 CASES = {
-    "published and consumed, window 1,000": ["--confirm", "1000"],
-    "published and consumed, window 10,000": ["--confirm", "10000", "--prefetch", "10000"],
-    "published only, window 10,000": ["--confirm", "10000", "--consumers", "0"],
-    "latency at 1,000/s": ["--rate", "1000", "--ack-every", "1"],
+    "published and consumed, window 1,000": options_of("link"),
+    "published and consumed, window 10,000": options_of("link-wide"),
+    "published only, window 10,000": options_of("link-no-consumer"),
+    "latency at 1,000/s": options_of("link-latency"),
 }
 
 
-def measure(chosen, kind, options):
-    with tempfile.TemporaryDirectory(prefix="posthorn-across-") as directory:
-        node = kind(chosen.posthornd, directory)
-        try:
-            node.start()
-            processes = {"front": node.front, "home": node.home} if kind is pair else {"node": node}
-            before = {name: processor_time(each.process.pid) for name, each in processes.items()}
-            found = Bench(chosen.bench).run(node.port, "--size", "1024", "--seconds", str(chosen.seconds), "--keep", *options)
-            figures = {name: (processor_time(each.process.pid) - before[name]) / found["total"]["confirmed"] * 1e6
-                       for name, each in processes.items()}
-            node.check()
-        finally:
-            node.stop()
+def measure(chosen, launch, options):
+    with launch(chosen.posthornd, chosen.bench) as broker:
+        pids = dict(zip(("front", "home") if launch is launcher.linked else ("node",), broker.pids))
+        before = {name: launcher.cpu_seconds(pid) for name, pid in pids.items()}
+        found = launcher.run_load(chosen.bench, broker.node.port, "--seconds", chosen.seconds, "--keep", *options)
+        figures = {name: (launcher.cpu_seconds(pid) - before[name]) / found["total"]["confirmed"] * 1e6 for name, pid in pids.items()}
+        broker.node.check()
     if "--rate" in options:
         return figures | {"confirm": found["confirm_us"]["p99"] / 1000, "delivery": found["latency_us"]["p99"] / 1000}
     rates = found["per_second"]
@@ -68,7 +56,8 @@ def main():
     chosen = parser.parse_args()
     for name, options in CASES.items():
         if chosen.only in name:
-            alone, across = zip(*([measure(chosen, kind, options) for kind in (harness.node, pair)] for _ in range(chosen.rounds)))
+            alone, across = zip(*([measure(chosen, launch, options) for launch in (launcher.standalone, launcher.linked)]
+                                  for _ in range(chosen.rounds)))
             print(f"{name}\n  alone   {line_of(alone)}\n  across  {line_of(across)}", flush=True)
 
 

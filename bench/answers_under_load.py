@@ -6,22 +6,17 @@
 The load is that of tests/e2e/resilience/pressure.py. The figure is the median of the rounds. Run it on an idle machine.
 """
 import argparse
-import contextlib
-import pathlib
 import statistics
-import sys
-import types
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "e2e"))
-import harness  # noqa: E402
-import pressure  # noqa: E402
+import launcher
+
+import pressure  # launcher.py puts it on the import path.
 
 TARGET_SECONDS = 1.0
 
 
 def slowest_answer(chosen: argparse.Namespace) -> float:
-    suite = types.SimpleNamespace(seed=0, peer=None, node_type=harness.node, posthornd=chosen.posthornd, posthorn=chosen.bench)
-    with contextlib.closing(harness.context(suite, "bench")) as t:
+    with launcher.scenario(chosen.posthornd, chosen.bench) as t:
         took = float(pressure.press(t, chosen.seconds))
         print("\n".join(t.notes), flush=True)
         return took

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Measures Posthorn, a peer and this machine's ceiling with the same load, in turn, prints the table of docs/performance.md,
-and writes it there, with the machine, the versions and the command, if --document is given.
+"""Measures Posthorn, a peer and this machine's ceiling with the same load, in turn, prints a table, and writes it
+into a page, with the machine, the versions and the command, if --document is given.
 
     bench/compare.py --posthornd PATH --bench PATH [--limit PATH] [--peer PORT [--peer-pid PID]] [--rounds 3] [--seconds 4]
     bench/compare.py --posthornd PATH --amqpload PATH ...
@@ -12,34 +12,30 @@ with the options and the result line below serves. Neither is the ceiling: any A
 arguments.
 """
 import argparse
-import json
-import os
 import pathlib
 import re
 import shlex
-import shutil
-import signal
-import socket
 import statistics
 import subprocess
 import sys
-import tempfile
-import time
 
-from document import machine, put_between
+import launcher
+from cases import options_of
+from document import machine, put_between, read_page
+from launcher import cpu_seconds as processor_time, version_of
+from launcher import free_port, wait_for  # pylint: disable=unused-import  # instructions.py imports these from here.
 
 CASES = [
-    ("1 KiB, confirm window 1,000", ["--size", "1024", "--confirm", "1000"], "cons"),
-    ("1 KiB, window 10,000", ["--size", "1024", "--confirm", "10000"], "cons"),
-    ("100 B, window 10,000", ["--size", "100", "--confirm", "10000"], "cons"),
-    ("1 KiB, no consumer", ["--size", "1024", "--confirm", "10000", "-c", "0"], "conf"),
-    ("1 KiB transient, auto-ack, no confirms", ["--size", "1024", "--confirm", "0", "--transient", "--autoack"], "cons"),
-    ("1 KiB, no consumer, one at a time (confirm window 1)", ["--size", "1024", "--confirm", "1", "-c", "0"], "conf"),
-    ("latency at 2,000/s, ack each", ["--size", "1024", "--rate", "2000", "--ackevery", "1"], "latency"),
+    ("1 KiB, confirm window 1,000", options_of("1k"), "cons"),
+    ("1 KiB, window 10,000", options_of("1k-wide"), "cons"),
+    ("100 B, window 10,000", options_of("100b-wide"), "cons"),
+    ("1 KiB, no consumer", options_of("no-consumer"), "conf"),
+    ("1 KiB transient, auto-ack, no confirms", options_of("transient"), "cons"),
+    ("1 KiB, no consumer, one at a time (confirm window 1)", options_of("one-at-a-time"), "conf"),
+    ("latency at 2,000/s, ack each", options_of("latency"), "latency"),
 ]
 # With `posthorn bench` only: 200 publishers, consumers and queues, 4,000 messages a second together.
-ORDINARY_DAY = ("an ordinary day: processor time for each message, p99 of confirms",
-                ["--producers", "200", "--consumers", "200", "--queues", "200", "--size", "100", "--rate", "4000"])
+ORDINARY_DAY = ("an ordinary day: processor time for each message, p99 of confirms", options_of("slow-publishers"))
 # With `posthorn bench` only. What is measured takes a broker of its own, without what a load left behind.
 MORE_CASES = [
     ("resident, empty node", "resident"),
@@ -48,46 +44,9 @@ MORE_CASES = [
     ("declare durable queue, one by one", "one_by_one"),
     ("declare durable queue, pipelined", "pipelined"),
 ]
-# The names that `posthorn bench` has for them.
-BENCH_OPTIONS = {"-c": "--consumers", "--autoack": "--auto-ack", "--ackevery": "--ack-every"}
+# The names that --amqpload has for the options of `posthorn bench`.
+AMQPLOAD_OPTIONS = {"--consumers": "-c", "--auto-ack": "--autoack", "--ack-every": "--ackevery"}
 RESULT = re.compile(r"pub/s=(\d+) conf/s=(\d+) cons/s=(\d+) \| latency us (?:p50=(\d+) p99=(\d+))?")
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
-
-
-def processor_time(pid):
-    """Seconds that a process has used, in it and in the system."""
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text(encoding="utf-8").rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def wait_for(port, seconds=20):
-    give_up = time.monotonic() + seconds
-    while time.monotonic() < give_up:
-        with socket.socket() as s:
-            if s.connect_ex(("127.0.0.1", port)) == 0:
-                return
-        time.sleep(0.05)
-    raise SystemExit(f"nothing listens on port {port}")
-
-
-def version_of(port):
-    """Reads what a broker says of itself before anyone has logged in: the properties in its connection.start. Posthorn gives the
-    name of what it is compatible with, and its own as the platform."""
-    with socket.create_connection(("127.0.0.1", port), timeout=10) as s:
-        s.sendall(b"AMQP\0\0\x09\x01")
-        frame = s.recv(65536)
-    texts = {}
-    for name in ("product", "version", "platform"):
-        if found := re.search(name.encode() + rb"S(.{4})", frame, re.DOTALL):
-            texts[name] = frame[found.end():found.end() + int.from_bytes(found[1], "big")].decode()
-    if texts.get("platform", "").startswith("Posthorn"):
-        return texts["platform"]
-    return " ".join(texts[name] for name in ("product", "version") if name in texts) or "unknown"
 
 
 class Amqpload:
@@ -95,6 +54,7 @@ class Amqpload:
         self.program = program
 
     def measure(self, port, options, seconds):
+        options = [AMQPLOAD_OPTIONS.get(each, each) for each in options]
         out = subprocess.run([self.program, "--port", str(port), "--seconds", str(seconds), *options],
                              capture_output=True, text=True, timeout=120, check=False)
         found = RESULT.search(out.stdout)
@@ -111,14 +71,10 @@ class Bench:
         self.program = program
 
     def run(self, port, *options):
-        out = subprocess.run([self.program, "--json", "bench", *options, "--uri", f"amqp://127.0.0.1:{port}"],
-                             capture_output=True, text=True, timeout=600, check=False)
-        if out.returncode != 0:
-            raise SystemExit(f"posthorn bench ended with {out.returncode}: {out.stdout}{out.stderr}")
-        return json.loads(out.stdout)
+        return launcher.run_load(self.program, port, *options)
 
     def measure(self, port, options, seconds):
-        found = self.run(port, "--seconds", str(seconds), *(BENCH_OPTIONS.get(each, each) for each in options))
+        found = self.run(port, "--seconds", str(seconds), *options)
         rates, latency = found["per_second"], found["latency_us"]
         return {"pub": rates["published"], "conf": rates["confirmed"], "cons": rates["consumed"],
                 "p50": latency["p50"], "p99": latency["p99"]}
@@ -144,30 +100,18 @@ class Bench:
 
 
 class System:
-    def __init__(self, name, command=None, port=None, pid=None):
-        self.name, self.command, self.port, self.pid = name, command, port, pid
+    def __init__(self, name, launch=None, port=None, pid=None):
+        self.name, self.launch, self.port, self.pid = name, launch, port, pid
         self.version = None
 
     def run(self, measure):
         """Gives what `measure(port, pid)` says of it."""
-        if self.command is None:
+        if self.launch is None:
             self.version = self.version or version_of(self.port)
             return measure(self.port, self.pid)
-        directory = pathlib.Path(tempfile.mkdtemp(prefix="posthorn-compare-"))
-        port = free_port()
-        process = subprocess.Popen(self.command(port, directory), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        try:
-            wait_for(port)
-            self.version = self.version or version_of(port)
-            return measure(port, process.pid)
-        finally:
-            process.send_signal(signal.SIGTERM)
-            try:
-                process.wait(6)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
-            shutil.rmtree(directory)
+        with self.launch() as broker:
+            self.version = self.version or version_of(broker.node.port)
+            return measure(broker.node.port, broker.pids[0])
 
 
 def more_cell(what, values):
@@ -183,7 +127,7 @@ def compare_day(say, load, systems, seconds, rounds, has_peer):
     found = {s.name: [] for s in systems}
     for _ in range(rounds):
         for s in systems:
-            if s.command or s.pid:
+            if s.launch or s.pid:
                 found[s.name].append(s.run(lambda port, pid: load.measure_day(port, pid, seconds)))
     medians = {name: [statistics.median(each) for each in zip(*values)] for name, values in found.items()}
     cells = [f"{m[0]:.0f} µs, {m[1] / 1000:.1f} ms" if m else "" for m in medians.values()]
@@ -217,7 +161,7 @@ def main():
     parser.add_argument("--peer-pid", type=int, metavar="PID")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=4)
-    parser.add_argument("--document", type=pathlib.Path, help="has the table between its markers (docs/performance.md)")
+    parser.add_argument("--document", type=pathlib.Path, help="has the table between its markers")
     chosen = parser.parse_args()
     lines = []
 
@@ -226,14 +170,12 @@ def main():
         lines.append(line)
 
     load = Bench(chosen.bench) if chosen.bench else Amqpload(chosen.amqpload)
-    systems = [System("Posthorn", lambda port, d: [chosen.posthornd, "--amqp", f"127.0.0.1:{port}", "--http",
-                                                   f"127.0.0.1:{free_port()}", "--data-dir", str(d),
-                                                   "--log-level", "error"])]
+    systems = [System("Posthorn", lambda: launcher.standalone(chosen.posthornd, chosen.bench))]
     if chosen.peer:
         systems.append(System("peer", port=chosen.peer, pid=chosen.peer_pid))
     if chosen.limit:
-        systems.append(System("ceiling", lambda port, d: [chosen.limit, str(port), str(d)]))
-        systems.append(System("ceiling, sparing", lambda port, d: [chosen.limit, str(port), str(d), "elide"]))
+        systems.append(System("ceiling", lambda: launcher.other_program(lambda port, d: [chosen.limit, port, d])))
+        systems.append(System("ceiling, sparing", lambda: launcher.other_program(lambda port, d: [chosen.limit, port, d, "elide"])))
     say("| case | " + " | ".join(s.name for s in systems) + (" | ratio to peer |" if chosen.peer else " |"))
     say("| --- " * (len(systems) + 1 + bool(chosen.peer)) + "|")
     for name, options, what in CASES:
@@ -266,7 +208,7 @@ def main():
         who = ", ".join(f"{'the peer: ' if s.name == 'peer' else ''}{s.version}" for s in systems if not s.name.startswith("ceiling"))
         about = (f"{machine()}; {who}. Medians of {chosen.rounds} rounds of {chosen.seconds:g} seconds, in which the systems took "
                  f"turns.\n\n```sh\n{command}\n```")
-        text = chosen.document.read_text()
+        text = read_page(chosen.document)
         chosen.document.write_text(put_between(text, "comparison", "bench/compare.py", about + "\n\n" + "\n".join(lines)))
 
 

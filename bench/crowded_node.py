@@ -1,19 +1,17 @@
 """Starts a node with many queues, connections and actors that do nothing, for the benchmarks of those who look at it."""
 import contextlib
-import ctypes
 import http.client
 import json
-import resource
 import subprocess
 import tempfile
 import time
 
-from compare import free_port
+import launcher
 
 
 class Node:
-    def __init__(self):
-        self.port, self.http_port, self.pid = free_port(), free_port(), 0
+    def __init__(self, port: int, http_port: int, pid: int):
+        self.port, self.http_port, self.pid = port, http_port, pid
 
     def get(self, path: str) -> bytes:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=120)) as client:
@@ -22,14 +20,6 @@ class Node:
             if answer.status != 200:
                 raise RuntimeError(f"{path}: {answer.status} {answer.read()[:200]!r}")
             return answer.read()
-
-
-def processor_time(pid: int) -> float:
-    """Returns seconds, to the nanosecond: the ticks of /proc are as coarse as what is to be measured."""
-    clock = ctypes.c_int()
-    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
-        raise RuntimeError("a process that is measured has ended")
-    return time.clock_gettime(clock.value)
 
 
 def add_options(parser, queues: int, connections: int) -> None:
@@ -45,23 +35,23 @@ def add_options(parser, queues: int, connections: int) -> None:
 @contextlib.contextmanager
 def crowded(chosen):
     """Yields the node when all that the options ask for is there."""
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-    node = Node()
-    with tempfile.TemporaryDirectory(prefix="posthorn-crowded-") as directory, contextlib.ExitStack() as running:
+    launcher.raise_file_limit()
+    with contextlib.ExitStack() as running:
         def start(*words):
             process = running.enter_context(subprocess.Popen([str(word) for word in words], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
             running.callback(process.kill)
             return process
 
         if chosen.shop:
-            process = start(chosen.shop, directory, node.http_port, node.port, chosen.actors)
+            directory = running.enter_context(tempfile.TemporaryDirectory(prefix="posthorn-bench-"))
+            port, http_port = launcher.free_port(), launcher.free_port()
+            shop = start(chosen.shop, directory, http_port, port, chosen.actors)
+            if b"ready" not in shop.stdout.readline():
+                raise SystemExit("the node has not started")
+            node = Node(port, http_port, shop.pid)
         else:
-            process = start(chosen.posthornd, "--amqp", f"127.0.0.1:{node.port}", "--http", f"127.0.0.1:{node.http_port}", "--metrics", "none",
-                            "--data-dir", directory, "--log-level", "error")
-        node.pid = process.pid
-        if b"ready" not in process.stdout.readline():
-            raise SystemExit("the node has not started")
+            started = running.enter_context(launcher.node(chosen.posthornd, "--metrics", "none"))
+            node = Node(started.port, started.http_port, started.process.pid)
         idle = start(chosen.bench, "--json", "bench", "--uri", f"amqp://127.0.0.1:{node.port}", "--name", "crowd", "--producers", 0,
                      "--consumers", 0, "--idle-connections", chosen.connections, "--idle-queues", chosen.queues, "--seconds", 3600)
         while True:

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Finds what a message costs as things grow, and what stops whom: measures, draws docs/curves/*.svg and fills the tables of
-docs/curves.md.
+"""Finds what a message costs as things grow, and what stops whom: measures, draws build/curves/*.svg and writes the tables into
+build/curves.md.
 
     bench/curves.py --posthornd PATH [--quick] [--only NAME,NAME] [--rounds 3]
-    bench/curves.py --draw                       pictures and tables again, from docs/curves/curves.json
+    bench/curves.py --draw                       pictures and tables again, from build/curves/curves.json
 
 Nodes are started on scratch directories below --scratch, which decides what disk is measured. The cost of a message is the
 node's own processor time, which other programs on the machine disturb little; beside it stands the time that passed, which
@@ -26,8 +26,9 @@ import sys
 import tempfile
 import time
 
+import launcher
 import picture
-from document import machine, put_between
+from document import machine, put_between, read_page
 import raw_load
 from raw_load import amqp_raw, batches, consumer, delivery_size, message, pipelined, publisher
 
@@ -106,16 +107,8 @@ class laboratory:
         self.quick = options.quick
         self.rounds = options.rounds
 
-    @contextlib.contextmanager
     def node(self, *options):
-        directory = tempfile.mkdtemp(prefix="posthorn-curves-", dir=self.options.scratch)
-        node = measured_node(self.options.posthornd, directory, options=["--log-level", "error", *options])
-        try:
-            node.start(60)
-            yield node
-        finally:
-            node.stop()
-            shutil.rmtree(directory, ignore_errors=True)
+        return launcher.node(self.options.posthornd, *options, kind=measured_node, scratch=self.options.scratch)
 
     def cost(self, node, what, count):
         """Nanoseconds per message: (of the node's processors, of the clock)."""
@@ -664,7 +657,7 @@ def table_of_starts(rows):
 
 
 def draw(data, out, document):
-    text = document.read_text()
+    text = read_page(document)
     for name in CURVES:
         if name not in data:
             continue
@@ -688,8 +681,8 @@ def main():
     parser.add_argument("--only", default="", metavar="NAMES", help="some of them, with commas between")
     parser.add_argument("--rounds", type=int, default=0, help="measurements of each point (3, quick: 2)")
     parser.add_argument("--scratch", default=None, help="where the nodes' directories are made")
-    parser.add_argument("--out", type=pathlib.Path, default=ROOT / "docs" / "curves", help="for pictures and curves.json")
-    parser.add_argument("--document", type=pathlib.Path, default=ROOT / "docs" / "curves.md")
+    parser.add_argument("--out", type=pathlib.Path, default=ROOT / "build" / "curves", help="for pictures and curves.json")
+    parser.add_argument("--document", type=pathlib.Path, default=ROOT / "build" / "curves.md")
     parser.add_argument("--draw", action="store_true", help="measure nothing")
     chosen = parser.parse_args()
     chosen.rounds = chosen.rounds or (2 if chosen.quick else 3)

@@ -1,14 +1,19 @@
-"""Writes what scripts have measured into the pages of docs/, between markers that say who wrote it."""
+"""Writes what scripts have measured into a Markdown page, between markers that say who wrote it."""
 import datetime
 import os
 import platform
 
 
+def read_page(path):
+    """Returns an empty page if the file does not exist."""
+    return path.read_text(encoding="utf-8") if path.exists() else ""
+
+
 def put_between(text, name, script, content):
-    """Between the markers of this name, if the document has them."""
+    """Between the markers of this name, which are appended if the document lacks them."""
     begin, end = f"<!-- {name}: begin, written by {script} -->", f"<!-- {name}: end -->"
     if begin not in text or end not in text:
-        return text
+        text += f"\n{begin}\n{end}\n"
     head, rest = text.split(begin, 1)
     return head + begin + "\n" + content + "\n" + end + rest.split(end, 1)[1]
 

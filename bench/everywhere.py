@@ -13,22 +13,16 @@ import argparse
 import contextlib
 import dataclasses
 import functools
-import resource
 import statistics
-import subprocess
 import sys
-import tempfile
-import types
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import launcher
 import loads
-from compare import free_port, version_of, wait_for
 from document import machine
-from loads import MIB, Broker
-
-import harness  # raw_load knows where these are
-from cluster_harness import cluster
+from launcher import Broker, version_of
+from loads import MIB
 
 OWN, OLD, PEER, RELAY = "Posthorn", "old", "peer", "relay"
 
@@ -64,24 +58,15 @@ ROWS = [
 def a_broker(chosen: argparse.Namespace, side: str) -> Iterator[Broker]:
     queue_type = "quorum" if chosen.replicated else "classic"
     if side == PEER:
-        yield Broker(harness.peer(chosen.peer), chosen.peer_pids, chosen.bench, queue_type, 0.1, chosen.peer_restart)
+        peer = launcher.peer(chosen.peer, chosen.peer_pids, chosen.bench)
+        yield dataclasses.replace(peer, queue_type=queue_type, share=0.1, restart=chosen.peer_restart)
     elif side == RELAY:
-        port = free_port()
-        with tempfile.TemporaryDirectory(prefix="posthorn-relay-") as directory, \
-                subprocess.Popen([chosen.relay, str(port), directory, "elide"]) as relay:
-            try:
-                wait_for(port)
-                node = harness.peer(port)
-                node.process = relay
-                yield Broker(node, [relay.pid], chosen.bench)
-            finally:
-                relay.kill()
+        with launcher.other_program(lambda port, directory: [chosen.relay, port, directory, "elide"], chosen.bench) as broker:
+            yield broker
     else:
-        suite = types.SimpleNamespace(seed=0, peer=None, node_type=harness.node,
-                                      posthornd=chosen.old if side == OLD else chosen.posthornd)
-        with contextlib.closing(harness.context(suite, "bench")) as t:
-            nodes = list(cluster(t, 3)) if chosen.replicated else [t.node()]
-            yield Broker(nodes[0], [each.process.pid for each in nodes], chosen.bench, queue_type, 0.5 if chosen.replicated else 1)
+        launch = launcher.replicated if chosen.replicated else launcher.standalone
+        with launch(chosen.old if side == OLD else chosen.posthornd, chosen.bench) as broker:
+            yield dataclasses.replace(broker, share=0.5 if chosen.replicated else 1)
 
 
 @contextlib.contextmanager
@@ -164,7 +149,7 @@ def main() -> int:
         parser.error("--peer and --peer-pids go together")
     if chosen.peer_restart and not chosen.peer:
         parser.error("--peer-restart needs --peer")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    launcher.raise_file_limit()
 
     def is_chosen(name: str) -> bool:
         return any(text in f"^{name}" for text in chosen.only or [""])

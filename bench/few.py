@@ -6,53 +6,15 @@
 All figures are medians of rounds in which the two sides take turns. The stores lie in the temporary directory.
 """
 import argparse
-import contextlib
-import mmap
-import os
-import pathlib
 import statistics
-import subprocess
-import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
-from compare import Bench, free_port, wait_for
+import launcher
+from cases import options_of
+from compare import Bench
+from loads import bare_syncs
 
 Figures = tuple[float, ...]
-
-
-@contextlib.contextmanager
-def a_node(posthornd: str) -> Iterator[tuple[int, int]]:
-    """Gives its port and its process id."""
-    with tempfile.TemporaryDirectory(prefix="posthorn-few-") as directory:
-        port, data = free_port(), pathlib.Path(directory, "data")
-        with subprocess.Popen([posthornd, "--amqp", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{free_port()}", "--data-dir", data,
-                               "--log-level", "error"], stdout=subprocess.DEVNULL) as node:
-            try:
-                wait_for(port)
-                yield port, node.pid
-            finally:
-                node.terminate()
-
-
-def bare_syncs(count: int, pause: float = 0) -> list[float]:
-    """Writes and syncs as the store's log does, and gives the microseconds of each time, sorted."""
-    size = 1536
-    with tempfile.NamedTemporaryFile() as file, mmap.mmap(-1, size) as entry:
-        file.write(bytes(size * count))
-        file.flush()
-        os.fsync(file.fileno())
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        direct, times = os.open(file.name, os.O_WRONLY | os.O_DIRECT), []
-        for number in range(count):
-            begin = time.perf_counter()
-            os.pwrite(direct, entry, number * size)
-            os.fdatasync(direct)
-            times.append((time.perf_counter() - begin) * 1e6)
-            if pause:
-                time.sleep(pause)
-        os.close(direct)
-    return sorted(times)
 
 
 def medians(rounds: int, measure: Callable[[], Figures]) -> Figures:
@@ -61,8 +23,8 @@ def medians(rounds: int, measure: Callable[[], Figures]) -> Figures:
 
 def ordinary_day(chosen: argparse.Namespace, load: Bench) -> str:
     def measure() -> Figures:
-        with a_node(chosen.posthornd) as (port, pid):
-            own = load.measure_day(port, pid, 10)
+        with launcher.node(chosen.posthornd) as node:
+            own = load.measure_day(node.port, node.process.pid, 10)
         return own + (load.measure_day(chosen.peer, chosen.peer_pid, 10) if chosen.peer else ())
 
     found = medians(chosen.rounds, measure)
@@ -71,9 +33,9 @@ def ordinary_day(chosen: argparse.Namespace, load: Bench) -> str:
 
 
 def one_at_a_time(chosen: argparse.Namespace, load: Bench) -> str:
-    with a_node(chosen.posthornd) as (port, _):
+    with launcher.node(chosen.posthornd) as node:
         def measure() -> Figures:
-            confirm = load.run(port, "--count", "3000", "--size", "1024", "--confirm", "1", "--consumers", "0")["confirm_us"]["p50"]
+            confirm = load.run(node.port, "--count", "3000", *options_of("one-at-a-time"))["confirm_us"]["p50"]
             sync = statistics.median(bare_syncs(3000))
             return confirm, sync, confirm - sync
 

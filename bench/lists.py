@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures time and memory of each list of the management API, on a node with 50,000 queues and 5,000 connections.
 
-    bench/lists.py --posthornd PATH --bench build/cli/posthorn [--document docs/costs.md]
+    bench/lists.py --posthornd PATH --bench build/cli/posthorn [--document PAGE]
 
 The time is the median of some requests, until the last byte. The memory is how far the node's resident memory rose above what it had
 before, by the kernel's high-water mark. Each list gets a node of its own, because it would otherwise live on the memory that the one
@@ -15,7 +15,7 @@ import sys
 import time
 
 from crowded_node import add_options, crowded
-from document import machine, put_between
+from document import machine, put_between, read_page
 
 # These take next to no memory, and share a node.
 SMALL = ["/api/overview", "/api/nodes", "/api/vhosts", "/api/exchanges", "/metrics", "/api/queues?page=1",
@@ -61,7 +61,7 @@ def main() -> int:
     if chosen.document:
         head = (f"{machine()}: {chosen.queues:,} durable queues, and {chosen.connections:,} connections with a channel each. The node takes "
                 f"{at_rest:,.0f} MB.\n\n| answer | time | more memory | size |\n| --- | --- | --- | --- |\n")
-        text = chosen.document.read_text(encoding="utf-8")
+        text = read_page(chosen.document)
         chosen.document.write_text(put_between(text, "lists", "bench/lists.py", head + "\n".join(rows)), encoding="utf-8")
     for path in slow:
         print(f"50 ms or more: {path}")

@@ -1,7 +1,7 @@
-"""The loads of bench/everywhere.py. Each prepares a broker, and gives a function that measures one round on it."""
+"""Scaling workloads. Each prepares a broker, and yields a function that measures one round on it."""
 import contextlib
-import dataclasses
 import json
+import mmap
 import os
 import pathlib
 import random
@@ -9,55 +9,37 @@ import shutil
 import signal
 import struct
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import raw_load
-from compare import Bench, wait_for
-from few import bare_syncs
+from launcher import Broker, run_load, wait_for
 from raw_load import amqp_raw, batches, consumer, delivery_size, message, pipelined, publisher
 
 MIB = 1 << 20
 Rounds = Iterator[Callable[[], float]]
 
 
-@dataclasses.dataclass
-class Broker:
-    """Clients use `node`; processor time is that of all `pids`. A peer gets a `share` of the messages, so that it takes as long."""
-    node: Any
-    pids: list[int]
-    program: str  # `posthorn`
-    queue_type: str = "classic"
-    share: float = 1
-    restart: str | None = None  # the shell command that restarts a peer
-
-    def cpu(self) -> float:
-        """Microseconds of processor time so far."""
-        total = 0
-        for pid in self.pids:
-            for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
-                with contextlib.suppress(OSError):
-                    total += int((task / "schedstat").read_text(encoding="ascii").split()[0])
-        return total / 1000
-
-    def cpu_at_rest(self) -> float:
-        """The same when it has nothing to do any more, or a second later."""
-        now = self.cpu()
-        for _ in range(20):
-            time.sleep(0.05)
-            before, now = now, self.cpu()
-            if now - before < 1000 * len(self.pids):
-                break
-        return now
-
-    def cost(self, what: Callable[[], object], count: int) -> float:
-        before = self.cpu_at_rest()
-        what()
-        return (self.cpu_at_rest() - before) / count
-
-    def bench(self, *options: object) -> list[str]:
-        return [self.program, "--json", "bench", "--uri", f"amqp://127.0.0.1:{self.node.port}", "--keep", *map(str, options)]
+def bare_syncs(count: int, pause: float = 0) -> list[float]:
+    """Writes and syncs as the store's log does, and gives the microseconds of each time, sorted."""
+    size = 1536
+    with tempfile.NamedTemporaryFile() as file, mmap.mmap(-1, size) as entry:
+        file.write(bytes(size * count))
+        file.flush()
+        os.fsync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        direct, times = os.open(file.name, os.O_WRONLY | os.O_DIRECT), []
+        for number in range(count):
+            begin = time.perf_counter()
+            os.pwrite(direct, entry, number * size)
+            os.fdatasync(direct)
+            times.append((time.perf_counter() - begin) * 1e6)
+            if pause:
+                time.sleep(pause)
+        os.close(direct)
+    return sorted(times)
 
 
 def ask(broker: Broker, method: str, requests: list[dict[str, Any]]) -> None:
@@ -250,7 +232,7 @@ def mix(broker: Broker) -> Iterator[Callable[[int], dict[str, float]]]:
 
     def run(rate: int, seconds: int) -> tuple[float, dict[str, Any]]:
         before = broker.cpu_at_rest()
-        found = Bench(broker.program).run(broker.node.port, *options, "--rate", str(rate), "--seconds", str(seconds))
+        found = run_load(broker.program, broker.node.port, *options, "--rate", str(rate), "--seconds", str(seconds))
         return broker.cpu_at_rest() - before, found
 
     def measure(rate: int) -> dict[str, float]:

@@ -1,6 +1,8 @@
-"""A publisher and a consumer that keep a queue moving, and tell bench/replicated.py how long it stood still."""
+"""A publisher and a consumer that keep a queue moving, and measure how long it stood still."""
 import threading
 import time
+from collections.abc import Callable
+from typing import Any
 
 PACE, WITHIN = 0.002, 60
 
@@ -8,7 +10,7 @@ PACE, WITHIN = 0.002, 60
 class pulse:
     """Each has one message under way at a time, so a backlog stays. A nack, a cancel or a close ends the measurement."""
 
-    def __init__(self, node, queue):
+    def __init__(self, node: Any, queue: str) -> None:
         self.queue, self.failure, self.over = queue, None, threading.Event()
         self.times = {"confirms": [], "deliveries": []}
         self.threads = [threading.Thread(target=self._run, args=(node, work), daemon=True) for work in (self._publish, self._consume)]
@@ -47,7 +49,7 @@ class pulse:
                 raise self.failure
             time.sleep(0.02)
 
-    def pauses_of(self, action):
+    def pauses_of(self, action: Callable[[], object]) -> dict[str, float]:
         """Gives the longest time without a confirm and without a delivery, from the action until 100 more of each have come."""
         try:
             self._go_on(30)

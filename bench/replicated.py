@@ -18,20 +18,17 @@ import pathlib
 import signal
 import statistics
 import subprocess
-import sys
 import time
-import types
 
+import launcher
 import raw_load
-from compare import Bench, processor_time, version_of
-from few import bare_syncs
+from launcher import cpu_seconds, version_of
+from loads import bare_syncs
 from pauses import pulse
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "e2e"))
-import harness  # noqa: E402
-import replicas  # noqa: E402
-from cluster_harness import cluster  # noqa: E402
-from machines import apart, site  # noqa: E402
+import harness  # launcher.py puts these on the import path.
+import replicas
+from machines import apart, site
 
 NAME = "posthorn-replicated"
 QUEUE = NAME + "-0"  # `posthorn bench` numbers its queues.
@@ -46,17 +43,12 @@ def say(name, text):
     print(f"  {name:16}{text}", flush=True)
 
 
-def scratch(chosen):
-    return contextlib.closing(harness.context(types.SimpleNamespace(seed=0, peer=None, posthornd=chosen.posthornd), "bench"))
-
-
 @contextlib.contextmanager
 def ours(chosen):
     """Gives three nodes, of which the first leads an empty queue, and their process ids."""
-    with scratch(chosen) as t:
-        group = cluster(t, 3)
-        replicas.declare(group, QUEUE, group[0])
-        yield group, [each.process.pid for each in group]
+    with launcher.replicated(chosen.posthornd, chosen.bench) as broker:
+        replicas.declare(broker.cluster, QUEUE, broker.node)
+        yield broker.cluster, broker.pids
 
 
 @contextlib.contextmanager
@@ -74,14 +66,14 @@ def theirs(chosen):
 
 
 def load(chosen, node, *options):
-    return Bench(chosen.bench).run(node.port, "--name", NAME, "--queue-type", "quorum", "--keep", *map(str, options))
+    return launcher.run_load(chosen.bench, node.port, "--name", NAME, "--queue-type", "quorum", "--keep", *options)
 
 
 def under_load(chosen, side, place, options):
     with side(chosen) as (nodes, pids):
-        before = sum(map(processor_time, pids))
+        before = sum(map(cpu_seconds, pids))
         found = load(chosen, nodes[place], "--seconds", chosen.seconds, *options)
-        used = sum(map(processor_time, pids)) - before
+        used = sum(map(cpu_seconds, pids)) - before
     return {"rate": min(found["per_second"]["confirmed"], found["per_second"]["consumed"]), "cost": used / found["total"]["confirmed"] * 1e6,
             **{f"{what} {part}": found[f"{what}_us"][part] / 1000 for what in ("confirm", "latency") for part in ("p50", "p99")}}
 
@@ -195,7 +187,7 @@ def cuts_apart(chosen, t):
 
 
 def cuts(chosen):
-    with scratch(chosen) as t:
+    with launcher.scenario(chosen.posthornd) as t:
         try:
             apart(t, functools.partial(cuts_apart, chosen, t))
         except harness.skip as reason:
@@ -215,9 +207,9 @@ def queues(chosen):
         led = sum(each["leader"] == group[0].name for each in group[0].api("GET", "queues?columns=name,leader") if each["name"] != QUEUE)
         print(f"{len(names):,} quorum queues with a consumer each, of which the first node leads {led:,}")
         time.sleep(2)  # The stores write a moment later.
-        before, seconds = list(map(processor_time, pids)), 3 * chosen.seconds
+        before, seconds = list(map(cpu_seconds, pids)), 3 * chosen.seconds
         time.sleep(seconds)
-        shares = [(processor_time(pid) - then) / seconds * 100 for pid, then in zip(pids, before)]
+        shares = [(cpu_seconds(pid) - then) / seconds * 100 for pid, then in zip(pids, before)]
         say("idle", f"{', '.join(f'{each:.1f} %' for each in shares)} of a core {against(max(shares) < 3, '3 %')}; "
                     f"{', '.join(str(each.rss_anon() >> 20) for each in group)} MiB")
         took = failover_of_all(group, names, reader)

@@ -9,42 +9,31 @@ of the ratios of all pairs. Ends with 1 if a case is more than `--worse-max` per
 """
 import argparse
 import statistics
-import subprocess
 import sys
-import tempfile
 
-from compare import Bench, free_port, processor_time, wait_for
+import launcher
+from cases import options_of
 
 # name, number of messages, options of `posthorn bench`
 CASES: list[tuple[str, int, list[str]]] = [
-    ("1 KiB, confirm window 1,000", 400_000, ["--size", "1024", "--confirm", "1000"]),
-    ("1 KiB, window 10,000", 400_000, ["--size", "1024", "--confirm", "10000"]),
-    ("100 B, window 10,000", 1_500_000, ["--size", "100", "--confirm", "10000"]),
-    ("1 KiB, no consumer", 300_000, ["--size", "1024", "--confirm", "10000", "--consumers", "0"]),
-    ("1 KiB transient, auto-ack, no confirms", 1_000_000,
-     ["--size", "1024", "--confirm", "0", "--transient", "--auto-ack"]),
-    ("one at a time (confirm window 1)", 3_000, ["--size", "1024", "--confirm", "1", "--consumers", "0"]),
-    ("2,000/s, an acknowledgement for each", 6_000, ["--size", "1024", "--rate", "2000", "--ack-every", "1"]),
-    ("100 queues, 10 producers, 10 consumers", 400_000,
-     ["--size", "100", "--queues", "100", "--producers", "10", "--consumers", "100"]),
-    ("an ordinary day: 200 queues, 4,000/s", 40_000,
-     ["--size", "100", "--queues", "200", "--producers", "200", "--consumers", "200", "--rate", "4000"]),
+    ("1 KiB, confirm window 1,000", 400_000, options_of("1k")),
+    ("1 KiB, window 10,000", 400_000, options_of("1k-wide")),
+    ("100 B, window 10,000", 1_500_000, options_of("100b-wide")),
+    ("1 KiB, no consumer", 300_000, options_of("no-consumer")),
+    ("1 KiB transient, auto-ack, no confirms", 1_000_000, options_of("transient")),
+    ("one at a time (confirm window 1)", 3_000, options_of("one-at-a-time")),
+    ("2,000/s, an acknowledgement for each", 6_000, options_of("latency")),
+    ("100 queues, 10 producers, 10 consumers", 400_000, options_of("100-queues")),
+    ("an ordinary day: 200 queues, 4,000/s", 40_000, options_of("slow-publishers")),
 ]
 
 
-def cost(posthornd: str, load: Bench, count: int, options: list[str]) -> float:
-    """Microseconds of processor time for each message."""
-    with tempfile.TemporaryDirectory(prefix="posthorn-versions-") as directory:
-        port = free_port()
-        with subprocess.Popen([posthornd, "--amqp", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{free_port()}", "--data-dir",
-                               directory, "--log-level", "error"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
-            try:
-                wait_for(port)
-                before = processor_time(node.pid)
-                load.run(port, "--count", str(count), *options)
-                return (processor_time(node.pid) - before) / count * 1e6
-            finally:
-                node.terminate()
+def cost(posthornd: str, posthorn: str, count: int, options: list[str]) -> float:
+    """Returns the microseconds of CPU time per message."""
+    with launcher.standalone(posthornd, posthorn) as broker:
+        before = broker.cpu()
+        launcher.run_load(posthorn, broker.node.port, "--count", count, *options)
+        return (broker.cpu() - before) / count
 
 
 def main() -> int:
@@ -56,7 +45,6 @@ def main() -> int:
     parser.add_argument("--only", default="", metavar="TEXT", help="cases with this in their names")
     parser.add_argument("--worse-max", type=float, default=3, metavar="PERCENT")
     chosen = parser.parse_args()
-    load = Bench(chosen.bench)
     too_much = 0
     print("| case | old | new | new / old |\n| --- | --- | --- | --- |", flush=True)
     for name, count, options in CASES:
@@ -66,7 +54,7 @@ def main() -> int:
         for pair in range(chosen.pairs):
             turns = [(old, chosen.old), (new, chosen.new)]
             for costs, program in turns if pair % 2 == 0 else reversed(turns):
-                costs.append(cost(program, load, count, options))
+                costs.append(cost(program, chosen.bench, count, options))
         ratio = statistics.median(n / o for o, n in zip(old, new))
         too_much += ratio > 1 + chosen.worse_max / 100
         print(f"| {name} | {statistics.median(old):.2f} µs | {statistics.median(new):.2f} µs | {ratio:.3f} |", flush=True)

@@ -19,7 +19,6 @@ import concurrent.futures
 import contextlib
 import functools
 import json
-import os
 import select
 import statistics
 import subprocess
@@ -27,11 +26,10 @@ import sys
 import threading
 import time
 
-from crowded_node import add_options, crowded, processor_time
+from crowded_node import add_options, crowded
+from launcher import cpu_seconds
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
-import subjects  # pylint: disable=unused-import  # It puts the subfolders on the import path.
-import live  # noqa: E402: the WebSocket of the end-to-end tests
+import live  # the WebSocket of the end-to-end tests, which launcher.py puts on the import path
 
 ASKED = ["overview", "nodes", "queues?page=1&page_size=100&sort=messages&sort_reverse=true", "exchanges", "connections?page=1",
          "channels?page=1", "consumers", "vhosts"]
@@ -88,7 +86,7 @@ def published(node) -> int:
 def turn(node, watch, seconds: int, load=None) -> list[float]:
     """Returns the node's processor time, its messages, and the processor time of the load, each per second."""
     def counts():
-        return processor_time(node.pid), published(node), processor_time(load.pid) if load else 0
+        return cpu_seconds(node.pid), published(node), cpu_seconds(load.pid) if load else 0
 
     with watching(node, watch) if watch else contextlib.nullcontext():
         before = counts()
