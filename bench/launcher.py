@@ -30,7 +30,8 @@ def free_port() -> int:
     return int(harness.free_port())
 
 
-def wait_for(port: int, seconds: float = 20) -> None:
+def wait_for(port: int, seconds: float = 90) -> None:
+    """Waits until the port accepts connections. Under valgrind on a busy machine, a node needs more than 20 seconds."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         with socket.socket() as probe:

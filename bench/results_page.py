@@ -110,7 +110,7 @@ def cell(results: Results, row: Row, side: str) -> str:
 
 def run_counts(results: Results, row: Row, sides: Iterable[str]) -> str:
     counts = [f"{len(results.values(row.case, side, row.metrics[0]))}"
-              + (" (others failed)" if side in results.failures.get(row.case, {}) else "") for side in sides]
+              + (" (one or more failed)" if side in results.failures.get(row.case, {}) else "") for side in sides]
     return counts[0] if len(set(counts)) == 1 else " and ".join(counts)
 
 
