@@ -23,8 +23,8 @@ def has_room(candidate: job, running: Sequence[job], now: machine) -> bool:
     if expected > now.cpus:
         return now.is_load_current and now.load < IDLE * now.cpus and expected <= OVERBOOKING * now.cpus
     # Shares that were measured under load are too low, so the measured load can overrule them.
-    is_crowded = sum(each.share >= LIGHT for each in running) >= now.cpus and now.load > SATURATED * now.cpus
-    return bool(candidate.exclusive) or not is_crowded
+    has_enough = sum(each.share >= LIGHT for each in running) >= now.cpus or len(running) >= 2 * now.cpus
+    return bool(candidate.exclusive) or not (has_enough and now.load > SATURATED * now.cpus)
 
 
 def next_job(waiting: Sequence[job], running: Sequence[job], now: machine) -> job | None:

@@ -65,7 +65,8 @@ def _parser() -> argparse.ArgumentParser:
     add = parser.add_argument_group("scheduling").add_argument
     add("--jobs", type=int, metavar="N", help="at most N at a time (five per CPU); 1 runs them in the order of their files")
     add("--time-limit", type=float, metavar="SECONDS", help=f"a job fails after this time ({TIME_LIMIT:g}; none for long forms)")
-    add("--times", type=pathlib.Path, metavar="FILE", help="append each job's wall and CPU time to this file")
+    add("--times", type=pathlib.Path, metavar="FILE", default=os.environ.get("POSTHORN_TEST_TIMES"),
+        help="append each job's wall and CPU time to this file (default: $POSTHORN_TEST_TIMES)")
     add("--update-times", type=pathlib.Path, action="append", metavar="FILE", help="merge such a file into the table, and run nothing")
     parser.set_defaults(with_shares=True)
     return parser

@@ -30,6 +30,7 @@ def test_jobs_start_by_their_cpu_share_and_the_measured_load(_t):
     equal(len(started(light)), 10)
     equal(started([*busy, light[0]]), ["busy0", "busy1", "busy2", "light0"])
     equal(started(busy[2:], busy[:2], load=2), [], "on a saturated machine")
+    equal(len(started(light, load=2)), 4, "on a saturated machine, whatever the table says")
     equal(started(busy[3:], busy[:3], load=0.3), ["busy3"], "on an idle machine, for each measurement")
     equal(started([made("large", 5)], load=2), ["large"])
 
