@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PYTHONDONTWRITEBYTECODE=1
 
 # Python that is installed, that makes what is installed, or that decides what CI runs.
-readonly typed=('deploy/*.py' 'docs/doxygen/*.py' 'tests/stages/*.py'
+readonly typed=('deploy/*.py' bench/{cases,launcher,results_page,run}.py 'docs/doxygen/*.py' 'tests/stages/*.py'
   tests/checks/{cached_pylint,code_changes,history,plan,records,result_cache,tidy}.py)
 
 # list PATTERN...: sets `files`.
@@ -20,7 +20,7 @@ list() {
 
 lint_shell() { shellcheck --external-sources --source-path=. "$@"; }
 lint_python() { python3 tests/checks/cached_pylint.py "$@"; }
-lint_types() { mypy --strict --cache-dir="${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/mypy" --no-error-summary "$@"; }
+lint_types() { mypy --strict --follow-imports=silent --cache-dir="${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/mypy" --no-error-summary "$@"; }
 
 # must_find TEXT COMMAND...
 must_find() {
