@@ -2,7 +2,7 @@
 //
 //   stored_actors make DIR     a plain account with reminders, one with an event journal, and one with a message set aside
 //   stored_actors show DIR     a line for each thing that `make` has left
-#include "actors.capnp.h"
+#include "tests/stores/actors.capnp.h"
 
 #include <posthorn/node.hpp>
 
