@@ -77,11 +77,11 @@ error tls_error(const node_access& access, const net::http_failure& failure, con
   const std::string node = "the node at " + access.url;
   if (verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH) {
     return refused(node + " shows a certificate that is not for " + url.host +
-                   ": ask it by a name that is in its certificate");
+                   ": use a host name that is in its certificate");
   }
   if (verdict != X509_V_OK) {
     return refused(node + " shows a certificate that is not trusted: " +
-                   X509_verify_cert_error_string(verdict) + "; give --ca with the file of who issued it");
+                   X509_verify_cert_error_string(verdict) + "; pass the issuer's certificate with --ca");
   }
   const auto reason = ERR_GET_REASON(static_cast<unsigned long>(failure.code.value()));
   if (reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED || reason == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE) {
@@ -191,8 +191,8 @@ error refusal_of(const node_access& access, const http_answer& answer) {
   if (auto detail = text_at(body, "detail"); !detail.empty()) reason = std::move(detail);
   if (answer.status == 401) {
     return refused("the node at " + access.url + " does not let the user " + access.user + " in: " + reason +
-                   ". Give --user and --password, or ask from the node's own machine, as a user who can read "
-                   "its data directory");
+                   ". Give --user and --password, or run the command on the node's machine, with --data-dir, "
+                   "as a user who can read that directory");
   }
   return refused("the node at " + access.url + " answered: " + reason);
 }

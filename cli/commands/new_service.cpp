@@ -160,7 +160,7 @@ exit_code make_service(const command_context& context, const fs::path& place) {
 }  // namespace
 
 void add_new(CLI::App& app, command_context& context) {
-  auto* command = app.add_subcommand("new", "A small service in C++ to begin with, and its test");
+  auto* command = app.add_subcommand("new", "Create a small C++ service and its test");
   const auto place = std::make_shared<std::string>();
   command->add_option("DIR", *place, "A new directory, named as the service")->required()->option_text(" ");
   command->callback(

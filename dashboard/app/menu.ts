@@ -27,6 +27,6 @@ export const entries: (Entry | null)[] = [
   { path: '/policies', name: 'Policies', key: 'p', isSeen: all },
   { path: '/events', name: 'Events', key: 'v', isSeen: monitoring },
   { path: '/trace', name: 'Trace', key: 'r', isSeen: () => isAdministrator.value },
-  { path: '/bin', name: 'Bin', key: 'b', isSeen: all },
+  { path: '/bin', name: 'Trash', key: 'b', isSeen: all },
 ];
 export const seenEntries = (): Entry[] => entries.filter(entry => entry?.isSeen()) as Entry[];

@@ -52,7 +52,7 @@ export function toldMove(move: Move): string {
     'send-back': `${messages} sent back from ${queue}`,
     move: `${messages} moved from ${queue}`,
     park: `${messages} from ${queue} parked`,
-    empty: `${messages} of ${queue} ${move.can_undo ? 'moved to the bin' : 'erased'}`,
+    empty: `${messages} of ${queue} ${move.can_undo ? 'moved to the trash' : 'erased'}`,
     delete: `${queue} is deleted`,
     undo: `${messages} back in ${queue}`,
   }[move.action];

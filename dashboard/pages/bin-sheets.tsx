@@ -1,4 +1,4 @@
-// These sheets put messages and queues into the bin, and erase the bin.
+// These sheets put messages and queues into the trash, and erase the trash.
 
 import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
@@ -27,7 +27,7 @@ function Keeping({ erases, onChange }: { erases: boolean; onChange(erases: boole
       )}
       <label class="check">
         <input type="checkbox" checked={erases} onChange={event => onChange(event.currentTarget.checked)} />
-        Erase at once, and keep nothing in the bin
+        Erase at once, and keep nothing in the trash
       </label>
     </>
   );
@@ -78,7 +78,7 @@ export function DeleteQueue({ queue }: { queue: QueueRow }) {
         {queue.consumers > 0 && ` ${counted(queue.consumers, 'consumer')} will be cancelled.`}
       </p>
       {queue.group ? (
-        <p>This cannot be undone: the bin does not keep a replicated queue.</p>
+        <p>This cannot be undone: the trash does not keep a replicated queue.</p>
       ) : (
         <Keeping erases={erase} onChange={setErase} />
       )}
@@ -92,7 +92,7 @@ export function EraseEntries({ entries, typed }: { entries: BinEntry[]; typed: s
   const messages = counted(sumOf(entries, 'messages'), 'message');
   return (
     <Sheet
-      title="Erase from the bin"
+      title="Erase from the trash"
       verb={`Erase ${messages}`}
       isDangerous
       typed={typed}
@@ -109,13 +109,13 @@ export function EraseEntries({ entries, typed }: { entries: BinEntry[]; typed: s
   );
 }
 
-/** This button is there while the bin has something. */
+/** This button is there while the trash has something. */
 export function EmptyBin() {
   const entries = usePath<BinEntry[]>('/api/bin', 2000).answer.value.value ?? [];
   if (entries.length === 0) return null;
   return (
     <Open kind="no" run={() => openSheet(<EraseEntries entries={entries} typed="bin" />)}>
-      Empty the bin: {bytes(sumOf(entries, 'bytes'))}…
+      Empty the trash: {bytes(sumOf(entries, 'bytes'))}…
     </Open>
   );
 }

@@ -52,7 +52,7 @@ export function Bin() {
   return (
     <>
       <div class="bar">
-        <h1>Bin</h1>
+        <h1>Trash</h1>
         <span class="muted">
           {answer.value?.length ? `${counted(answer.value.length, 'action')} can be undone` : ''}
         </span>
@@ -61,7 +61,7 @@ export function Bin() {
         </span>
       </div>
       <Table
-        label="Bin"
+        label="Trash"
         columns={[...columns, { title: 'Actions', width: '130px', cell: acts }]}
         list={list}
         keyOf={one => `${one.id}`}
@@ -73,7 +73,7 @@ export function Bin() {
           detail: `${counted(one.messages, 'message')} ${one.action}`,
         })}
         empty={
-          <Empty title="The bin is empty">
+          <Empty title="The trash is empty">
             <p>
               What you empty, move or delete on the page of a <a href="/queues">queue</a> is kept here for 24 hours.
             </p>

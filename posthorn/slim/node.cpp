@@ -32,7 +32,7 @@ result<std::unique_ptr<node>> node::start_with(std::shared_ptr<cluster::cluster_
   std::unique_ptr<node> out{new node{std::move(part), std::move(*started)}};
   out->inner_door_ = std::move(inner);
   out->broker_->context().log(node_context::severity::info,
-                              "node '" + out->broker_->node_name() + "' runs; messages that wait: " +
+                              "node '" + out->broker_->node_name() + "' is running; messages waiting: " +
                                   std::to_string(out->broker_->message_count_at_start()));
   return out;
 }

@@ -59,7 +59,7 @@ test('a replicated queue shows its leader and replicas, and the page Cluster its
   const { page } = await look(mq1, '/queues/%2F/orders');
   await page.getByText(/Led by mq., with replicas on mq1, mq2, mq3$/).waitFor();
   await page.getByRole('button', { name: 'Delete…' }).click();
-  await page.getByText('the bin does not keep a replicated queue').waitFor();
+  await page.getByText('the trash does not keep a replicated queue').waitFor();
   assert.ok(await page.getByRole('button', { name: /^Delete it/ }).isDisabled());
   await page.keyboard.press('Escape');
 

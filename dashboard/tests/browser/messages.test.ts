@@ -122,8 +122,8 @@ test('[10] a million messages are emptied, and come back in order; or are erased
   await page.getByRole('dialog').getByRole('textbox').fill('million');
   await button(page, 'Erase 2 messages').click();
   await page.getByText('2 messages of million erased').waitFor();
-  await page.getByRole('link', { name: 'Bin' }).click();
-  await page.getByText('The bin is empty').waitFor();
+  await page.getByRole('link', { name: 'Trash' }).click();
+  await page.getByText('The trash is empty').waitFor();
 });
 
 test('[11] a move without a target cannot be started, and Enter does nothing until the button has the focus', async () => {
@@ -154,7 +154,7 @@ test('[11] a move without a target cannot be started, and Enter does nothing unt
   assert.deepEqual([await countOf('dear'), orders.length], [0, 1]);
 });
 
-test('a message is published and taken; the queue is deleted, and comes back from the bin', async () => {
+test('a message is published and taken; the queue is deleted, and comes back from the trash', async () => {
   await node.declare('busy');
   const { page } = await look(node, '/queues/%2F/busy');
   await page.getByText('It is empty').waitFor();
@@ -172,7 +172,7 @@ test('a message is published and taken; the queue is deleted, and comes back fro
   await button(page, /^Delete it/).click();
   await page.getByText('busy is deleted', { exact: true }).waitFor();
   await assert.rejects(countOf('busy'), /404/);
-  await page.getByRole('link', { name: 'Bin' }).click();
+  await page.getByRole('link', { name: 'Trash' }).click();
   await page.getByRole('row').filter({ hasText: 'busy' }).getByRole('button', { name: 'Undo' }).click();
   await page.getByText('1 message back in busy', { exact: true }).waitFor();
   assert.deepEqual(await bodiesOf('busy'), ['second']);

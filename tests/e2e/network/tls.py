@@ -231,7 +231,7 @@ def test_the_command_line_speaks_https(t):
     equal(ask(environment={"POSTHORN_CA": root.certificate})[0], 0)
     for (code, said), part in (
             (ask(), "shows a certificate that is not trusted"),
-            (ask("--ca", stranger.certificate), "give --ca with the file of who issued it"),
+            (ask("--ca", stranger.certificate), "pass the issuer's certificate with --ca"),
             (ask("--ca", root.certificate + "x"), "cannot read certificates from"),
             (ask("--ca", root.certificate, at=f"https://127.0.0.1:{port}"), "shows a certificate that is not for 127.0.0.1"),
             (ask(at=f"http://localhost:{port}"), "use an https:// URL")):
