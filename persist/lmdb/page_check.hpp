@@ -15,7 +15,7 @@
 
 namespace posthorn {
 
-// The damage of LMDB's list of free pages has this name for its table. The table of tables has the empty name.
+// The table name under which damage to LMDB's free list is reported. LMDB's main table has the empty name.
 inline constexpr std::string_view free_list_name = "(free pages)";
 
 struct page_damage {
@@ -39,7 +39,7 @@ using record_visitor = std::function<void(const std::string& table, const cursor
 [[nodiscard]] page_report check_pages(MDB_env* environment, std::uint64_t size_max = UINT64_MAX,
                                       const record_visitor& visit = {});
 
-// A check in steps continues at this key of this table. It begins with the default value.
+// The table and key at which an incremental check continues. A new check starts with the default value.
 struct page_position {
   std::string table, key;
 };

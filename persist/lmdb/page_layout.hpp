@@ -1,7 +1,8 @@
 // Parses one branch or leaf page of LMDB 0.9 without trusting it.
 //
-// LMDB has no checksum for its pages, and a page whose count of entries is too low hides records without any error. But the
-// entries of a sound page fill its end exactly, and their keys are in order, so nearly every change of a page's layout shows.
+// LMDB has no page checksums, and a page whose entry count is too low hides records without any error. But
+// the entries of an intact page fill its end exactly, and their keys are in order, so nearly every change to
+// a page's layout can be detected.
 //
 // Threads   any; these are pure functions.
 #pragma once

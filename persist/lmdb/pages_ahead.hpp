@@ -1,9 +1,10 @@
-// Asks the kernel for the pages that a walk over a table is about to read.
+// Asks the kernel to prefetch the pages that a table scan is about to read.
 //
-// The store's map is read page by page (persist/lmdb/read_ahead.hpp). Messages that were written together lie together, though, and a
-// backlog or a stream that is not in memory would wait for the disk at every page.
+// The store's memory map is read page by page (persist/lmdb/read_ahead.hpp). Without prefetching, reading a
+// backlog or a stream that is not in memory would wait for the disk at every page, although messages that
+// were written together are stored next to each other.
 //
-// Threads   a plain value, which lives as long as one walk of a read transaction.
+// Threads   a plain value, which lives as long as one scan in a read transaction.
 #pragma once
 
 #include <cstddef>
@@ -14,11 +15,11 @@ namespace posthorn {
 
 class pages_ahead {
 public:
-  // Takes each value that the cursor gives. A walk that jumps about asks for nothing.
+  // Call this with each value that the cursor returns. Random access triggers no prefetch.
   void on_value(std::span<const std::byte> value) noexcept;
 
 private:
-  // These are addresses of pages. In a run, each page lies shortly behind the one before.
+  // Page addresses. A run is a series of pages in which each is shortly after the previous one.
   std::uintptr_t page_ = 0, run_begin_ = 0, asks_at_ = 0;
 };
 

@@ -1,4 +1,5 @@
-// A change of a journal group as a replica reads it. Its messages stay in the bytes in which they came.
+// A change of a Raft group, decoded by a replica. Its messages are not copied: they point into the received
+// bytes.
 #pragma once
 
 #include "persist/replicas/group_change.hpp"
@@ -22,8 +23,8 @@ struct carried_batch {
   std::vector<carried_message> messages;
   std::vector<sequence_range> erasures;
   std::vector<past_deliveries::returned_message> counts;
-  std::vector<mailbox_use> uses;  // those that name an actor stand in `with`, too
-  atomic_writes with;             // its transfers are among the messages
+  std::vector<mailbox_use> uses;  // those that name an actor are also in `with`
+  atomic_writes with;             // its transfers are in `messages`
 };
 
 struct decoded_change {
@@ -33,7 +34,8 @@ struct decoded_change {
   std::string slice_from, slice_to;
 };
 
-// The times become those of a node that has this `clock_ahead`. `corrupted`: the bytes are no change.
+// Converts dates to this node's clock with `clock_ahead`. Fails with `corrupted` if the bytes are not a valid
+// change.
 [[nodiscard]] result<decoded_change> decode_change(std::shared_ptr<const std::string> bytes,
                                                    std::int64_t clock_ahead);
 

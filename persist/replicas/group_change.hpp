@@ -1,4 +1,5 @@
-// One change of a journal group: the batches that came while the last one was under way. Replicas carry it out whole.
+// One change of a Raft group: the batches that arrived while the previous change was in flight. Replicas
+// apply it atomically.
 #pragma once
 
 #include "persist/tables/commit_request.hpp"
@@ -12,8 +13,8 @@ namespace posthorn {
 // Every mailbox that is written to, or has a record or a state here, belongs to the group from then on.
 struct group_change {
   std::span<const mailbox_write> mailboxes{};
-  std::span<const mailbox_id> dropped{};  // these go afterwards, with all that they have
-  std::int64_t clock_ahead = 0;  // makes dates of the leader's times, since each node has a clock of its own
+  std::span<const mailbox_id> dropped{};  // deleted after the writes, with all their data
+  std::int64_t clock_ahead = 0;           // converts the leader's times to dates; each node has its own clock
 };
 
 [[nodiscard]] std::string encoded(const group_change& change);

@@ -1,6 +1,7 @@
-// Reads all that one replica has of a mailbox whose group may never commit again: what its store has, and what only the end of
-// its log has. A message there may have been confirmed, so it counts. So does an erasure, unless its batch also moves messages
-// elsewhere: that move may never be made.
+// Reads everything that one replica has of a mailbox whose group may never commit again, from the store and
+// from the tail of the Raft log. A message in that tail may have been confirmed, so it is included. An
+// erasure there is applied too, unless its batch also moves messages to another mailbox: that move may never
+// happen.
 //
 // Threads   one at a time; `next` waits for the disk.
 // Errors    `corrupted`: a record or a change is damaged.
@@ -18,7 +19,7 @@
 
 namespace posthorn {
 
-// The changes behind the store's index make this of one mailbox.
+// The effect on one mailbox of the log entries after the store's index.
 struct log_remains {
   std::map<sequence, loaded_message> messages{};
   sequence_set erased{};
@@ -28,21 +29,22 @@ struct log_remains {
     std::span<const std::shared_ptr<const std::string>> changes, const std::set<mailbox_id>& wanted,
     std::int64_t clock_ahead);
 
-// Gives the sequences of the messages that the store shows of a replicated mailbox, mostly without reading these.
+// Returns the sequences of the stored messages of a replicated mailbox, mostly without reading the messages.
 [[nodiscard]] result<sequence_set> stored_sequences(const replicas& store, mailbox_id id);
 
 class mailbox_salvage {
 public:
-  // It leaves out the committed messages of the sequences in `taken`, and those in the bin.
+  // Skips committed messages whose sequences are in `taken`, and messages in the trash.
   [[nodiscard]] static result<mailbox_salvage> open(const replicas& store, mailbox_id id, log_remains of_log,
                                                     sequence_set taken);
 
-  // Gives the next messages in order, about a megabyte at most. There may be none although it is not done.
+  // Returns the next messages in order, up to about a megabyte. The result may be empty before `is_done` is
+  // true.
   [[nodiscard]] result<std::vector<loaded_message>> next(const replicas& store);
   [[nodiscard]] bool is_done() const noexcept { return from_ == sequence_end && log_.messages.empty(); }
 
   [[nodiscard]] sequence used() const noexcept { return log_.used; }
-  // The store had these among the messages that were given. Only they are the same messages on every replica.
+  // The returned messages that came from the store. Only these are the same on every replica.
   [[nodiscard]] const sequence_set& committed() const noexcept { return committed_; }
 
 private:

@@ -1,8 +1,8 @@
-// The copy of a journal group, in slices. All that a group has stands in one order: its mailboxes by their ids, each with its
-// messages, then its actors by their paths, each with its events. A slice has all between two places in that order, as a change that
-// makes it anew, and whoever takes it erases what it had there.
+// Copies a Raft group in slices. A group's data has one total order: its mailboxes by id, each with its
+// messages, then its actors by path, each with its events. A slice contains everything between two positions
+// in that order, encoded as a change that recreates it. The receiver first erases what it had in that range.
 //
-// Errors   `refused`: the name or the slice is none.
+// Errors   `refused`: the name or the slice is invalid.
 #pragma once
 
 #include "persist/replicas/replica_transaction.hpp"
@@ -13,21 +13,23 @@ namespace posthorn {
 
 struct group_slice {
   std::string data;
-  std::string next;  // empty: this is the last
+  std::string next;  // empty in the last slice
 };
 
-// The slice ends with the message, state or event by which it reaches `size_max` octets. The first has the empty name.
-// Group 0 stands for all mailboxes and actors of no group, without the messages that do not survive a restart.
+// The slice ends with the message, state or event that brings it to `size_max` bytes. The name of the first
+// slice is empty. Group 0 means all mailboxes and actors that are in no group, without the messages that do
+// not survive a restart.
 [[nodiscard]] result<group_slice> read_group_slice(const store_snapshot& from, group_id group,
                                                    std::string_view name, std::size_t size_max,
                                                    std::int64_t clock_ahead);
-// Two empty names stand for all of the group.
+// Erases the whole group if both names are empty.
 [[nodiscard]] result<void> erase_group_range(replica_transaction& txn, group_id group, std::string_view from,
                                              std::string_view to);
-// Reads and checks one slice of a group, adds it to the digest, and returns the name of the next; the last returns the empty name.
+// Reads and checks one slice of a group, and adds it to the digest. Returns the name of the next slice, or an
+// empty name after the last.
 [[nodiscard]] result<std::string> check_group_slice(const store_snapshot& from, group_id group,
                                                     std::string_view name, group_digest& digest);
-// It leaves the index to its caller.
+// The caller has to set the digest's index.
 [[nodiscard]] result<group_digest> digest_of_group(const store_snapshot& from, group_id group);
 
 }  // namespace posthorn

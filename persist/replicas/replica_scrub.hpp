@@ -1,7 +1,7 @@
 // Knows which replicas of a store are damaged, and looks for damage in the background (docs/store.md#damage).
 //
-// A pass checks all pages of the file, and then reads every group. It works in steps of about 1 MiB, each in a read
-// transaction of its own, so it keeps no free pages from being used.
+// A pass checks all pages of the file, and then reads every group. It works in steps of about 1 MiB, each in
+// its own read transaction, so it does not prevent the reuse of free pages.
 //
 // Threads   any. The passes run on a thread of their own.
 #pragma once
@@ -45,16 +45,16 @@ public:
   // meanwhile, so that it cannot be compared.
   [[nodiscard]] std::map<group_id, group_digest> take_digests();
 
-  // A read of the group has failed. Errors other than `corrupted` are ignored.
+  // Records that a read of the group has failed. Errors other than `corrupted` are ignored.
   void note(group_id group, const error& failure);
-  // The content of the group is erased, and with it the damage.
+  // Clears the group's damage. Call this when its content has been erased.
   void forget(group_id group);
   // Returns the first error of each damaged group.
   [[nodiscard]] std::map<group_id, std::string> damaged_groups() const;
   // Returns the error if a page of the file is damaged. Nothing should be written to the store then.
   [[nodiscard]] std::optional<std::string> damaged_page() const;
 
-  // The start has rebuilt the file because of this damage. It is set before other threads run, and otherwise empty.
+  // The damage that caused the file to be rebuilt at startup, or empty. It is set before other threads run.
   std::string rebuilt_because;
 
 private:

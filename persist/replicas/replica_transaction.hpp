@@ -1,4 +1,5 @@
-// Writes the content of journal groups into a transaction. It refuses nothing because of what the tables hold.
+// Writes the content of Raft groups into a transaction. No write is rejected because of what the tables
+// contain.
 //
 // Threads   the committer's, for the time of one transaction.
 #pragma once
@@ -11,23 +12,26 @@ namespace posthorn {
 
 class replica_transaction {
 public:
-  // It erases `erased_max` records of messages itself. All others become pending erasures.
+  // Erases up to `erased_max` message records directly. The others become pending erasures.
   replica_transaction(write_transaction& txn, const store_tables& tables, pending_erasures& erasures,
                       std::size_t erased_max) noexcept
       : txn_{txn}, tables_{tables}, erasures_{erasures}, erased_max_{erased_max} {}
 
   [[nodiscard]] replica_tables read() const noexcept { return {txn_.handle(), tables_}; }
 
-  // Writes all of it but its index.
+  // Writes everything in the extract except its index.
   result<void> write(const group_extract& content);
   result<void> write_index(group_id group, std::uint64_t index);
-  // Erases these messages and their counts. If the range begins at 0, the mailbox loses its records and its bin, and leaves the group.
+  // Erases these messages and their delivery counts. If the range begins at 0, it also erases the mailbox's
+  // records and trash, and removes the mailbox from the group.
   result<void> erase_mailbox(group_id group, mailbox_id mailbox, sequence_range range = {{0}, sequence_end});
-  // Erases these events. If they begin at 0, the actor loses its state and its timers, and leaves the group.
+  // Erases these events. If they begin at 0, it also erases the actor's state and timers, and removes the
+  // actor from the group.
   result<void> erase_actor(group_id group, std::string_view path, std::uint64_t first = 0,
                            std::uint64_t last = UINT64_MAX);
 
-  // These two stand in replica_adoption.cpp. Mailboxes of the node's own become the group's; or those of all groups become the node's.
+  // `adopt` moves mailboxes of this node into the group. `dissolve` turns the mailboxes of all groups into
+  // mailboxes of this node. Both are defined in replica_adoption.cpp.
   result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
   result<void> dissolve();
 

@@ -1,4 +1,5 @@
-// One replicated mailbox at one moment: what a transaction sees of it, under what is not written yet.
+// A point-in-time view of one replicated mailbox: what a transaction sees, overlaid with the unwritten
+// changes.
 //
 // Threads   an object belongs to the thread of its transaction.
 #pragma once
@@ -10,7 +11,7 @@
 
 namespace posthorn {
 
-// The tables as they were when it was made.
+// The tables as they were when the snapshot was taken.
 struct store_snapshot {
   read_transaction txn;
   const store_tables& tables;
@@ -21,7 +22,7 @@ struct store_snapshot {
 
 class replica_view {
 public:
-  // A visit answers whether to go on.
+  // Returns false to stop the iteration.
   using visitor = std::function<bool(sequence, message_record&)>;
 
   replica_view(const store_snapshot& stored, const mailbox_extract& unwritten) noexcept
@@ -34,7 +35,7 @@ public:
   [[nodiscard]] result<void> each_outline(sequence up_to,
                                           const std::function<void(const message_outline&)>& visit) const;
   [[nodiscard]] result<sequence> used() const;
-  // Some of them may be those of messages that are gone.
+  // May include the counts of messages that were erased.
   [[nodiscard]] result<std::map<sequence, past_deliveries::returned_message>> counts(
       sequence_range where) const;
   [[nodiscard]] result<std::map<std::string, std::string>> records() const;

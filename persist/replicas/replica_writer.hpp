@@ -1,6 +1,8 @@
-// Takes the committed changes of a store's journal groups, keeps them in memory, and writes them when it is told to.
+// Applies the committed changes of a store's Raft groups in memory, and flushes them to the tables on
+// request.
 //
-// Threads   the first part may be called from any, and waits for no disk. The second belongs to the committer, as all writing does.
+// Threads   the first group of functions may be called from any thread, and does not wait for the disk. The
+//           second runs on the committer, like all writes.
 // Errors    those of the store.
 #pragma once
 
@@ -16,11 +18,12 @@
 
 namespace posthorn {
 
-// All is written but messages. Of these the oldest go, as long as one of the first two fields asks for it.
+// A flush writes everything except messages. It writes messages oldest first: those of the changes up to
+// `due`, and more while over `kept_max` bytes remain in memory.
 struct flush_request {
   change_serial due = UINT64_MAX;
-  std::size_t kept_max = SIZE_MAX;  // octets of changes that may stay in memory
-  std::size_t size_max = SIZE_MAX;  // the transaction ends with the change by which it reaches so many octets
+  std::size_t kept_max = SIZE_MAX;  // bytes of changes that may stay in memory
+  std::size_t size_max = SIZE_MAX;  // the transaction ends with the change that brings it to this many bytes
 };
 
 struct flush_report {
@@ -37,47 +40,51 @@ public:
   result<change_serial> carry_out(group_id group, std::uint64_t index,
                                   std::shared_ptr<const std::string> change, std::int64_t clock_ahead);
 
-  // False: the store has no replica, and no definition names a group.
+  // Returns false if the store has no replica and no definition names a group.
   [[nodiscard]] bool is_used() const noexcept { return is_used_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_short_of_room() const noexcept { return is_short_.load(std::memory_order_relaxed); }
-  // Octets of memory that a flush can free.
+  // The bytes of memory that a flush can free.
   [[nodiscard]] std::size_t waiting_size() const noexcept {
     return waiting_size_.load(std::memory_order_relaxed);
   }
-  // So many messages of changes have reached the tables since the start.
+  // The number of messages that were flushed to the tables since the start.
   [[nodiscard]] std::uint64_t written_count() const noexcept {
     return written_count_.load(std::memory_order_relaxed);
   }
   [[nodiscard]] std::uint64_t stored_index(group_id group) const;
   [[nodiscard]] bool has_turns_up_to(group_id group, change_serial last) const;
-  // `look` copies what it needs of the unwritten changes. These and the snapshot are of one moment.
+  // `look` copies what it needs of the unwritten changes. They are consistent with the returned snapshot.
   [[nodiscard]] result<store_snapshot> snapshot(const std::function<void(const group_map&)>& look = {}) const;
 
   [[nodiscard]] replica_scrub& scrub() noexcept { return scrub_; }
 
-  // --- the committer's ---
+  // --- only for the committer ---
 
   result<void> open();
-  // Without room it writes what it can, and says so in the report.
+  // If the store is full, writes what it can and sets `lacked_room` in the report.
   result<flush_report> flush(flush_request request = {});
-  // Takes the room for all that waits and for `margin` octets at least, or notes that it is short.
+  // Reserves space for all unwritten changes, and at least `margin` bytes. If that fails, `is_short_of_room`
+  // becomes true.
   void take_room(std::uint64_t margin);
-  // To be called about once a second, while backups are to wait for this store.
+  // Call this about once a second for as long as backups should wait for this store.
   result<void> serve_backups();
 
-  // Each of the following comes behind the changes that were carried out, and the group gets none while it runs.
-  // `refused`: the data is no slice.
+  // Each of the following takes effect after the changes applied so far. No change may be applied to the
+  // group while it runs. Fails with `refused` if the data is not a slice.
   result<void> write_slice(group_id group, std::shared_ptr<const std::string> data, std::int64_t clock_ahead);
   result<void> end_copy(group_id group, std::uint64_t index);
   // Does nothing if the group has an index already.
   result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
   result<void> erase(group_id group);
-  // Makes ordinary queues and actors of all replicas, for a node that runs alone. It comes before `store::recover`.
+  // Turns all replicas into ordinary queues and actors, for a standalone node. Call it before
+  // `store::recover`.
   result<void> dissolve();
-  // For such a node, once its outboxes are empty: the outboxes of its next cluster may use the same sequences again.
+  // Call this on a standalone node once its outboxes are empty: the outboxes of its next cluster may reuse
+  // the same sequences.
   result<void> forget_receipts();
-  // Gives the ids behind `last_own` to all mailboxes that a cluster has counted, in a store without replicas, pending erasures and
-  // commits in its log. Without `last_own`, it only ends the move of a mailbox that was cut off. The store is opened anew afterwards.
+  // Assigns ids after `last_own` to all mailboxes whose ids came from a cluster. The store must have no
+  // replicas, no pending erasures and no commits in its log. Without `last_own`, it only completes the
+  // interrupted move of a mailbox. The store has to be reopened afterwards.
   result<void> renumber(std::optional<mailbox_id> last_own);
 
 private:
@@ -97,7 +104,7 @@ private:
   store& store_;
   std::optional<read_ahead> whole_file_;
   backup_gate gate_;
-  bool lacked_room_ = false;  // the last flush did
+  bool lacked_room_ = false;  // the last flush ran out of space
 
   mutable std::mutex mutex_;
   group_map groups_;
@@ -106,7 +113,7 @@ private:
   std::atomic<std::size_t> waiting_size_{0};
   std::atomic<std::uint64_t> written_count_{0};
   std::atomic<bool> is_used_{false}, is_short_{false};
-  replica_scrub scrub_;  // comes last, since its thread reads the others
+  replica_scrub scrub_;  // declared last, because its thread reads the other members
 };
 
 }  // namespace posthorn

@@ -1,5 +1,6 @@
-// The mailboxes that a store has for journal groups. Every read shows what is carried out and not yet written, and so do
-// `store::load` and `store::survey`. The states, timers and histories of actors are read from the store once they are written.
+// The replicated mailboxes of a store. Every read includes changes that are applied but not yet written, as
+// do `store::load` and `store::survey`. The states, timers and histories of actors are read from the store
+// once they are written.
 //
 // A mailbox belongs to a group from the first change that names it until it is dropped, or its actor is forgotten.
 //
@@ -28,12 +29,12 @@ class store;
 struct replicated_mailbox {
   mailbox_id id{};
   sequence used{};                 // the highest sequence that was ever appended, also if it is erased
-  bool may_have_messages = false;  // those in the bin count; records do not
-  std::string path{};              // empty: it belongs to no actor
+  bool may_have_messages = false;  // messages in the trash count; records do not
+  std::string path{};              // empty if the mailbox belongs to no actor
 };
 
-// Two replicas that have carried out all that their group has committed have the same digest. It leaves times out, since each
-// node has a clock of its own.
+// Two replicas that have applied everything that their group has committed have the same digest. It excludes
+// times, because each node has its own clock.
 struct group_digest {
   std::uint64_t index = 0, messages = 0, hash = 0;
 
@@ -47,22 +48,23 @@ public:
   replicas(const replicas&) = delete;
   replicas& operator=(const replicas&) = delete;
 
-  // Lists them in the order of their ids, without the actors that have no messages.
+  // Returns the group's mailboxes in id order, except for actors that have no messages.
   [[nodiscard]] result<std::vector<replicated_mailbox>> mailboxes_of(group_id group) const;
-  // Both are 0 for a mailbox that belongs to no group here.
+  // Both return 0 for a mailbox that belongs to no group on this node.
   [[nodiscard]] result<group_id> group_of(mailbox_id mailbox) const;
   [[nodiscard]] result<sequence> used(mailbox_id mailbox) const;
-  // Counts the messages up to `up_to` into `empty`, with their deliveries, and gives `used`, `binned` and `records` as they are now.
+  // Counts the messages up to `up_to` and their deliveries into `empty`, and sets the current `used`,
+  // `binned` and `records`.
   [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, sequence up_to,
                                                  recovered_mailbox empty) const;
-  // Unlike `store::load`, this may always find none.
+  // Unlike `store::load`, this may always return an empty list.
   [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
                                                          const load_request& request) const;
-  // Empty: there is no such record.
+  // Returns an empty string if there is no such record.
   [[nodiscard]] result<std::string> record(mailbox_id mailbox, std::string_view key) const;
-  // Gives the mailbox's entries of the bin, and counts their messages. A start does not report them.
+  // Returns the mailbox's trash entries with their message counts. Recovery at startup does not report them.
   [[nodiscard]] result<std::vector<trash_entry>> bin_of(mailbox_id mailbox) const;
-  // Reads all that the group has. Nothing: some of it is not written yet, which takes two seconds at most.
+  // Reads the whole group. Returns nullopt if some of it is not written yet, which takes up to two seconds.
   [[nodiscard]] result<std::optional<group_digest>> digest(group_id group) const;
 
   [[nodiscard]] replica_writer& writer() const noexcept { return *writer_; }

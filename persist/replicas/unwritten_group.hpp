@@ -1,8 +1,8 @@
-// The changes of one journal group that are carried out and not yet written, as what is left of them.
+// The net effect of those changes of one Raft group that are applied but not yet written.
 //
-// A write takes all of it but the younger messages, which are likely to be erased soon. The tables are then ahead of the index that
-// is written with them. That does no harm: each change sets or erases keys whatever they held, so carrying out the entries behind
-// that index again leads to the same content.
+// A flush writes everything except the newer messages, which are likely to be erased soon. The tables are
+// then ahead of the index that is stored with them. That is safe: each change sets or erases keys whatever
+// they contained, so replaying the entries after that index produces the same content.
 //
 // Ownership   a plain value. It shares the bytes of each change until the last of its messages is written or erased.
 #pragma once
@@ -18,7 +18,7 @@
 
 namespace posthorn {
 
-// A node counts the changes of all its groups, from 1.
+// Numbers the changes of all groups on a node, starting at 1.
 using change_serial = std::uint64_t;
 
 struct unwritten_message {
@@ -29,17 +29,18 @@ struct unwritten_message {
   std::shared_ptr<const std::string> change;
 };
 
-// A mailbox differs from the tables by this, and by its unwritten messages. The fields count in their order.
+// How a mailbox differs from the tables, apart from its unwritten messages. The fields apply in declaration
+// order.
 struct mailbox_delta {
-  change_serial changed_by = 0;  // 0: the tables have all of this
-  change_serial dropped_by = 0;  // unless it is 0, all that the tables have is gone
+  change_serial changed_by = 0;  // 0 if the tables already contain this delta
+  change_serial dropped_by = 0;  // if not 0, the mailbox's data in the tables is deleted
   bool exists = true;
   sequence used{};
   std::string path{};
-  sequence_set erased{};  // their counts go with them
+  sequence_set erased{};  // their delivery counts are erased too
   std::map<sequence, past_deliveries::returned_message> counts{};
   std::map<std::string, std::string, std::less<>> records{};
-  std::vector<std::variant<trash_entry, trash_id>> bin{};  // a part comes, or an entry leaves
+  std::vector<std::variant<trash_entry, trash_id>> bin{};  // adds a part, or removes an entry
 };
 
 struct mailbox_extract {
@@ -48,10 +49,10 @@ struct mailbox_extract {
   std::vector<unwritten_message> messages{};  // in order
 };
 
-// One transaction writes this of a group.
+// The data of one group that one transaction writes.
 struct group_extract {
   group_id group{};
-  std::uint64_t index = 0;  // the tables have all up to here afterwards
+  std::uint64_t index = 0;  // after the write, the tables contain all entries up to this index
   std::vector<std::shared_ptr<const atomic_writes>> turns{};
   std::vector<mailbox_extract> mailboxes{};
   std::size_t notes_size = 0;
@@ -71,7 +72,7 @@ public:
   explicit unwritten_group(std::uint64_t stored_index = 0) : stored_{stored_index}, carried_{stored_index} {}
 
   void add(std::uint64_t index, change_serial serial, decoded_change change);
-  // Copies all but the messages of changes behind `last`.
+  // Copies everything except the messages of changes after `last`.
   [[nodiscard]] group_extract extract(group_id group, change_serial last) const;
   // More may have been added since the extract was made, but no other extract was written.
   void on_written(const group_extract& written);
@@ -80,9 +81,9 @@ public:
   [[nodiscard]] bool empty() const noexcept {
     return stored_ == carried_ && mailboxes_.empty() && turns_.empty();
   }
-  // It takes about so many octets of memory.
+  // The approximate memory use in bytes.
   [[nodiscard]] std::size_t size() const noexcept { return held_size_ + notes_size_; }
-  // Says whether a change up to this one has unwritten states, timers or events.
+  // Returns true if a change up to `last` has unwritten states, timers or events.
   [[nodiscard]] bool has_turns_up_to(change_serial last) const noexcept {
     return !turns_.empty() && turns_.front().first <= last;
   }

@@ -1,8 +1,9 @@
-// The tables of a cluster's member lack the youngest messages of its replicas. So a backup asks the running node to write them,
-// and to keep the tables whole until the copy has begun.
+// The tables of a cluster member lack the newest messages of its replicas. So a backup asks the running node
+// to flush them, and to keep the tables complete until the copy has begun.
 //
-// The two speak by read locks on `data.mdb`, which need no right to write and end with their processes. A backup locks the first
-// octet. The node locks a range behind it, and makes that one octet longer each time that it has written all for a backup.
+// The two processes communicate through read locks on `data.mdb`, which need no write permission and are
+// released when a process exits. The backup locks the first byte. The node locks a range after it, and
+// extends that range by one byte each time it has flushed everything for a backup.
 //
 // Threads   an object belongs to one thread.
 #pragma once
@@ -22,7 +23,7 @@ public:
   // Does nothing once it has succeeded.
   void open(const std::filesystem::path& directory);
   [[nodiscard]] bool is_asked() const noexcept;
-  // The tables have all that was carried out when `is_asked` was last true.
+  // Signals that the tables contain everything that was applied when `is_asked` last returned true.
   void answer() noexcept;
 
 private:
@@ -30,8 +31,8 @@ private:
   std::int64_t answers_ = 0;
 };
 
-// Returns when the tables are whole, which they stay until the descriptor is closed; at once if no member runs on them.
-// `overloaded`: the node has not answered in time.
+// Returns when the tables are complete, or at once if no member is using them. They stay complete until the
+// descriptor is closed. Fails with `overloaded` if the node does not respond in time.
 [[nodiscard]] result<descriptor> ask_for_whole_tables(const std::filesystem::path& directory,
                                                       std::chrono::seconds wait_max = std::chrono::seconds{
                                                           30});

@@ -1,13 +1,15 @@
-// The log in front of the store's tables: a flat file, filled with zeros when it is made, in which a small commit is one write
-// and one sync. What is in it comes into the tables later, with others, or never (recent_changes.hpp). docs/store.md has the
-// format.
+// The store's write-ahead log: a flat file, filled with zeros when it is created, in which a small commit
+// costs one write and one sync. Its content reaches the tables later, in batches, or never if it is erased
+// first (recent_changes.hpp). docs/store.md describes the format.
 //
-// An entry counts as long as the store has its epoch: a number that the store's `meta` has, and that changes with every
-// transaction that takes over what the log had. Each entry fills whole pages, and is written after the sync of the one before. So
-// damage at its end is what a crash leaves of the last write; damage in front of a sound entry is a broken disk.
+// An entry is valid while its epoch equals the one in the store's `meta` table. The epoch changes with every
+// transaction that moves the log's content into the tables. Each entry fills whole pages, and is written
+// after the previous one is synced. So damage at the end of the log is a write torn by a crash, and damage
+// before an intact entry means a broken disk.
 //
 // Ownership   the store's; one thread at a time.
-// Errors      `overloaded`: there is no room for the file. Any other: it cannot be relied on any more.
+// Errors      `overloaded`: there is no space for the file. After any other error, the log is no longer
+//             reliable.
 #pragma once
 
 #include "base/duration_counts.hpp"
@@ -41,21 +43,21 @@ public:
   commit_log(const commit_log&) = delete;
   commit_log& operator=(const commit_log&) = delete;
 
-  // Makes the file if it is missing, or has another size. Whatever is in it does not count any more.
+  // Creates the file if it is missing or has another size. Its previous content becomes invalid.
   result<void> open(const std::filesystem::path& directory, std::uint64_t size, std::uint64_t epoch,
                     bool sync);
   [[nodiscard]] bool is_open() const noexcept { return file_ >= 0; }
-  // Nothing is in it that counts.
+  // Returns true if the log has no valid entry.
   [[nodiscard]] bool empty() const noexcept { return count_ == 0; }
-  // Begins again from its start.
+  // Starts writing at the beginning of the file again.
   void restart(std::uint64_t epoch) noexcept;
 
-  // An entry with the appends and erasures of these mailboxes. False: it has no room, or the disk failed, and whoever
-  // writes the tables takes over. `at_point` may be empty: see store_settings.
+  // Writes an entry with the appends and erasures of these mailboxes. Returns false if the log is full or the
+  // disk failed; the caller then writes to the tables instead. `at_point` may be empty: see store_settings.
   [[nodiscard]] bool write(std::span<const mailbox_write> mailboxes,
                            const std::function<void(std::string_view)>& at_point);
 
-  // How long the disk took for each entry. Any thread.
+  // The disk latency of each entry. May be read from any thread.
   [[nodiscard]] const duration_counts& sync_times() const noexcept { return sync_times_; }
 
 private:
@@ -69,25 +71,26 @@ private:
 
   int file_ = -1;
   bool syncs_ = true;
-  bool is_direct_ = false;  // writes go past the page cache
+  bool is_direct_ = false;  // writes bypass the page cache
   std::uint64_t size_ = 0, end_ = 0, epoch_ = 0;
   std::uint32_t count_ = 0;
-  std::string entry_;        // keeps its memory
+  std::string entry_;        // a buffer that is reused
   std::vector<page> pages_;  // the entry as it is written
   duration_counts sync_times_;
 };
 
-// The epoch has this key in `meta`. It is 8 octets there, little endian.
+// The key of the epoch in `meta`. The value is 8 bytes, little endian.
 inline constexpr std::string_view log_epoch_key = "log";
 
 using logged_batches = std::vector<std::pair<mailbox_id, journal_batch>>;
 
-// The entries of that epoch, in order, out of the content of a log. `corrupted`: there was an entry between them.
+// Parses a log's content, and returns the entries of `epoch` in order. Fails with `corrupted` if an entry
+// between them is lost.
 [[nodiscard]] result<std::vector<logged_batches>> read_log(std::span<const std::byte> content,
                                                            std::uint64_t epoch);
-// The content of a store's log. Nothing, if there is none.
+// Returns the content of a store's log, which is empty if there is no log.
 [[nodiscard]] result<std::vector<std::byte>> log_content(const std::filesystem::path& directory);
-// How much of it are entries that stand in a row from the start.
+// Returns the size of the consecutive entries at the start of `content`.
 [[nodiscard]] std::size_t log_size(std::span<const std::byte> content) noexcept;
 
 }  // namespace posthorn

@@ -1,7 +1,7 @@
-// The changes of mailboxes that stand in the log and not yet in the tables (store_log.cpp), as what is left of them: a message
-// that was written and erased since then is in none of both, and never comes into the tables.
+// The net effect of the mailbox changes that are in the log but not yet in the tables (store_log.cpp). A
+// message that was both written and erased in that time is dropped here, and never reaches the tables.
 //
-// Ownership   a plain value. It shares the messages that it has, which stay in memory meanwhile.
+// Ownership   a plain value. It shares ownership of its messages, which keeps them in memory.
 #pragma once
 
 #include "base/ring.hpp"
@@ -18,34 +18,34 @@ namespace posthorn {
 
 class recent_changes {
 public:
-  // Appends and erasures of one mailbox, the next ones that became durable.
+  // Adds the next appends and erasures of one mailbox that became durable.
   void add(mailbox_id mailbox, const journal_batch& batch);
-  // Also gives back the memory of mailboxes that have nothing left.
+  // Also frees the memory of mailboxes that have no changes left.
   void clear() noexcept;
 
   [[nodiscard]] bool empty() const noexcept { return mailbox_count_ == 0; }
-  // Counts those that have something left.
+  // The number of mailboxes that have changes left.
   [[nodiscard]] std::size_t mailbox_count() const noexcept { return mailbox_count_; }
-  // Octets of the messages.
+  // The size of the messages in bytes.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
-  // How much larger the tables may become by them: see growth_of.
+  // How much the tables may grow when the changes are written: see growth_of.
   [[nodiscard]] std::uint64_t growth() const noexcept { return growth_; }
 
-  // One for each mailbox, in the order of their ids.
+  // Returns one batch for each mailbox, in id order.
   [[nodiscard]] std::vector<std::pair<mailbox_id, journal_batch>> batches() const;
   // Up to `count_max` messages of a mailbox, in order.
   [[nodiscard]] std::vector<journal_append> messages(mailbox_id mailbox, sequence_range where,
                                                      std::size_t count_max) const;
-  // Messages that may stand in the tables and are gone.
+  // Returns the ranges of erased messages that may still be in the tables.
   [[nodiscard]] std::vector<sequence_range> erasures(mailbox_id mailbox) const;
 
 private:
   struct changes {
-    ring<journal_append> messages;  // in order; behind the first, those that are erased have no envelope
+    ring<journal_append> messages;  // in order; erased ones after the first have no envelope
     std::vector<sequence_range> erasures;
 
     [[nodiscard]] bool empty() const noexcept { return messages.empty() && erasures.empty(); }
-    // The index of the first message that is not before this one.
+    // Returns the index of the first message whose sequence is at least `at`.
     [[nodiscard]] std::size_t index_of(sequence at) const noexcept;
   };
 

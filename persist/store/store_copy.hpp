@@ -1,4 +1,5 @@
-// The tables of a store, as they are at one moment, read by a process that may have the store open or not.
+// Copies a point-in-time snapshot of a store's tables. The calling process may or may not have the store
+// open.
 //
 // Threads   belongs to one thread, which may be any.
 #pragma once
@@ -17,7 +18,7 @@
 
 namespace posthorn {
 
-// A file or an end of a pipe, closed with this.
+// Owns the file descriptor of a file or a pipe, and closes it on destruction.
 class descriptor {
 public:
   explicit descriptor(int number = -1) noexcept : number_{number} {}
@@ -36,19 +37,19 @@ private:
   int number_;
 };
 
-// For what has just failed in the system: `overloaded` when the disk is full.
+// Converts `errno` to an error, which is `overloaded` if the disk is full.
 [[nodiscard]] error from_errno(const std::string& doing);
 
-// Writes all of it, and returns when the disk has it. A pipe has nothing to wait for.
+// Writes all bytes, and returns when they are synced. A pipe is not synced.
 [[nodiscard]] result<void> write_synced(int to, std::span<const std::byte> octets, const std::string& name);
 
-// Reads until `into` is full. Gives less only at the end of a file or a pipe.
+// Reads until `into` is full. Returns a smaller size only at the end of a file or a pipe.
 [[nodiscard]] result<std::size_t> read_full(int from, std::span<std::byte> into);
 
 using copy_sink = std::function<result<void>(std::span<const std::byte>)>;
 
-// Gives the tables of the store to `take`, piece by piece, without free pages, and at most `rate_max` bytes per second (0: as fast
-// as it goes). `on_progress` may be empty. The size of all.
+// Passes the store's tables to `take` in chunks, without free pages, at up to `rate_max` bytes per second (0:
+// no limit). `on_progress` may be empty. Returns the total size.
 [[nodiscard]] result<std::uint64_t> copy_tables(const std::filesystem::path& directory,
                                                 std::uint64_t rate_max, const copy_sink& take,
                                                 const std::function<void(std::uint64_t)>& on_progress);

@@ -1,7 +1,7 @@
-// The start of a large store reads no message of a queue. This is such a queue while `store::read_on` counts and checks its
-// messages, slice by slice, and finds what the start would have cleared away.
+// A large store reads no queue messages at startup. This is the state of such a queue while `store::read_on`
+// counts and checks its messages, slice by slice, and finds what a full startup would have cleaned up.
 //
-// Ownership   a plain value. Nobody writes to the mailbox up to `last` meanwhile, except whoever reads it.
+// Ownership   a plain value. Meanwhile, only the reader may write to the mailbox at sequences up to `last`.
 #pragma once
 
 #include "mailbox/message/ids.hpp"
@@ -14,10 +14,10 @@ namespace posthorn {
 
 struct unread_mailbox {
   mailbox_id id{};
-  recovered_mailbox found;  // as the start gave it, with the messages that are read by now
-  sequence last{};          // messages behind this one have come since the start
+  recovered_mailbox found;  // the result of the startup, plus the messages read so far
+  sequence last{};          // later messages have arrived since the start
   sequence next{};          // the next slice begins here
-  // These messages of `found.deliveries` are still there.
+  // The messages of `found.deliveries` that still exist.
   std::vector<past_deliveries::returned_message> returned{};
   bool is_read = false;
 };

@@ -1,8 +1,9 @@
-// A new leader counts its messages before it works. So a replica keeps an outline of each, which has all that is counted, and a
-// million of them are read without touching a body.
+// A new leader counts its messages before it serves. So a replica stores an outline of each message with all
+// fields that are counted, and a million outlines can be read without touching a body.
 //
-// One record of `replica_notes` has a block of sequences. If it is there, it names exactly the stored messages of that block. If it is
-// not, as with those that a group has adopted, the messages themselves are read.
+// One record of `replica_notes` covers a block of sequences. If the record exists, it lists exactly the
+// stored messages of that block. If it does not, as for messages that a group has adopted, the messages
+// themselves are read.
 #pragma once
 
 #include "mailbox/queue/recovered_mailbox.hpp"
@@ -30,7 +31,7 @@ struct message_outline {
 // Does the same as `recovered_mailbox::count_message`, for a mailbox that needs no keys.
 void count_outline(const message_outline& one, recovered_mailbox& into);
 
-// The outlines of a block stand in order.
+// The outlines of a block are in sequence order.
 [[nodiscard]] std::string encode_outlines(std::span<const message_outline> block);
 [[nodiscard]] std::vector<message_outline> decode_outlines(sequence first,
                                                            std::span<const std::byte> content);

@@ -1,5 +1,5 @@
-// The tables `groups`, `group_members`, `replicas` and `replica_notes` say what belongs to which journal group, and have what
-// only replicated mailboxes keep. docs/store.md has their records.
+// The tables `groups`, `group_members`, `replicas` and `replica_notes` record what belongs to which Raft
+// group, and store the data that only replicated mailboxes have. docs/store.md describes their records.
 //
 // Threads   an object belongs to the thread of its transaction.
 #pragma once
@@ -18,7 +18,8 @@
 
 namespace posthorn {
 
-// The keys of `group_members` and `replica_notes` have one of these behind the id of their group or mailbox.
+// In the keys of `group_members` and `replica_notes`, one of these tags follows the id of the group or
+// mailbox.
 enum class replica_key : char {
   listed = 'l',  // the mailbox has messages, or belongs to no actor
   mailbox = 'm',
@@ -31,20 +32,20 @@ enum class replica_key : char {
 [[nodiscard]] std::string key_under(std::uint64_t id, replica_key kind, std::uint64_t number);
 
 struct replica_standing {
-  group_id group{};  // 0: the mailbox is not replicated
+  group_id group{};  // 0 if the mailbox is not replicated
   sequence used{};
 };
 
-// Checks one record of the table of that name, and gives its content.
+// Validates one record of the named table, and returns its content.
 [[nodiscard]] result<std::span<const std::byte>> read_replica_record(std::string_view table,
                                                                      const cursor::item& item);
 [[nodiscard]] result<void> put_replica_record(write_transaction& txn, table_id table, std::string_view key,
                                               std::string_view content);
-// The index of group 0 means nothing. Its record says that definitions may name groups.
+// The index of group 0 has no meaning. Its record only marks that definitions may name groups.
 [[nodiscard]] result<void> put_group_index(write_transaction& txn, const store_tables& tables, group_id group,
                                            std::uint64_t index);
 
-// Nothing: this record of a replicated mailbox is no receipt.
+// Returns nullopt if this record of a replicated mailbox is not a receipt.
 [[nodiscard]] std::optional<receipt> receipt_in_record(std::string_view key, std::string_view value);
 
 struct outline_block {
@@ -56,7 +57,7 @@ struct outline_block {
 
 class replica_tables {
 public:
-  // A visit gets the key without its prefix, and the record's content. It answers whether to go on.
+  // Receives the key without its prefix, and the record's content. Returns false to stop the iteration.
   using visitor = std::function<result<bool>(std::string_view rest, std::span<const std::byte> content)>;
 
   replica_tables(MDB_txn* txn, const store_tables& tables) noexcept : txn_{txn}, tables_{tables} {}
@@ -65,20 +66,20 @@ public:
   [[nodiscard]] result<replica_standing> standing(mailbox_id mailbox) const;
   [[nodiscard]] result<void> each_member(group_id group, replica_key kind, std::string_view from,
                                          const visitor& visit) const;
-  // Messages that are still to be erased count, too. 0: there is none up to this sequence.
+  // Includes messages whose erasure is pending. Returns 0 if there is no message up to `up_to`.
   [[nodiscard]] result<sequence> last_message(mailbox_id mailbox, sequence up_to = sequence_end) const;
   [[nodiscard]] result<std::vector<past_deliveries::returned_message>> counts(mailbox_id mailbox,
                                                                               sequence_range where) const;
   [[nodiscard]] result<std::map<std::string, std::string>> records(mailbox_id mailbox) const;
   [[nodiscard]] result<std::string> record_of(mailbox_id mailbox, std::string_view key) const;
-  // Gives those of the block in which `at` lies.
+  // Returns the outlines of the block that contains `at`.
   [[nodiscard]] result<std::vector<message_outline>> outlines(mailbox_id mailbox, sequence at) const;
-  // Begins with the block in which `from` lies.
+  // Begins with the block that contains `from`.
   [[nodiscard]] result<void> each_outline_block(mailbox_id mailbox, const visitor& visit,
                                                 sequence from = {}) const;
 
 private:
-  // Empty: there is none.
+  // Returns an empty span if there is no such record.
   [[nodiscard]] result<std::span<const std::byte>> note(const std::string& key) const;
   [[nodiscard]] result<void> each(std::string_view name, table_id table, const std::string& prefix,
                                   std::string_view from, const visitor& visit) const;

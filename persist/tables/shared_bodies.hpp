@@ -1,8 +1,9 @@
-// A message that goes to several mailboxes stands in the table `messages` once, under an id that no mailbox has. Each of its
-// mailboxes has a reference to that place, and a record counts the references. docs/store.md has the format.
+// A message that is routed to several mailboxes is stored once in the table `messages`, under an id that no
+// mailbox has. Each of its mailboxes stores a reference to that place, and a record counts the references.
+// docs/store.md describes the format.
 //
-// The count changes in the transaction that writes or erases a reference. So it is right after any crash, and in every replica,
-// whether the messages came there by the log or by a copy.
+// The count changes in the transaction that writes or erases a reference. So it is correct after any crash,
+// and in every replica, whether the messages arrived through the log or through a copy.
 //
 // Errors   `corrupted`: the record of a count is damaged.
 #pragma once
@@ -17,7 +18,8 @@
 
 namespace posthorn {
 
-// The messages stand under the first id, and their counts under the second, with the place as sequence.
+// Messages are stored under the first id and their reference counts under the second. The place is the
+// sequence.
 inline constexpr mailbox_id shared_bodies = mailbox_at({}, id_source::name, 0);
 inline constexpr mailbox_id shared_counts = mailbox_at({}, id_source::name, 1);
 
@@ -31,7 +33,7 @@ inline constexpr mailbox_id shared_counts = mailbox_at({}, id_source::name, 1);
   return message.is_fanned_out() && message.bytes().size() >= size_min;
 }
 
-// Messages of the same time have places near each other. Two different messages may have the same.
+// Messages of about the same time get nearby places. Two different messages may collide on one place.
 [[nodiscard]] sequence shared_place_of(const envelope& message);
 
 // These move the cursor. A place without a message has the count 0.

@@ -1,6 +1,7 @@
-// The table `bin` says which messages of the store an operator has taken out of their queues. docs/store.md has its records.
+// The table `bin` (the trash) lists the stored messages that an operator has removed from their queues.
+// docs/store.md describes its records.
 //
-// Threads   all but `read` belong to the committer, as all writing does.
+// Threads   all functions except `read` run on the committer, like all writes.
 #pragma once
 
 #include "base/result.hpp"
@@ -22,7 +23,7 @@ public:
   // Reads the entries of one mailbox, or of all, in the order of their mailboxes.
   [[nodiscard]] result<std::vector<trash_entry>> read(MDB_txn* txn,
                                                       std::optional<mailbox_id> mailbox = {}) const;
-  // Reads the same records, and leaves the parts of each entry apart.
+  // Reads the same records as `read`, but does not merge the parts of an entry.
   [[nodiscard]] result<std::vector<trash_entry>> read_parts(MDB_txn* txn,
                                                             std::optional<mailbox_id> mailbox) const;
 
@@ -30,11 +31,11 @@ private:
   table_id table_ = 0;
 };
 
-// A part travels between nodes as the content of its record, which has neither its mailbox nor its id.
+// A part is sent between nodes as the content of its record, which contains neither its mailbox nor its id.
 [[nodiscard]] std::string encode_bin_part(const trash_entry& part);
 [[nodiscard]] result<trash_entry> decode_bin_part(std::span<const std::byte> bytes);
 
-// Reads one record, or says what is wrong with it.
+// Decodes one record, or returns what is wrong with it.
 [[nodiscard]] result<trash_entry> read_bin_record(const cursor::item& item);
 
 using bin_table [[deprecated("use trash_table")]] = trash_table;

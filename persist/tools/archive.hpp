@@ -1,13 +1,13 @@
-// The copy of a store as one stream, for a file or a pipe, and how it becomes a store again.
+// Writes a backup of a store as one stream, to a file or a pipe, and restores a store from it.
 //
-//   "posthorn backup 1 (0.9.0, 2026-12-23T20:41:05Z)\n"   its format, and a note for people
-//   'l' u32 octets     what the store's log has, in one piece
-//   't' u32 octets     its tables, piece by piece
-//   'e' 8, checksum    XXH3 of all before this piece
+//   "posthorn backup 1 (0.9.0, 2026-12-23T20:41:05Z)\n"   the format, and a free-text note
+//   'l' u32 bytes      the store's log, in one piece
+//   't' u32 bytes      its tables, piece by piece
+//   'e' 8, checksum    XXH3 of everything before this piece
 //
-// Numbers are little endian. A stream that was cut off has no last piece, and is refused.
+// Numbers are little endian. A truncated stream lacks the last piece, and is rejected.
 //
-// Threads   any; a call stays on its own.
+// Threads   any; a call stays on the calling thread.
 #pragma once
 
 #include "base/result.hpp"
@@ -23,12 +23,12 @@ namespace posthorn {
 struct archive_request {
   std::filesystem::path from;  // a data directory
   int to = -1;                 // an open file or pipe
-  std::string name;            // of that, for errors
+  std::string name;            // the name of `to`, for error messages
   std::string note;            // one line of plain characters
-  std::uint64_t rate_max = 0;  // bytes per second; 0: as fast as it goes
+  std::uint64_t rate_max = 0;  // bytes per second; 0 for no limit
 };
 
-// Errors as of `back_up`. What was written until then is up to the caller. The size of the stream.
+// Returns the size of the stream. Fails like `back_up`; the caller then has to clean up the partial output.
 [[nodiscard]] result<std::uint64_t> write_archive(const archive_request& request,
                                                   const std::function<void(std::uint64_t)>& on_progress = {});
 
@@ -37,8 +37,9 @@ struct restored {
   std::string note;
 };
 
-// Makes a data directory of the stream that `from` brings; `name` is for errors. `refused`: it is none, or there is a store in `to`
-// already; `corrupted`: it is cut off or damaged, and nothing is in `to`; `overloaded`: no room.
+// Restores a data directory from the stream in `from`; `name` is for error messages. Fails with `refused` if
+// the stream is not a backup or `to` already contains a store, with `corrupted` if it is truncated or damaged
+// (nothing is left in `to`), and with `overloaded` if the disk is full.
 [[nodiscard]] result<restored> restore_archive(int from, const std::string& name,
                                                const std::filesystem::path& to,
                                                const std::function<void(std::uint64_t)>& on_progress = {});

@@ -1,14 +1,17 @@
-// A node gives its share of a cluster's backup in pieces, all read from one snapshot. A *part* is named by a word or a number:
+// A node sends its share of a cluster backup in pieces, all read from one snapshot. Each piece belongs to a
+// *part*, which is named by a word or a number:
 //
 //   "definitions"   the records of exchanges, queues, bindings, users and virtual hosts
 //   "notes"         the records of receipts, and of what exchanges have seen
-//   a group's id    its slices (persist/replicas/replica_copy.hpp); those of "0" have all mailboxes and actors that belong to no group
+//   a group's id    its slices (persist/replicas/replica_copy.hpp)
+//   "0"            the slices of all mailboxes and actors that belong to no group
 //
-// A piece is a record (persist/lmdb/record.hpp) whose checksum is seeded with its part and its place. Its content is the length of the
-// next piece's place (2 octets), that place, and the data. The first piece has the empty place, and the last one names it.
+// A piece is a record (persist/lmdb/record.hpp) whose checksum is seeded with its part and its place. It
+// contains the length of the next piece's place (2 bytes), that place, and the data. The place of the first
+// piece is empty, and so is the next place in the last piece.
 //
 // Threads   one at a time for a snapshot.
-// Errors    `refused`: the part or the place is none. `corrupted`: the store or the piece is damaged.
+// Errors    `refused`: the part or the place is invalid. `corrupted`: the store or the piece is damaged.
 #pragma once
 
 #include "persist/replicas/replica_view.hpp"
@@ -26,7 +29,8 @@ inline constexpr std::string_view definitions_part = "definitions", notes_part =
 [[nodiscard]] result<std::string> read_backup_piece(const store_snapshot& from, std::string_view part,
                                                     std::string_view place, std::int64_t clock_ahead);
 
-// Says how many octets the piece has that begins so. Nothing: these are too few to tell.
+// Returns the size in bytes of the piece that starts with `beginning`, or nullopt if that is too short to
+// tell.
 [[nodiscard]] std::optional<std::size_t> size_of_backup_piece(std::string_view beginning) noexcept;
 
 struct backup_piece {
@@ -35,7 +39,7 @@ struct backup_piece {
 [[nodiscard]] result<backup_piece> open_backup_piece(std::string_view sealed, std::string_view part,
                                                      std::string_view place);
 
-// The data of the first two parts consists of these. They point into it.
+// One record in the data of the parts "definitions" and "notes". It points into that data.
 struct table_record {
   std::string_view table;
   cursor::item item;

@@ -1,5 +1,6 @@
-// Gives the free pages of a store back to the disk, while no node uses it. A copy without them takes the place of the file in one
-// step, so that an interruption leaves the store as it was. The disk needs room for that copy.
+// Returns the free pages of a store to the file system, while no node uses it. A copy without them replaces
+// the file atomically, so an interruption leaves the store unchanged. The disk needs free space for that
+// copy.
 //
 // Errors   those of persist/tools/backup.hpp; `refused` also when a node uses the store, or it belongs to another user.
 #pragma once

@@ -1,8 +1,9 @@
-// Makes one ordinary store of the pieces that the nodes of a cluster give (persist/tools/backup_pieces.hpp). It has no replicas, and its
-// times are those of the wall clock. All outboxes are in it with their receipts, and its first start empties them.
+// Merges the backup pieces of a cluster's nodes (persist/tools/backup_pieces.hpp) into one standalone store.
+// It has no replicas, and its times are wall-clock times. It contains all outboxes with their receipts, and
+// its first start empties them.
 //
-// Threads   belongs to one.
-// Errors    `overloaded`: there is no room. `corrupted`: a piece is none.
+// Threads   belongs to one thread.
+// Errors    `overloaded`: the disk is full. `corrupted`: a piece is invalid.
 #pragma once
 
 #include "persist/store.hpp"
@@ -22,26 +23,27 @@ struct copied_definitions {
   std::map<std::string, recovered_vhost> vhosts;
   std::vector<access_record> access;
 
-  // Adds those of one piece.
+  // Adds the definitions in one piece.
   result<void> add(std::string_view data);
 };
 
 class merged_store {
 public:
-  // It grows in the folder `scratch`, under a name that no store has. What an interrupted one has left there is removed.
-  // `refused`: another one is growing there.
+  // Builds the store in the directory `scratch`, under a name that no store has, and removes what an
+  // interrupted merge left there. Fails with `refused` if another merge is running there.
   static result<std::unique_ptr<merged_store>> begin(const std::filesystem::path& scratch);
   // Removes the folder.
   ~merged_store();
   merged_store(const merged_store&) = delete;
   merged_store& operator=(const merged_store&) = delete;
 
-  // Takes a piece of any part but the definitions. That node's clock turns its times into dates by adding `clock_ahead`.
+  // Adds a piece of any part except the definitions. Adding `clock_ahead` to a time of node `from` gives a
+  // date.
   result<void> add(node_number from, std::int64_t clock_ahead, std::string_view part, std::string data);
-  // Closes the store, which is whole then, and moves it into that directory, on the same disk.
+  // Completes and closes the store, and moves it into `directory`, which must be on the same disk.
   result<void> finish(const copied_definitions& all, const std::filesystem::path& directory);
 
-  // Those in outboxes count, too.
+  // Includes the messages in outboxes.
   [[nodiscard]] std::uint64_t message_count() const noexcept { return message_count_; }
 
 private:
