@@ -1,4 +1,4 @@
-// An actor in JSON: as /api/actors/show tells it, and live pictures. docs/supervision.md has the fields.
+// The JSON form of an actor, for /api/actors/show and `/live`. docs/supervision.md describes the fields.
 //
 // Threads   pure functions.
 #pragma once
@@ -9,7 +9,7 @@
 
 namespace posthorn::http {
 
-// The same keys for every actor; what it does not have is null.
+// Every actor has the same keys; those that do not apply are null.
 [[nodiscard]] boost::json::object actor_as_json(const actor_summary& actor);
 
 }  // namespace posthorn::http

@@ -1,4 +1,5 @@
-// The handlers for messages, moves and the bin share these: who may, and how an answer is made that has to wait for actors.
+// Shared by the handlers for messages, moves and the trash: permission checks, and responses that have to
+// wait for actors.
 #pragma once
 
 #include "management/api/call.hpp"
@@ -10,14 +11,15 @@
 
 namespace posthorn::http {
 
-// Refuses as `refusal_to_see` does, and where the node has no messages to show. Nothing: the user may.
+// Returns the error response of `refusal_to_see`, or 404 if the node cannot show messages. Returns nullopt if
+// the user may browse the queue.
 [[nodiscard]] std::optional<response> refusal_to_look(const call& asked, const std::string& vhost,
                                                       const std::string& queue);
-// Whoever takes messages out needs the permission to configure the queue as well.
+// Removing messages also requires the configure permission on the queue.
 [[nodiscard]] std::optional<response> refusal_to_take(const call& asked, const std::string& vhost,
                                                       const std::string& queue);
 
-// Answers with what `work` gives, which runs on another thread and must not keep the call.
+// Responds with the result of `work`, which runs as a background job and must not refer to `asked`.
 void answer_by_errand(const call& asked, const responder& answer, std::function<response(repair_view&)> work);
 
 }  // namespace posthorn::http

@@ -1,4 +1,4 @@
-// Sums up the channels of a connection, and says what keeps it from going faster.
+// Sums up the channels of a connection, and names its bottleneck.
 //
 // Threads   pure functions.
 #pragma once
@@ -13,12 +13,12 @@ namespace posthorn::http {
 struct client_totals {
   double publish_rate = 0, deliver_rate = 0;  // messages per second
   std::uint64_t unacknowledged = 0;
-  std::string waits_for;  // "disk", "its own reading", "prefetch 1"; empty: nothing
+  std::string waits_for;  // "disk", "its own reading", "prefetch 1"; empty if it waits for nothing
 };
 
 [[nodiscard]] client_totals totals_of(const client_report& client);
 
-// RabbitMQ names a connection so: "127.0.0.1:53644 -> 127.0.0.1:5672".
+// Returns the connection's name in RabbitMQ's format: "127.0.0.1:53644 -> 127.0.0.1:5672".
 [[nodiscard]] std::string connection_name_of(const client_report& client);
 
 }  // namespace posthorn::http

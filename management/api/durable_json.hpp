@@ -1,4 +1,4 @@
-// A kind of durable actors looks the same in the management API and over `/live`.
+// The JSON form of a kind of durable actor, shared by the management API and `/live`.
 #pragma once
 
 #include "management/views/durable_view.hpp"

@@ -1,4 +1,4 @@
-// Reads the parameters of a query or the fields of a body by their names, and remembers the first that is wrong.
+// Reads query parameters or body fields by name, and remembers the first validation error.
 //
 // Threads   a plain value.
 #pragma once
@@ -21,12 +21,13 @@ public:
   [[nodiscard]] static given_values in_query(const request& asked);
   [[nodiscard]] static given_values in_body(const request& asked);
 
-  // These give nothing if the value is missing, null or wrong. A text is a name, and has at most 255 octets.
+  // These return nullopt or null if the value is missing, null or invalid. `text` reads a name of up to 255
+  // bytes.
   [[nodiscard]] std::optional<std::string> text(std::string_view name);
   [[nodiscard]] std::optional<std::size_t> number(std::string_view name, std::size_t min, std::size_t max);
   [[nodiscard]] const boost::json::value* find(std::string_view name);
 
-  // The caller asks this last: a value that nobody has read is a fault, too.
+  // Call this last: a value that was never read is an error too.
   [[nodiscard]] std::optional<error> fault() const;
 
 private:

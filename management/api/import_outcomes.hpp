@@ -1,4 +1,5 @@
-// Says what an import has made of each object in its file, by comparing the node's definitions before and after it.
+// Reports the outcome of an import for each object in the file, by comparing the node's definitions before
+// and after it.
 //
 // Threads   a plain value.
 #pragma once
@@ -24,9 +25,9 @@ public:
   [[nodiscard]] boost::json::array list(definitions after) const;
 
 private:
-  // An object is known by the JSON text of the fields that name it.
+  // An object's key is the JSON of the fields that name it.
   std::vector<std::string> wanted_;
-  std::unordered_map<std::string, std::size_t> before_;  // with a hash of all that is said about it
+  std::unordered_map<std::string, std::size_t> before_;  // key -> hash of the object's whole definition
 };
 
 }  // namespace posthorn::http

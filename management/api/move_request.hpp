@@ -1,4 +1,4 @@
-// Reads the request for a move: docs/repair.md has its fields.
+// Parses the request for a move. docs/repair.md describes its fields.
 //
 // Threads   a pure function.
 #pragma once
@@ -11,7 +11,7 @@
 namespace posthorn::http {
 
 struct move_request {
-  // The server gives a request ten seconds in all.
+  // The server's timeout for a whole request is ten seconds.
   static constexpr std::chrono::milliseconds wait_max{5000};
 
   move_order order;  // without its queue and its user
@@ -19,7 +19,7 @@ struct move_request {
   std::chrono::milliseconds wait = wait_max;
 };
 
-// Refuses fields that mean nothing for this kind of move: who misspells `filter` must not empty a whole queue.
+// Rejects fields that this kind of move does not have: a misspelled `filter` must not empty a whole queue.
 [[nodiscard]] result<move_request> move_request_of(const request& asked, move_kind kind);
 
 }  // namespace posthorn::http

@@ -1,4 +1,4 @@
-// A list of JSON objects, chosen, sorted and paged as management/api/listing.hpp says.
+// A list of JSON objects, filtered, sorted and paginated as management/api/listing.hpp describes.
 //
 // Threads   pure functions.
 #pragma once
@@ -15,15 +15,16 @@
 
 namespace posthorn::http {
 
-// The entries of a long list are made one at a time, and only those that are shown or sorted by a field.
+// The entries of a long list are built on demand: only those that are shown, or that must be sorted by a
+// field.
 struct list_source {
   std::size_t count = 0;
   std::function<boost::json::object(std::size_t index)> entry;
-  std::function<std::string(std::size_t index)> name{};  // null: entries have no names
+  std::function<std::string(std::size_t index)> name{};  // null if entries have no names
 };
 [[nodiscard]] response object_list(std::string_view query, const list_source& from);
 
-// `entries` are in the order that the list has when nobody asks for another.
+// `entries` are in the list's default order.
 [[nodiscard]] response object_list(std::string_view query, const std::vector<boost::json::object>& entries);
 
 }  // namespace posthorn::http

@@ -1,4 +1,5 @@
-// Metrics go out in Prometheus' text format, or as OpenMetrics 1.0 to a client that asks for it. The series are the same in both.
+// Serves metrics in the Prometheus text format, or as OpenMetrics 1.0 if the client asks for it. Both have
+// the same series.
 //
 // Threads   pure functions.
 #pragma once

@@ -1,7 +1,8 @@
-// The dashboard's files, as browsers get them: those of the program, or of a folder while somebody works on them.
+// Serves the dashboard's files: those embedded in the program or, during development, those in a directory.
 //
-// Every path that is no file is a place inside the application, and gives its first page: /queues/shop/orders.dead. The answers
-// carry the headers that keep other people's texts and pages from doing anything in it.
+// A path that is not a file, such as /queues/shop/orders.dead, is a route of the application and returns its
+// index page. Responses carry security headers that keep foreign content and other sites from acting in the
+// application.
 //
 // Threads   any, several at a time.
 #pragma once
@@ -20,14 +21,15 @@ namespace posthorn::http {
 class dashboard_pages {
 public:
   explicit dashboard_pages(std::span<const dashboard::asset> assets = dashboard::assets());
-  // The files of a folder, read anew for each request.
+  // Serves the files in a directory, and rereads them for each request.
   explicit dashboard_pages(std::filesystem::path folder);
 
   [[nodiscard]] response show(const request& asked) const;
-  // Another text when the files are others.
+  // Changes whenever the files change.
   [[nodiscard]] const std::string& version() const noexcept { return version_; }
 
-  // Whether such a request is for these files: not for the management API, the metrics or the health.
+  // Returns true if the path belongs to the dashboard, and not to the management API, the metrics or the
+  // health checks.
   [[nodiscard]] static bool is_page(std::string_view path);
 
 private:

@@ -1,4 +1,4 @@
-// Says what other policies would change in a virtual host, and changes nothing.
+// A dry run of a policy change: reports what it would change in a virtual host.
 //
 // Threads   pure functions.
 #pragma once
@@ -16,11 +16,12 @@ namespace posthorn::http {
 
 inline constexpr std::size_t planned_changes_max = 100;
 
-// `queues` and `exchanges` count those to which something else would apply. `changes` has the first of them by name, queues
-// first, each with `before`, `after`, and `kept`: the keys for which its own arguments win.
+// `queues` and `exchanges` count the objects whose effective policy would change. `changes` lists the first
+// of them by name, queues first, each with `before`, `after` and `kept`: the keys for which its own arguments
+// take precedence.
 [[nodiscard]] boost::json::object plan_of_policies(const topology& within, const vhost_policies& before,
                                                    const vhost_policies& after);
-// Counts the queues and exchanges to which each policy applies now, by its name.
+// Returns, by policy name, the number of queues and exchanges to which each policy applies now.
 [[nodiscard]] std::map<std::string, std::size_t> matches_of_policies(const topology& within,
                                                                      const policy_set& policies);
 

@@ -1,4 +1,4 @@
-// Queues that were recovered from one replica, for the handlers that speak of them.
+// Helpers for the handlers that deal with queues that were recovered from one replica.
 //
 // Threads   any.
 #pragma once
@@ -10,7 +10,7 @@
 
 namespace posthorn::http {
 
-// Lists the recovered queues of which that node has not said yet whether it has more messages.
+// Lists the recovered queues for which `node` has not yet reported whether it has more messages.
 [[nodiscard]] std::vector<scoped_name> recoveries_awaiting(const call& asked, node_number node);
 
 }  // namespace posthorn::http

@@ -1,7 +1,7 @@
-// Where a message would go, and by which bindings: asked of the topology as it is now, without a message.
+// A dry run of routing: finds the queues that a message would reach in the current topology, and the bindings
+// that lead there.
 //
-// The queues are those that a message reaches that is published at this moment. Of an exchange that chooses one binding by chance
-// or by a hash, it is the one that the plan has come upon.
+// If an exchange picks one binding at random or by a hash, the plan shows the one that this run picked.
 //
 // Threads   pure functions.
 #pragma once
@@ -16,10 +16,10 @@
 namespace posthorn::http {
 
 struct routing_plan {
-  std::vector<queue_ptr> queues;        // none: nobody gets it
-  std::vector<binding_ptr> bindings;    // that it goes by, in the order in which they are met
-  std::vector<std::string> alternates;  // exchanges that it reaches because no binding of another one fits
-  std::vector<std::string> by_chance;   // exchanges on its way choose among these for each message anew
+  std::vector<queue_ptr> queues;        // empty if the message is unroutable
+  std::vector<binding_ptr> bindings;    // the bindings that it follows, in the order of traversal
+  std::vector<std::string> alternates;  // alternate exchanges that it reaches because no binding matched
+  std::vector<std::string> by_chance;   // queues among which an exchange picks anew for each message
 };
 
 [[nodiscard]] routing_plan plan_of(const topology& where, const exchange_state& exchange,

@@ -1,4 +1,4 @@
-// Knows how far the imports of definitions are that run just now.
+// Tracks the progress of the definition imports that are running.
 //
 // Threads   any.
 #pragma once
@@ -14,13 +14,13 @@
 namespace posthorn::http {
 
 struct import_progress {
-  std::string id;                                // its sender chose it
+  std::string id;                                // chosen by the client
   std::atomic<std::size_t> done = 0, total = 0;  // objects
 };
 
 class running_imports {
 public:
-  // An import is listed as long as somebody holds its progress.
+  // An import is listed for as long as a pointer to its progress exists.
   [[nodiscard]] std::shared_ptr<import_progress> begin(std::string id) {
     auto out = std::make_shared<import_progress>();
     out->id = std::move(id);

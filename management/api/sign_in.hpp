@@ -1,8 +1,9 @@
-// Signing in to the dashboard. A browser gets a pass (access/session_token.hpp) as a cookie, and shows it with each request instead
-// of a password.
+// Signing in to the dashboard. A browser receives a session token (access/session_token.hpp) as a cookie, and
+// sends it with each request instead of a password.
 //
-// A browser adds cookies by itself, whoever has made it send something. So a request with one may change something only if a page
-// of this very node has sent it, which two headers show: X-Posthorn, that no other page can add, and the Origin.
+// CSRF protection: a browser attaches cookies to a request whichever site caused it. So a request with a
+// cookie may change something only if a page of this node sent it. Two headers prove that: Origin, and
+// X-Posthorn, which another site's page cannot add.
 //
 // Threads   called on the HTTP server's threads, several at a time.
 #pragma once
@@ -16,19 +17,21 @@
 
 namespace posthorn::http {
 
-// Milliseconds since 1970, by the wall clock, for passes outlive the process.
+// Wall-clock milliseconds since 1970, because session tokens outlive the process.
 [[nodiscard]] std::int64_t date_now();
 
-// The pass that the request shows. Nothing: there is none, or it has ended.
+// Returns the request's session token, or nullopt if it has none or the token is no longer valid.
 [[nodiscard]] std::optional<session_token> pass_of(const access_registry* access, const request& asked);
-// Why a page of another site gets nothing here; nothing: the request is of a page of this node, or of no page.
+// Returns an error response for a cross-site request. Returns nullopt if the request comes from a page of
+// this node, or not from a page at all.
 [[nodiscard]] std::optional<response> refusal_of_other_site(const request& asked);
-// Why a request may not change anything by its pass; nothing: it may.
+// Returns an error response if a request with a session token may not make changes, otherwise nullopt.
 [[nodiscard]] std::optional<response> refusal_of_page(const request& asked);
-// The same answer, with a pass that is good for longer, if that is due.
+// Wraps `answer` so that the response carries a renewed session token when renewal is due.
 [[nodiscard]] responder renewing(const access_registry* access, const session_token& pass,
                                  const request& asked, responder answer);
-// The same answer; a script hears that it needs a user, and the browser does not ask for one itself.
+// Wraps `answer` to remove WWW-Authenticate for requests from a page. Its script still learns that it has to
+// sign in, but the browser shows no password dialog.
 [[nodiscard]] responder without_question(const request& asked, responder answer);
 
 }  // namespace posthorn::http

@@ -1,4 +1,4 @@
-// The management API shows the standbys of a cluster by these.
+// Shows the standbys of a cluster in the management API.
 //
 // Threads   pure functions.
 #pragma once

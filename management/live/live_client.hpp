@@ -1,4 +1,4 @@
-// All that one browser wants to see, and what is due to be told.
+// The subscriptions of one browser, and the updates that are due for them.
 //
 // Threads   a plain value.
 #pragma once
@@ -18,26 +18,27 @@
 
 namespace posthorn::http {
 
-// A picture; null: there is none yet. Or why there is none.
+// A snapshot (null if there is none yet), or the error that prevents one.
 using live_outcome = std::variant<std::shared_ptr<const live_snapshot>, live_fault>;
 
 class live_client {
 public:
   static constexpr std::size_t wants_max = 32;
-  // A browser whose page nobody sees still gets `health`, this often.
+  // A browser whose page is hidden still gets `health` at this interval.
   static constexpr std::chrono::milliseconds paused_interval{10'000};
 
-  // Returns the fault that the browser is told at once, or nothing if its request makes sense.
+  // Returns the error to send to the browser at once, or nullopt if the request is valid.
   [[nodiscard]] std::optional<live_fault> on(const live_request& request);
-  // Sends what is due now, in milliseconds of any clock that does not go back. `date`: since 1970. `send` says whether there is room
-  // for more; if not, the other wants have to wait.
+  // Sends the updates that are due at `now`, in milliseconds of any monotonic clock. `date` is in
+  // milliseconds since 1970. `send` returns false if the socket is full; the remaining subscriptions then
+  // have to wait.
   void tell(std::int64_t now, std::int64_t date,
             const std::function<live_outcome(const live_subscription&)>& picture_of,
             const std::function<bool(std::vector<live_frame>)>& send);
-  // The last frames were dropped, so everything is told anew.
+  // Call this when frames were dropped. Every subscription then gets a full snapshot.
   void begin_anew();
 
-  // Nothing is ever due.
+  // Returns true if there is no subscription.
   [[nodiscard]] bool wants_nothing() const noexcept { return wants_.empty(); }
   [[nodiscard]] bool is_paused() const noexcept { return is_paused_; }
 
@@ -46,7 +47,7 @@ private:
     live_subscription what;
     live_updates answer;
     std::int64_t next_at = 0;
-    std::string fault{};  // as the browser was told last; empty: it has a picture
+    std::string fault{};  // the last error sent to the browser; empty if it has a snapshot
   };
 
   std::optional<live_fault> follow(const live_subscription& want);

@@ -1,11 +1,12 @@
-// `/live`: browsers that keep looking at the node. Each says what is on its screen, and is told what changes there.
+// `/live`: the WebSocket endpoint of the dashboard. Each browser subscribes to what is on its screen, and
+// receives the changes.
 //
-// One timer runs as long as somebody wants something; closed, nothing of it is left.
+// One timer runs while there are subscriptions. When all sockets are closed, no work or state remains.
 //
-// Owns      the sockets and what is made for them.
+// Owns      the sockets and the snapshots made for them.
 // Threads   `admit`, `stop` and the destructor from any; all else runs on a strand of the io_context.
-// Limits    `sockets_max` sockets. With `unsent_max` octets on its way, one gets nothing more; if it takes none of them for
-//           `stuck_time`, they are dropped, and it gets whole new pictures when it takes something again.
+// Limits    `sockets_max` sockets. A socket with `unsent_max` unsent bytes gets no more updates. If it reads
+//           none of them for `stuck_time`, they are dropped, and it gets full snapshots when it reads again.
 #pragma once
 
 #include "management/api/call.hpp"
@@ -30,15 +31,16 @@ public:
   static constexpr std::chrono::milliseconds stuck_time{2000};
   static constexpr const char* protocol = "posthorn.live.1";
 
-  // The node's parts outlive it, and so does the io_context. `assets` is the version of the dashboard.
+  // The node's parts and the io_context must outlive the server. `assets` is the version of the dashboard.
   live_server(boost::asio::io_context& io, const node_parts& node, live_view& live, std::string assets);
   ~live_server();
   live_server(const live_server&) = delete;
   live_server& operator=(const live_server&) = delete;
 
-  // The answer to a user who may look: takes over the connection, or says why not.
+  // Handles the request of an authorized user. The response takes over the connection, or is an error.
   [[nodiscard]] response admit(const call& asked);
-  // Cuts all sockets. Once the io_context has run what stood in its line before this returned, nobody looks any more.
+  // Closes all sockets at once. The node is no longer read after the io_context has run the handlers that
+  // were queued before this returned.
   void stop();
 
 private:

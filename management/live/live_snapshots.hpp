@@ -1,7 +1,7 @@
-// `/live` has one picture for all who want the same and may see the same. It is made when somebody is due to
-// get it, and never without somebody who looks.
+// `/live` shares one snapshot among all browsers with the same subscription and the same visibility. A
+// snapshot is built only when it is due for some subscriber.
 //
-// Owns      the pictures of now, and the trees that are followed.
+// Owns      the current snapshots, and the subscribed trees.
 // Threads   its owner's.
 #pragma once
 
@@ -25,7 +25,7 @@
 
 namespace posthorn::http {
 
-// Who looks.
+// The user for whom a snapshot is built.
 struct live_viewer {
   std::shared_ptr<const user> who;
   std::shared_ptr<const access_registry> access;
@@ -33,21 +33,21 @@ struct live_viewer {
 
 class live_snapshots {
 public:
-  // Rows of `failures`.
+  // The maximum number of rows of `failures`.
   static constexpr std::size_t failures_max = 1000;
 
-  // `ask_clients` asks for the node's clients, and has the answer given to `on_clients` on the owner's thread.
+  // `ask_clients` requests the node's clients, and must pass the reply to `on_clients` on the owner's thread.
   live_snapshots(const node_parts& node, const live_view& live, std::function<void()> ask_clients)
       : node_{node}, live_{live}, ask_clients_{std::move(ask_clients)} {}
 
-  // A new moment, in milliseconds since 1970. `changed`: the paths of actors to which something has happened since the last one;
-  // `some_missed`: they are not all.
+  // Begins a new tick at `now`, in milliseconds since 1970. `changed` has the paths of actors with events
+  // since the last tick. `some_missed` means that this set is incomplete.
   void begin(std::int64_t now, const std::set<std::string>& changed, bool some_missed);
-  // Somebody looks at the tree, or at failures in it.
+  // Returns true if there is a subscription to the tree, or to its failures.
   [[nodiscard]] bool follows_actors() const noexcept { return !trees_.empty(); }
   void on_clients(std::vector<client_report> all);
 
-  // Null: there is none yet. A fault: there is none for this user, or no such thing.
+  // Null if there is no snapshot yet. An error if the user may not see the subject, or it does not exist.
   using outcome = live_outcome;
   [[nodiscard]] outcome picture_of(const live_subscription& want, const live_viewer& viewer);
 
@@ -68,7 +68,7 @@ private:
   [[nodiscard]] outcome failures();
   [[nodiscard]] outcome actor(const live_subscription& want) const;
   [[nodiscard]] result<std::string> path_on_slot(const std::string& group, std::uint32_t slot) const;
-  // The place of the message that an actor fails on.
+  // Returns the position of the message on which an actor is failing.
   [[nodiscard]] std::optional<std::uint64_t> head_of_mailbox(const std::string& path) const;
   [[nodiscard]] made health();
   [[nodiscard]] outcome queues(const live_subscription& want, const live_viewer& viewer) const;
@@ -82,13 +82,13 @@ private:
   const std::function<void()> ask_clients_;
 
   std::int64_t now_ = 0;
-  std::map<std::string, outcome> pictures_;     // of this moment
-  std::map<std::string, followed_tree> trees_;  // by path, figure and number of cells
+  std::map<std::string, outcome> pictures_;     // the snapshots of this tick
+  std::map<std::string, followed_tree> trees_;  // by path, metric and number of cells
   std::set<std::string> unable_;                // paths
   std::uint64_t unable_version_ = 0;
   std::map<std::string, std::int64_t> failing_since_;
-  made failures_;         // the last picture of them; null: none
-  live_health before_{};  // for the time of a sync
+  made failures_;         // the last snapshot of `failures`, or null
+  live_health before_{};  // the previous sample, to compute the sync latency
   double sync_us_ = 0;
   std::vector<client_report> clients_;
   bool are_clients_known_ = false;

@@ -1,9 +1,10 @@
-// The WebSocket of one browser: texts come in, frames go out. Beast speaks the protocol, and asks now and then whether the other
-// side is still there.
+// The WebSocket of one browser: it receives text messages and sends frames. Beast implements the protocol,
+// and pings the peer periodically.
 //
-// Owns      its transport, and what waits to be sent.
-// Threads   the executor of its transport; all functions and ears, too.
-// Limits    a text has up to `text_max` octets. What waits to be sent is its owner's to look after: `unsent`.
+// Owns      its transport, and the send queue.
+// Threads   all functions and callbacks run on the executor of its transport.
+// Limits    a received message has up to `text_max` bytes. The owner has to bound the send queue: see
+//           `unsent`.
 #pragma once
 
 #include "management/live/live_updates.hpp"
@@ -21,13 +22,13 @@ namespace posthorn::http {
 class live_socket {
 public:
   static constexpr std::size_t text_max = std::size_t{16} << 10;
-  // One that does not answer within twice as long is closed.
+  // The socket is closed if the peer does not respond within twice this interval.
   static constexpr std::chrono::seconds ping_interval{15};
 
   struct ears {
-    std::function<void(std::string)> on_open{};  // with nothing
+    std::function<void(std::string)> on_open{};  // the argument is empty
     std::function<void(std::string)> on_text{};
-    std::function<void(std::string)> on_end{};  // with why; the last that is heard
+    std::function<void(std::string)> on_end{};  // receives the reason; the last callback
   };
 
   // Accepts the client's request for a WebSocket with this subprotocol.
@@ -36,13 +37,13 @@ public:
   virtual ~live_socket() = default;
 
   virtual void send(live_frame frame) = 0;
-  // Octets that wait, or are being sent.
+  // The number of bytes that are queued or being sent.
   [[nodiscard]] virtual std::size_t unsent() const = 0;
-  // Forgets what waits. A frame that is being sent is still sent.
+  // Drops the queued frames. A frame that is being sent is completed.
   virtual void drop_waiting() = 0;
-  // Says goodbye with a code of RFC 6455 and a reason, behind what waits.
+  // Sends a close frame with an RFC 6455 code and a reason, after the queued frames.
   virtual void close(unsigned code, const std::string& reason) = 0;
-  // At once.
+  // Closes the connection at once.
   virtual void cut() = 0;
 };
 

@@ -1,9 +1,10 @@
-// A browser says with these requests what it wants to see over `/live`.
+// The requests with which a browser manages its subscriptions over `/live`.
 //
-//   {"op":"want","id":1,"what":"tree","path":"/","cells":60000}    a picture, and its changes, until
+//   {"op":"want","id":1,"what":"tree","path":"/","cells":60000}    subscribe: a snapshot, then changes
 //   {"op":"drop","id":1}
-//   {"op":"got","id":1,"seq":2}                                    it has this one
-//   {"op":"pause"}                                                 nobody looks: nothing but `health`, seldom, until the next want
+//   {"op":"got","id":1,"seq":2}                                    acknowledge this update
+//   {"op":"pause"}                                                 the page is hidden: only occasional
+//                                                                 `health` until the next "want"
 //
 // Threads   plain values.
 #pragma once
@@ -30,10 +31,10 @@ enum class live_subject : std::uint8_t {
   kinds,
   cluster,
 };
-// How often a picture of it may be new.
+// The minimum time between two snapshots of this subject.
 [[nodiscard]] std::chrono::milliseconds interval_of(live_subject what) noexcept;
 
-// The figure that the cells of a tree show.
+// The metric that the cells of a tree show.
 enum class live_figure : std::uint8_t { waiting, rate, restarts };
 
 struct live_subscription {
@@ -43,15 +44,15 @@ struct live_subscription {
   live_subject what{};
   std::string path = "/";               // of `tree` and `actor`
   std::optional<std::uint32_t> slot{};  // of `actor`: the child on this slot of the supervisor at `path`
-  std::size_t cells = 60'000;           // beyond, one stands for several actors
+  std::size_t cells = 60'000;           // with more actors than this, one cell represents several
   live_figure figure = live_figure::waiting;
-  std::optional<std::string> vhost{};  // of lists; nothing: all
-  std::string filter{};                // a part of the name, in any letter case
+  std::optional<std::string> vhost{};  // for lists; nullopt for all virtual hosts
+  std::string filter{};                // a substring of the name, case-insensitive
   std::string sort{};                  // a column; empty: by name
   bool is_reverse = false;             // "-ready"
   std::size_t from = 0, count = 100;   // rows
 
-  // Two with the same text show the same to one user.
+  // Subscriptions with equal keys show the same data to one user.
   [[nodiscard]] std::string key() const;
 };
 struct live_got {
@@ -61,9 +62,9 @@ struct live_drop {
   std::uint32_t id = 0;
 };
 struct live_pause {};
-// A request that cannot be followed.
+// The error for a request that cannot be served.
 struct live_fault {
-  std::optional<std::uint32_t> id{};  // nothing: it is not even one of this protocol, and the socket ends
+  std::optional<std::uint32_t> id{};  // nullopt if the request violates the protocol, which closes the socket
   unsigned status = 400;
   std::string reason{};
 };

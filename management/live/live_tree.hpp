@@ -1,14 +1,17 @@
-// The tree of actors as a picture: a row for each supervisor, and an octet for each of its children.
+// A snapshot of the actor tree: one row for each supervisor, and one byte (a cell) for each of its children.
 //
-//   bits 0 to 2   the child's state, in the order of `child_state`; one that runs and cannot get on counts as backing off
-//   bits 3 to 5   the class of the figure that is shown: 0, 1 or more, 10, 100, 1,000 or more
-//   bit 6         it has failed within the last minute
-//   bit 7         nobody is there
+//   bits 0 to 2   the child's state, in the order of `child_state`; a running child that makes no
+//                 progress counts as backing off
+//   bits 3 to 5   the magnitude of the shown metric: 0, 1 or more, 10, 100, 1,000 or more
+//   bit 6         the child has failed within the last minute
+//   bit 7         the slot is empty
 //
-// Where there are more children than the browser wants cells, one cell stands for several neighbours, and shows the worst of them.
-// Groups with few children tell them as rows, too: `singles`, by slot.
+// If there are more children than the browser wants cells, one cell represents several adjacent children and
+// shows the worst of them. A group (a supervisor) with few children also lists them as rows: `singles`, by
+// slot.
 //
-// Owns      the numbers of the groups, which stay as long as this does, and the last look at the tree.
+// Owns      the numbers of the groups, which are stable for this object's lifetime, and the last scan of the
+//           tree.
 // Threads   its owner's.
 #pragma once
 
@@ -32,31 +35,33 @@ namespace posthorn::http {
 
 [[nodiscard]] std::uint8_t cell_of(const live_child& child, std::uint64_t figure, bool is_unable,
                                    std::int64_t now) noexcept;
-// One cell for `count` neighbours each.
+// Merges each run of `count` adjacent cells into one.
 [[nodiscard]] std::vector<std::uint8_t> merged_cells(const std::vector<std::uint8_t>& octets,
                                                      std::size_t count);
 
 class live_tree {
 public:
-  // Groups with more children than this have cells only, and so have those behind the first `singles_max` children.
+  // Groups with more than `few` children have only cells, as do all groups after the first `singles_max`
+  // listed children.
   static constexpr std::size_t few = 40, singles_max = 1000;
-  // A group with more slots is not looked at in between, when one of its children has ended.
+  // A group with more slots is not rescanned between full scans when one of its children ends.
   static constexpr std::size_t quick_max = 4096;
-  // While nothing happens to its children, such a group is looked at the more seldom the larger it is: each of them takes a microsecond.
+  // While its children have no events, such a group is scanned less often the larger it is, because each
+  // child takes a microsecond.
   static constexpr std::size_t calm_slots_per_ms = 4;
 
   live_tree(const live_view& node, const actor_tree_view& actors, std::string path, live_figure figure,
             std::size_t cells_max);
 
-  // Looks at the whole tree. Errors: there is no supervisor of this path.
+  // Scans the whole tree. Fails if there is no supervisor at this path.
   result<void> look(std::int64_t now, const std::set<std::string>& unable);
-  // Looks again at those to whom something has happened.
+  // Rescans the actors in `changed`.
   void look_at(const std::set<std::string>& changed, std::int64_t now, const std::set<std::string>& unable);
 
   [[nodiscard]] std::shared_ptr<const live_snapshot> picture();
-  // The paths of children that are down, or cannot get on.
+  // Returns the paths of children that are down or make no progress.
   [[nodiscard]] std::vector<std::string> down() const;
-  // Another number than before when something has changed since.
+  // A counter that changes whenever the tree does.
   [[nodiscard]] std::uint64_t changes() const noexcept { return changes_; }
 
 private:
@@ -67,13 +72,13 @@ private:
     live_child own{};  // as its supervisor sees it
     std::uint64_t waiting = 0, handled = 0;
     std::int64_t looked_at = 0;
-    bool has_news = false;  // something has happened to a child since then
+    bool has_news = false;  // a child has had an event since `looked_at`
     std::vector<std::uint8_t> octets{};
     std::vector<std::uint64_t> handled_before{};  // by slot, for rates
-    // Where there are few children that are no groups, their names stand here by slot.
+    // The names of the children that are not supervisors, by slot. Filled only if there are few.
     std::map<std::uint32_t, std::string> named{};
     std::set<std::string> down{};      // names
-    std::vector<live_child> groups{};  // those below
+    std::vector<live_child> groups{};  // the child supervisors
   };
 
   result<void> look_at_group(group& one, std::int64_t now, const std::set<std::string>& unable);
@@ -93,7 +98,7 @@ private:
   std::vector<std::string> order_;                 // their paths, parents before children
   std::uint32_t last_number_ = 0;
   std::uint64_t changes_ = 0;
-  std::shared_ptr<const live_snapshot> picture_;  // null: something has changed since
+  std::shared_ptr<const live_snapshot> picture_;  // null if the tree has changed since it was built
 };
 
 }  // namespace posthorn::http

@@ -1,8 +1,8 @@
-// One want of a browser, and how far it has come: what its browser was told, and what has changed since.
+// The state of one subscription: what was sent to the browser, and what has changed since.
 //
-// State travels, not history. No more than two pictures are on their way to the browser; while it has not said that it got one of
-// them, changes are not gathered, but the next picture is compared with the last one that was sent. So a slow browser gets fewer
-// pictures, and each is of the moment in which it left.
+// Updates carry state, not history. At most two are unacknowledged at a time. While the window is full,
+// changes are not accumulated: the next snapshot is compared with the last one that was sent. So a slow
+// browser gets fewer updates, and each is current when it is sent.
 //
 // Threads   plain values.
 #pragma once
@@ -16,23 +16,23 @@
 
 namespace posthorn::http {
 
-// A picture holds one subject as it is now.
+// The current state of one subject.
 struct live_snapshot {
   struct row {
     std::string key, text;  // JSON
   };
-  // The octets of a group of the tree: one for each slot.
+  // The cells of one group of the tree: one byte for each slot.
   struct cells {
     std::uint32_t group = 0;
     std::vector<std::uint8_t> octets{};
   };
 
-  bool is_object = false;   // there is one row, without a key: it is the picture
+  bool is_object = false;   // the snapshot is a single row without a key
   bool is_ordered = false;  // the order of the rows matters
   std::vector<row> rows{};  // each key once
-  std::string around{};     // further members: "total":12,"matching":3
+  std::string around{};     // additional JSON members: "total":12,"matching":3
   std::vector<cells> groups{};
-  std::uint64_t version = 0;  // two with the same number are the same; 0: nobody knows
+  std::uint64_t version = 0;  // snapshots with the same version are equal; 0 if unknown
 };
 
 struct live_frame {
@@ -46,12 +46,13 @@ public:
 
   explicit live_updates(std::uint32_t id) : id_{id} {}
 
-  // False: the browser has not said that it has the last ones.
+  // Returns false while too many updates are unacknowledged.
   [[nodiscard]] bool may_tell() const noexcept { return seq_ - got_ < on_way_max; }
   void on_got(std::uint32_t seq) noexcept;
-  // The frames that make the browser's picture this one, in their order; none: it is so already, or may not be told.
+  // Returns the frames that update the browser to this snapshot, in order. Returns none if it is up to date,
+  // or `may_tell` is false.
   [[nodiscard]] std::vector<live_frame> tell(const live_snapshot& now, std::int64_t at);
-  // The last frames were dropped, so the next picture is a whole one.
+  // Call this when frames were dropped. The next update is then a full snapshot.
   void begin_anew();
 
 private:
@@ -60,9 +61,9 @@ private:
   [[nodiscard]] live_frame cell_frame(std::uint8_t kind, std::uint32_t group) const;
 
   std::uint32_t id_;
-  std::uint32_t seq_ = 0, got_ = 0;  // the last one that was sent, and the last one that has arrived
+  std::uint32_t seq_ = 0, got_ = 0;  // the last update sent, and the last one acknowledged
   bool is_new_ = true;
-  // As the browser has it.
+  // The state that the browser has.
   std::uint64_t version_ = 0;
   std::unordered_map<std::string, std::size_t> rows_;  // hashes, by key
   std::size_t around_ = 0, order_ = 0;                 // hashes

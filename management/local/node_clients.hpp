@@ -1,6 +1,6 @@
-// The clients of the AMQP door, as the management API shows them.
+// The clients of the AMQP listener, as the management API shows them.
 //
-// Threads   `attach` from the thread that starts the doors; everything else from any.
+// Threads   `attach` from the thread that starts the listeners; everything else from any.
 #pragma once
 
 #include "management/views/client_view.hpp"
@@ -21,12 +21,13 @@ class server;
 
 class node_clients final : public http::client_view {
 public:
-  // From here on there is something to see. It stays until the HTTP server no longer calls its handler.
+  // Makes the clients visible. The arguments must live until the HTTP server no longer calls its handler.
   void attach(const amqp091::server* door, http::cluster_view* cluster = nullptr) noexcept {
     cluster_ = cluster;
     door_ = door;
   }
-  // The HTTP server goes, and the AMQP door may stay: nobody is answered any more when this returns.
+  // Call this when the HTTP server stops; the AMQP listener may keep running. No callback runs after this
+  // returns.
   void detach();
 
   void list_clients(std::function<void(std::vector<client_report>)> answer) const override;
@@ -35,14 +36,14 @@ public:
   void turn_away(const std::string& reason) override;
 
 private:
-  // Outlives this, for the door's threads may still have an answer.
+  // Outlives this object, because the AMQP threads may still deliver a reply.
   struct listener {
-    std::mutex mutex;  // held while somebody is answered
+    std::mutex mutex;  // held while a callback runs
     bool is_there = true;
   };
 
   const std::shared_ptr<listener> listener_ = std::make_shared<listener>();
-  std::atomic<const amqp091::server*> door_ = nullptr;  // null while the node starts, and where there is none
+  std::atomic<const amqp091::server*> door_ = nullptr;  // null during startup, or without an AMQP listener
   std::atomic<http::cluster_view*> cluster_ = nullptr;
 };
 

@@ -1,9 +1,10 @@
-// Makes the nodes of a cluster one broker for operators: asks the other nodes for this node's management API, answers theirs,
-// and shares alarms and counts of connections. A node alone never attaches it, and it costs nothing then.
+// Presents the nodes of a cluster to operators as one broker. It sends this node's management requests to the
+// other nodes, serves theirs, and shares alarms and connection counts. A standalone node never attaches it,
+// and it costs nothing then.
 //
 //   management.attach(*running, *part);   // between broker::start and cluster_node::serve
-//   management.open(door);                // when the views of the HTTP door are attached
-//   management.detach();                  // before the doors and the broker stop
+//   management.open(door);                // when the views of the HTTP server are attached
+//   management.detach();                  // before the listeners and the broker stop
 //
 // Threads   its own (management/peers/peer_executor.hpp); everything here is called from any other.
 #pragma once
@@ -28,10 +29,10 @@ inline constexpr const char* forgotten_reason = "this node was removed from its 
 
 class node_cluster final : public http::cluster_view {
 public:
-  // Other nodes get their answers from these.
+  // The sources from which requests of other nodes are served.
   struct door {
     const http::broker_view* status = nullptr;
-    const amqp091::server* amqp = nullptr;  // null: there are no clients
+    const amqp091::server* amqp = nullptr;  // null if there are no clients
     http::passed_handler calls;
   };
 
@@ -41,11 +42,13 @@ public:
   node_cluster& operator=(const node_cluster&) = delete;
 
   void attach(broker& running, cluster::cluster_node& part);
-  // The door that was opened last answers. Without one, other nodes hear that this one starts.
+  // The `door` that was opened last serves requests. Without one, other nodes are told that this one is
+  // starting.
   void open(door opened);
-  // The door asks nothing any more. When this returns, all its questions have ended, and nothing refers to it.
+  // Unregisters the `door` with this status, which must send no more requests. When this returns, all its
+  // requests have ended, and nothing refers to it.
   void close(const http::broker_view& status);
-  // Nobody is asked or answered any more.
+  // Stops sending and serving requests.
   void detach();
 
   // The node was forgotten by its cluster, and must serve no client. It is never attached.

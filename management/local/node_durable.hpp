@@ -1,4 +1,4 @@
-// Shows the management API the durable actors of a broker, from their ports and from the store.
+// Exposes a broker's durable actors to the management API, from their actor ports and from the store.
 //
 // Threads   `attach` from the thread that starts the broker; everything else from any.
 #pragma once
@@ -14,9 +14,9 @@ namespace posthorn {
 
 class node_durable final : public http::durable_view {
 public:
-  // The broker stays until the HTTP server no longer calls its handler.
+  // The broker must live until the HTTP server no longer calls its handler.
   void attach(broker& running) noexcept { node_ = &running.context(); }
-  // The HTTP server is about to stop: questions that still wait get no answer.
+  // Call this before the HTTP server stops. Pending requests get no reply.
   void detach() { answers_->close(); }
 
   [[nodiscard]] std::vector<http::kind_summary> list_kinds() const override;

@@ -1,4 +1,5 @@
-// This node, for those who keep looking at it: read from the broker's counters, tree and list of problems, without waiting.
+// This node's implementation of `live_view`. It reads the broker's counters, actor tree and problem list
+// without blocking.
 //
 // Threads   `attach` from the thread that starts the broker; everything else from any.
 #pragma once
@@ -19,7 +20,8 @@ namespace posthorn {
 
 class node_live final : public http::live_view {
 public:
-  // From here on there is something to see. It stays until the HTTP server no longer calls its handler.
+  // The broker must live until the HTTP server no longer calls its handler. Before this call, the view is
+  // empty.
   void attach(broker& running);
 
   [[nodiscard]] std::int64_t started_at() const override { return started_at_; }

@@ -16,12 +16,13 @@ namespace posthorn {
 
 class node_messages final : public http::message_view {
 public:
-  // From here on there is something to show. It stays until the HTTP server no longer calls its handler.
+  // The broker must live until the HTTP server no longer calls its handler. Before this call, nothing can be
+  // shown.
   void attach(broker& running) noexcept {
     broker_ = &running;
     repairs_.attach(running);
   }
-  // Ends the work that goes on without a request. To be called before the HTTP server and the broker stop.
+  // Stops the background jobs. Call this before the HTTP server and the broker stop.
   void stop() { repairs_.stop(); }
 
   [[nodiscard]] result<std::vector<http::message_summary>> list_messages(

@@ -1,5 +1,5 @@
-// The node's metrics by RabbitMQ's names and with their meaning, so that its public dashboards and rules for alerts find them. What is
-// counted for nothing here, such as the runtime of Erlang, is left out.
+// The node's metrics with RabbitMQ's names and meanings, so that its public dashboards and alert rules work.
+// Metrics that have no equivalent here, such as those of the Erlang runtime, are omitted.
 //
 // Threads   any.
 #pragma once
@@ -15,7 +15,8 @@ class broker;
 // Sums over all queues, in Prometheus' text format.
 [[nodiscard]] std::string rabbitmq_metrics(const broker& running, const http::node_summary& node,
                                            const std::string& cluster);
-// These have a series for each queue and exchange in place of the sums. No label grows with connections or channels.
+// Returns one series for each queue and exchange instead of the sums. No label's cardinality grows with
+// connections or channels.
 [[nodiscard]] std::string rabbitmq_metrics_of_objects(const broker& running, const http::node_summary& node,
                                                       const std::string& cluster,
                                                       const std::vector<http::queue_summary>& queues,

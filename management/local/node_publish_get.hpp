@@ -1,4 +1,4 @@
-// Publishes and fetches for the management API, by the rules that hold for clients of AMQP.
+// Publishes and gets messages for the management API, under the same rules as for AMQP clients.
 //
 // Threads   `attach` from the thread that starts the broker; everything else from any.
 #pragma once
@@ -15,7 +15,7 @@ namespace posthorn {
 
 class node_publish_get final : public http::publish_get_view {
 public:
-  // From here on messages go in and out. It stays until the HTTP server no longer calls its handler.
+  // Enables publishing and getting. The broker must live until the HTTP server no longer calls its handler.
   void attach(broker& running) noexcept { broker_ = &running; }
 
   void publish(http::publish_order order, std::function<void(std::variant<bool, refusal>)> answer) override;

@@ -1,6 +1,6 @@
-// This node's side of management/views/repair_view.hpp.
+// This node's implementation of management/views/repair_view.hpp.
 //
-// Owns      the threads of errands, and the list of moves.
+// Owns      the threads of background jobs, and the list of moves.
 // Threads   `attach` and `stop` from the thread that starts and stops the broker; everything else from any.
 // Limits    `running_max` moves at a time; the last `moves_max` are remembered.
 #pragma once
@@ -28,7 +28,7 @@ public:
   node_repairs& operator=(const node_repairs&) = delete;
 
   void attach(broker& running) noexcept { broker_ = &running; }
-  // Stops the moves, and returns when no errand uses the broker any more.
+  // Stops the moves, and returns when no background job uses the broker any more.
   void stop();
 
   result<void> start_errand(std::function<void()> errand) override;

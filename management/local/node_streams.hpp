@@ -1,4 +1,4 @@
-// Shows the management API the streams of a broker, from their ports and their journal.
+// Exposes a broker's streams to the management API, from their actor ports and their journal.
 //
 // Threads   any.
 #pragma once
@@ -26,10 +26,11 @@ public:
 private:
   static constexpr std::size_t times_max = 4096;
 
-  // Says for how many milliseconds the message at this offset has been there; 0: there is none.
+  // Returns the age in milliseconds of the message at this offset, or 0 if there is none.
   [[nodiscard]] std::int64_t age_at(const queue_port& port, std::uint64_t offset) const;
 
-  // A page asks for the same times every second, and each would read a whole message.
+  // A cache: the dashboard requests the same timestamps every second, and each lookup would read a whole
+  // message.
   mutable std::mutex mutex_;
   mutable std::map<std::pair<mailbox_id, std::uint64_t>, std::int64_t> times_;
 };

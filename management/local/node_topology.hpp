@@ -1,5 +1,5 @@
-// The management API shows and changes the broker's exchanges, queues and bindings here. A change is asked for as a client's
-// connection would ask, and so has the same rules.
+// Lets the management API read and change the broker's exchanges, queues and bindings. A change is requested
+// in the same way as by a client connection, so the same rules apply.
 //
 // Threads   `attach` from the thread that starts the broker; everything else from any.
 #pragma once
@@ -13,7 +13,8 @@ namespace posthorn {
 
 class node_topology final : public http::topology_view {
 public:
-  // From here on there is something to see. It stays until the HTTP server no longer calls its handler.
+  // The broker must live until the HTTP server no longer calls its handler. Before this call, the view is
+  // empty.
   void attach(broker& running) noexcept { broker_ = &running; }
 
   [[nodiscard]] std::shared_ptr<const topology> find_topology(const std::string& vhost) const override;

@@ -13,7 +13,7 @@ namespace posthorn {
 
 class node_trace final : public http::trace_view {
 public:
-  // The broker stays until the HTTP server no longer calls its handler.
+  // The broker must live until the HTTP server no longer calls its handler.
   void attach(broker& running) noexcept { node_ = &running.context(); }
 
   result<void> start(const trace_watch& watch) override {

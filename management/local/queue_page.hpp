@@ -1,7 +1,7 @@
-// Picks one page out of all queues, in the order of a field. It reads one number of each queue, and keeps only those that may still
-// come onto the page, so that 100 out of 100,000 take little time and memory.
+// Selects one page of the queue list, sorted by a field. It reads one number from each queue and keeps only
+// the candidates for the page, so selecting 100 of 100,000 takes little time and memory.
 //
-// Threads   belongs to one thread; it reads what queues show to all.
+// Threads   belongs to one thread; it reads only what queues expose to all threads.
 #pragma once
 
 #include "access/access_registry.hpp"
@@ -27,7 +27,7 @@ public:
     std::string_view vhost, name;
     const queue_definition* queue = nullptr;
     std::shared_ptr<const queue_port> awake{};
-    std::string_view text{};  // stands in for `key` where the order is by virtual host, type, policy or state
+    std::string_view text{};  // replaces `key` when sorting by virtual host, type, policy or state
   };
   // Either argument may be null.
   using key_reader = std::function<double(const queue_definition*, const queue_port*)>;
@@ -37,7 +37,8 @@ public:
   queue_page(const http::broker_view::range& which, const access_registry& rules, std::int64_t now,
              state_reader state_of);
 
-  // When a field is asked for that is not known here, the page has all queues, by name, and the caller orders them.
+  // Returns false if the sort field is unknown here. The page then contains all queues by name, and the
+  // caller sorts them.
   [[nodiscard]] bool knows_order() const noexcept { return key_of_ || is_by_name_ || !text_field_.empty(); }
 
   // `vhost` and `queue` outlive the page.
@@ -56,7 +57,7 @@ private:
   const bool is_by_name_, is_reverse_;
   std::size_t first_ = 0, end_ = SIZE_MAX;
   std::vector<entry> kept_;
-  bool is_cut_ = false;  // then nothing behind kept_[end_ - 1] can come onto the page
+  bool is_cut_ = false;  // if true, nothing that sorts after kept_[end_ - 1] can be on the page
 };
 
 }  // namespace posthorn

@@ -1,10 +1,11 @@
-// Does this node's steps in backups of the cluster (management/views/backup_step.hpp): holds its outboxes, keeps a snapshot of its store,
-// and reads pieces of that.
+// Runs this node's steps of a cluster backup (management/views/backup_step.hpp): pauses its outboxes, keeps a
+// snapshot of its store, and reads pieces from the snapshot.
 //
-// Ownership   it ends before the broker stops, since a snapshot is a transaction of the store.
-// Threads     its own, which waits for the disk. `on` is called from any other, and answers on its own.
-// Limits      it keeps `backups_max` backups, and drops the one that has waited longest for a new one. One for which nobody asks
-//             ends after a minute, because its snapshot keeps the store from using freed pages again.
+// Ownership   it must be destroyed before the broker stops, because a snapshot is a transaction of the store.
+// Threads     its own, which waits for the disk. `on` is called from any other, and replies on that own
+//             thread.
+// Limits      it keeps up to `backups_max` backups; a new one evicts the one that has been idle longest. An
+//             idle backup ends after a minute, because its snapshot keeps the store from reusing freed pages.
 #pragma once
 
 #include "cluster/cluster_node.hpp"
@@ -41,10 +42,10 @@ private:
   using clock = std::chrono::steady_clock;
   struct backup {
     clock::time_point asked_at{};
-    clock::time_point held_until{};  // the beginning of time: it holds nothing
+    clock::time_point held_until{};  // the clock's epoch if the outboxes are not paused
     std::shared_ptr<const store_snapshot> snapshot{};
     std::int64_t clock_ahead = 0;
-    std::string piece{};  // the last one, until all of it was read
+    std::string piece{};  // the last piece, kept until it has been read completely
   };
 
   void run(const http::backup_step& step, const answer& told);

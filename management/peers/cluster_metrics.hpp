@@ -1,4 +1,4 @@
-// A node's metrics about its cluster. It asks nobody for them.
+// A node's metrics about its cluster. They need no request to another node.
 #pragma once
 
 #include "access/access_registry.hpp"
@@ -13,7 +13,7 @@ namespace posthorn::peers {
 [[nodiscard]] std::string cluster_metrics(const http::cluster_summary& cluster,
                                           const http::member_report& own);
 [[nodiscard]] std::string recovery_metrics(const access_registry& access);
-// Empty: the cluster has no standby, and this process has promoted none.
+// Returns an empty string if the cluster has no standby, and this process has promoted none.
 [[nodiscard]] std::string standby_metrics(const http::cluster_summary& cluster,
                                           const std::optional<cluster::promotion_figures>& promotion);
 [[nodiscard]] std::string discovery_metrics(const std::optional<cluster::discovery_figures>& found);

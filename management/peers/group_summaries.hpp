@@ -1,4 +1,4 @@
-// Puts what a node knows of its journal groups into the terms of the management API.
+// Converts what a node knows about its Raft groups into the types of the management API.
 //
 // Threads   any.
 #pragma once

@@ -1,8 +1,9 @@
-// Knows which members run and what each has said last. It tells them this node's alarms, counts of connections and use of quotas, makes
-// theirs hold here, and keeps an event when a node or the majority goes or comes back. It also says who is drained and in
-// which zone, and decides whether this node is so much busier than another that new clients should go there.
+// Tracks which members are running, and the last status of each. It sends them this node's alarms, connection
+// counts and quota usage, and applies theirs here. It records an event when a node or the majority is lost or
+// returns. It also reports which nodes are drained and their zones, and decides whether this node is so much
+// busier than another that new clients should go there.
 //
-// Threads   the questions from any; everything else on the desk's.
+// Threads   the getters from any; everything else on the thread of the `peer_executor`.
 #pragma once
 
 #include "broker/quota_registry.hpp"
@@ -22,7 +23,7 @@
 
 namespace posthorn::peers {
 
-// `date` is now.
+// `date` is the current time.
 [[nodiscard]] http::lag_summary summary_of(const cluster::standby_lag& lag, std::int64_t date);
 
 class member_watch {
@@ -42,11 +43,11 @@ public:
   void on_down(node_number who);
   void on_status(node_number from, const cluster::frame& what);
   void on_links(const std::vector<cluster::link_figures>& all);
-  // Null: the node has not answered.
+  // `report` is null if the node did not reply.
   void on_report(node_number from, std::shared_ptr<const http::member_report> report);
-  // Null: the node has no AMQP door.
+  // `counts` is null if the node has no AMQP listener.
   void count_with(amqp091::connection_counts* counts);
-  // Both tell the others what has changed here.
+  // Both send this node's changes to the other members.
   void on_tick();
   void on_own_change();
 
@@ -56,7 +57,7 @@ private:
     amqp091::connection_counts::all_counts counts{};
     cluster::node_standing standing{};
     bool takes_clients = false;
-    std::optional<quota_report> quotas{};  // nothing: it has said nothing yet
+    std::optional<quota_report> quotas{};  // nullopt until the node has reported them
 
     friend bool operator==(const status&, const status&) = default;
   };
@@ -81,16 +82,16 @@ private:
   const std::atomic<bool>& is_drained_;
   amqp091::connection_counts* counts_ = nullptr;
   status own_;
-  std::optional<bool> had_majority_;                         // nothing: there was none yet since the start
-  std::map<node_number, cluster::node_standing> standings_;  // the cluster's thread was told these
-  std::deque<std::uint64_t> recent_counts_;                  // of the own connections, one for each tick
+  std::optional<bool> had_majority_;  // nullopt if there has been no majority since the start
+  std::map<node_number, cluster::node_standing> standings_;  // as last sent to the cluster's thread
+  std::deque<std::uint64_t> recent_counts_;                  // this node's connection count at each tick
   std::atomic<bool> is_busy_ = false;
   bool is_fenced_ = false;
 
   mutable std::mutex catch_up_mutex_;
   mutable catch_up catch_up_;
 
-  mutable std::mutex mutex_;  // The desk holds it to change the two below, and others to read them.
+  mutable std::mutex mutex_;  // guards the two below: the executor writes them, and other threads read them
   std::map<node_number, known_member> known_;
   std::vector<http::link_summary> links_;
 };

@@ -1,7 +1,7 @@
-// The thread on which a node deals with the management of other nodes. A look at 100,000 queues takes too long for the cluster's
-// thread, and has to go on while the HTTP thread writes a long list.
+// The thread on which a node handles management traffic with other nodes. Scanning 100,000 queues takes too
+// long for the cluster's thread, and must continue while the HTTP thread writes a long list.
 //
-// Ownership   shared with everybody who may still post.
+// Ownership   shared with every object that may still post work.
 // Threads     `post` and `after` from any; the others from any but its own.
 #pragma once
 

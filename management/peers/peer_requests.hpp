@@ -1,8 +1,9 @@
-// Questions to other nodes, and their answers. Each question ends exactly once: by its answer, its deadline, or the end of the
-// session.
+// Requests to other nodes, and their replies. Each request ends exactly once: with its reply, at its
+// deadline, or when the session ends.
 //
-// Threads   the desk's.
-// Limits    `open_max` questions wait at a time; further ones fail at once, and so do those for which the link has no room.
+// Threads   that of the `peer_executor`.
+// Limits    up to `open_max` requests are pending. Further ones fail at once, as do those for which the link
+//           is full.
 #pragma once
 
 #include "cluster/cluster_node.hpp"
@@ -24,7 +25,7 @@ public:
   static constexpr std::size_t open_max = 4096;
 
   using filler = std::function<void(wire::Management::Builder)>;
-  // Answers one question. It may be called on any thread, also when the node has stopped.
+  // Replies to one request. It may be called on any thread, even after the node has stopped.
   using reply = std::function<void(filler)>;
   using answerer = std::function<void(wire::Management::Reader, const reply&)>;
   struct question {
@@ -32,7 +33,7 @@ public:
     std::chrono::milliseconds within{};
     filler fill;
     wire::Management::Which expected{};
-    // Reads all of the answer before it acts: if the reading throws, `on_failure` is called.
+    // Must read the whole reply before it acts: if reading throws, `on_failure` is called.
     std::function<void(wire::Management::Reader)> on_answer;
     std::function<void(const error&)> on_failure;
   };
@@ -41,7 +42,7 @@ public:
 
   void ask(question what);
   void on_frame(node_number from, const std::shared_ptr<cluster::frame>& what);
-  // Ends the questions to one node, or to all. `why` completes "the node 'mq1' …".
+  // Fails the pending requests to one node, or to all. `why` completes "the node 'mq1' …".
   void end_all(std::optional<node_number> to, const std::string& why);
   void end_overdue();
 

@@ -1,5 +1,5 @@
-// The figures of queues travel from their homes into the proxies on other nodes, where lists read them as those of any queue.
-// Only figures that have changed travel.
+// Sends the stats of queues from their owner nodes to the proxies on other nodes, where lists read them like
+// those of any queue. Only changed stats are sent.
 //
 // Threads   one thread of a node calls all of this.
 #pragma once
@@ -24,7 +24,7 @@ class journal;
 namespace peers {
 
 struct queue_reading {
-  std::array<std::uint64_t, 12> gauges{};  // those of the port, then those of its stream
+  std::array<std::uint64_t, 12> gauges{};  // those of the queue's port, then those of its stream
   std::array<http::rated_counter, queue_event_count + 2> passed{};
   std::int64_t head_since = 0;  // milliseconds since 1970
   std::vector<std::uint64_t> lags{};
@@ -39,29 +39,33 @@ struct queue_updates {
   queue_reading now;
 };
 
-// A home remembers when the figures of each of its queues have last changed. A queue that was never used has no entry.
+// Tracks, on the owner node, when the stats of each queue last changed. A queue that was never used has no
+// entry.
 class queue_changes {
 public:
-  // Reads all queues of this node, which makes a new version.
+  // Reads all queues of this node, which creates a new version. Returns those that changed after
+  // `known_version`.
   [[nodiscard]] std::vector<queue_updates> since(std::uint64_t known_version, const broker& running);
   [[nodiscard]] std::uint64_t version() const noexcept { return version_; }
 
 private:
   struct entry {
     queue_reading last;
-    std::weak_ptr<journal> lead;  // under which a replicated queue was read
+    std::weak_ptr<journal> lead;  // the leader term in which a replicated queue was read
     std::uint64_t changed_in = 0, seen_in = 0;
   };
   std::unordered_map<mailbox_id, entry> entries_;
   std::uint64_t version_ = 0;
 };
 
-// False: this node does not know all of these queues or their leader yet, and has to hear of them again.
+// Returns false if this node does not yet know all of these queues or their leader, so they must be sent
+// again.
 [[nodiscard]] bool show_in_proxies(node_number from, const std::vector<queue_updates>& all,
                                    const broker& running);
 // The queues of a node that is down show zeros.
 void clear_proxies(node_number home, const broker& running);
-// Fills in whether each consumer is the active one and has more to take, by the figures that this node has of its queue.
+// Sets whether each consumer is the active one and has more messages to receive, from this node's stats of
+// its queue.
 void complete_consumers(client_report& client, const broker& running);
 
 }  // namespace peers

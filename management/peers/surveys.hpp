@@ -1,7 +1,8 @@
-// Asks all running nodes for their reports and the figures of their queues, and answers when they ask. One question is under way
-// to each node; everybody who comes meanwhile shares the next one.
+// A survey requests the reports and queue stats of all running nodes. This class runs surveys, and replies to
+// those of other nodes. One request is in flight to each node; callers that arrive meanwhile share the next
+// one.
 //
-// Threads   the desk's.
+// Threads   that of the `peer_executor`.
 #pragma once
 
 #include "management/peers/member_watch.hpp"
@@ -27,8 +28,8 @@ public:
 
 private:
   struct asked_node {
-    std::uint64_t version = 0;  // the proxies show its queues up to here
-    // The present ones wait for the question that is under way, the next ones for the one after it.
+    std::uint64_t version = 0;  // the proxies show the node's queues up to this version
+    // `present` wait for the request in flight, `next` for the one after it.
     std::vector<std::function<void()>> present, next;
   };
 

@@ -1,4 +1,4 @@
-// Puts the values of the management API into frames, and gets them out again.
+// Serializes the values of the management API into frames, and deserializes them.
 //
 // Threads   pure functions.
 // Errors    `get` throws what Cap'n Proto throws, and is called within `read_frame` only.
@@ -63,7 +63,7 @@ void put_all(List to, const Values& from) {
   }
 }
 
-// An array takes as many as it has room for.
+// A fixed-size array receives as many elements as fit.
 template <class List, class Values>
 void get_all(List from, Values& to) {
   if constexpr (requires { to.resize(0); }) to.resize(from.size());

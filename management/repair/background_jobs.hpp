@@ -1,8 +1,9 @@
-// An errand is work for an operator that reads much or waits for actors. Each runs on a thread of its own, so that neither
-// an actor nor the HTTP server ever waits for it, and there is no such thread while nobody asks.
+// A background job (an "errand") is work for an operator that reads a lot or waits for actors. Each runs on
+// its own thread, so that neither an actor nor the HTTP server ever waits for it. No thread exists while
+// there is no job.
 //
 // Threads   any.
-// Limits    `count_max` at a time; further ones are refused.
+// Limits    `count_max` at a time; further ones are rejected.
 #pragma once
 
 #include "base/result.hpp"
@@ -29,7 +30,7 @@ public:
   background_jobs& operator=(const background_jobs&) = delete;
 
   [[nodiscard]] result<void> start(std::function<void()> errand);
-  // Returns when all have ended. None starts after that.
+  // Returns when all jobs have ended. No job starts after that.
   void stop();
 
   // Calls `ask` with a function that takes the answer on any thread, and waits for that answer.
@@ -48,7 +49,7 @@ public:
 
 private:
   static constexpr std::chrono::milliseconds answer_time_max{60'000};
-  static constexpr std::chrono::milliseconds stop_delay{50};  // an errand that waits notices `stop` so soon
+  static constexpr std::chrono::milliseconds stop_delay{50};  // a waiting job notices `stop` within this time
 
   std::mutex mutex_;
   std::list<std::future<void>> running_;

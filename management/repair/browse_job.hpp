@@ -1,6 +1,6 @@
-// An operator reads the messages of a queue as they are now. None is delivered, marked or counted.
+// Browses the current messages of a queue for an operator. No message is delivered, marked or counted.
 //
-// Threads   an errand's; `summary_of` on any.
+// Threads   a background job's; `summary_of` on any.
 #pragma once
 
 #include "management/repair/queue_handle.hpp"

@@ -1,7 +1,8 @@
-// A move takes messages out of a queue, page by page. The errand filters, changes and routes them; the queue's actor writes
-// the copies of a page and takes its originals out in one transaction, so that a move may end at any moment.
+// A move takes messages out of a queue, page by page. The background job filters, edits and routes them. The
+// queue's actor writes the copies of a page and removes the originals in one transaction, so a move can
+// safely end at any moment.
 //
-// Threads   an errand's.
+// Threads   a background job's.
 #pragma once
 
 #include "management/repair/move_progress.hpp"
@@ -10,7 +11,7 @@
 
 namespace posthorn {
 
-// Says what `carry_out_move` would do now, and does nothing.
+// A dry run: reports what `carry_out_move` would do now.
 [[nodiscard]] result<http::move_plan> plan_move(const queue_handle& source, const http::move_order& order);
 [[nodiscard]] result<void> carry_out_move(const queue_handle& source, const http::move_order& order,
                                           move_progress& progress);

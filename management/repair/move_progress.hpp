@@ -1,4 +1,4 @@
-// One move tells here how far it is, and hears whether it is to pause or to stop.
+// The shared state of one move: it reports its progress here, and learns whether to pause or stop.
 //
 // Threads   any.
 #pragma once
@@ -31,7 +31,7 @@ public:
     changed_.notify_all();
   }
 
-  // Waits so long for its end. A move that has failed before it changed anything is an error.
+  // Waits up to `most` for the move to end. Returns an error if it failed before it changed anything.
   [[nodiscard]] result<http::move_status> await_end(std::chrono::milliseconds most) {
     std::unique_lock lock{mutex_};
     changed_.wait_for(lock, most, [this] { return status_.state > state::paused; });
@@ -47,7 +47,7 @@ public:
     change(status_);
   }
 
-  // Waits until that moment, and while the move is paused. False: it is to stop.
+  // Waits until `not_before`, and while the move is paused. Returns false if the move has to stop.
   [[nodiscard]] bool may_go_on(std::chrono::steady_clock::time_point not_before = {}) {
     std::unique_lock lock{mutex_};
     changed_.wait_until(lock, not_before, [this] { return wanted_ != state::running; });

@@ -1,7 +1,7 @@
-// A message that an operator moves is a copy of the original, with the operator's changes and two headers more:
+// A message that an operator moves is a copy of the original, with the operator's changes and two more headers:
 //
 //   x-posthorn-moves   l   how often it was moved
-//   x-posthorn-move    S   "MOVE:PLACE", the id of its last move and the place where that found it
+//   x-posthorn-move    S   "MOVE:PLACE", the id of its last move and its position before that move
 //
 // Threads   pure functions.
 #pragma once
@@ -17,20 +17,22 @@ namespace posthorn {
 
 struct move_mark {
   trash_id move{};
-  sequence place{};  // 0: the move sent it to several queues, and cannot take it back
+  sequence place{};  // 0 if the move sent it to several queues, and cannot be undone for it
 };
 
-// Nothing: the message was never moved, or a client has published it with the headers of one that was.
+// Returns nullopt if the message was never moved, or a client published it with the headers of a moved one.
 [[nodiscard]] std::optional<move_mark> move_mark_of(const envelope& message);
 
 struct copy_order {
   std::string_view exchange, routing_key;
   move_mark mark;
   const http::message_changes& changes;
-  // A body of Cap'n Proto as JSON, or empty. Changes are made to that, and the copy is JSON then, which actors take as well.
+  // A Cap'n Proto body as JSON, or empty. Changes are applied to this JSON. The copy then has a JSON body,
+  // which actors accept too.
   std::string_view printed{};
 };
-// The copy keeps its history of deaths, and its failures count anew. `refused`: the changes do not fit this message.
+// The copy keeps its dead-letter history, and its failure count is reset. Fails with `refused` if the changes
+// cannot be applied to this message.
 [[nodiscard]] result<envelope_ptr> make_moved_copy(const envelope& original, const copy_order& order);
 
 }  // namespace posthorn

@@ -1,6 +1,6 @@
-// An errand reaches a queue or a durable actor through this. Its functions wait for the answers.
+// A background job's handle to a queue or a durable actor. Its functions block until the reply arrives.
 //
-// Threads   an errand's.
+// Threads   a background job's.
 #pragma once
 
 #include "broker/broker.hpp"
@@ -32,26 +32,27 @@ public:
 
 class queue_handle {
 public:
-  // So many messages are looked at in one step, and moved in one transaction.
+  // The number of messages that are read in one step, and moved in one transaction.
   static constexpr std::size_t page_size = 512;
 
   [[nodiscard]] static result<queue_handle> open(const vhost_handle& vhost, const std::string& name);
 
   [[nodiscard]] result<repair_outcome> ask(repair_command::command what) const;
-  // Shows the messages between two places page by page, until `visit` says false. True: it has seen them all.
+  // Visits the messages in `places` page by page, until `visit` returns false. Returns true if it visited all
+  // of them.
   using page_visitor = std::function<result<bool>(std::span<const seen_message>)>;
   [[nodiscard]] result<bool> read(sequence_range places, std::size_t at_once,
                                   const page_visitor& visit) const;
 
-  // The place of the last message that has come so far.
+  // Returns the position of the last message that has arrived so far.
   [[nodiscard]] sequence last_place() const noexcept;
   [[nodiscard]] std::uint64_t waiting_count() const noexcept;
 
   vhost_handle vhost;
   std::string name;
   mailbox_id mailbox{};
-  queue_ptr definition{};              // null: it is a durable actor
-  std::shared_ptr<queue_port> port{};  // null: it is an actor that sleeps
+  queue_ptr definition{};              // null for a durable actor
+  std::shared_ptr<queue_port> port{};  // null for an actor that is asleep
 
 private:
   [[nodiscard]] result<message_page> page_from(sequence from, std::size_t count_max) const;

@@ -1,12 +1,13 @@
-// An undo brings the messages of an entry of the bin back into their queue.
+// An undo restores the messages of a trash entry to their queue.
 //
-//   emptied   they are ready again where they stood, by one small commit
-//   moved     each copy that still waits is erased, and its original comes to the end of the queue in the same transaction
-//   deleted   the queue is declared anew, gets the messages page by page, and is bound again
+//   emptied   they become ready again at their old positions, in one small commit
+//   moved     each copy that still waits is erased, and its original is appended to the queue in the
+//             same transaction
+//   deleted   the queue is declared again, receives the messages page by page, and is bound again
 //
-// The entry goes last, so that an undo that was cut off can be ordered again.
+// The entry is erased last, so that an interrupted undo can be repeated.
 //
-// Threads   an errand's.
+// Threads   a background job's.
 #pragma once
 
 #include "management/repair/move_progress.hpp"

@@ -1,4 +1,4 @@
-// The audit log says who has given which order, from where, and what became of it.
+// The audit log records who made which request, from where, and its result.
 //
 // Threads   plain values.
 #pragma once
@@ -10,7 +10,7 @@
 
 namespace posthorn::http {
 
-// Each text is one line of a bounded length, and holds no password and no message.
+// Each string is one line of bounded length, and contains no password and no message.
 struct audit_entry {
   std::string user, from;
   std::string order;    // "DELETE /api/queues/%2F/orders?if-empty=true"
@@ -20,7 +20,8 @@ struct audit_entry {
   [[nodiscard]] std::string sentence() const;
 };
 
-// Describes a request that has no answer yet. `user` is the name that the client gave, proved or not.
+// Describes a request that has no response yet. `user` is the name that the client gave, authenticated or
+// not.
 [[nodiscard]] audit_entry audit_entry_of(std::string_view user, const request& asked);
 
 }  // namespace posthorn::http

@@ -1,4 +1,4 @@
-// One step that a backup of the cluster asks of one node. docs/backup.md says why they come in this order.
+// One step that a cluster backup requests from one node. docs/backup.md explains the order of the steps.
 //
 // Threads   a plain value.
 #pragma once
@@ -9,17 +9,17 @@
 namespace posthorn::http {
 
 struct backup_step {
-  // Nodes send each other these numbers.
+  // These numbers are part of the protocol between nodes.
   enum class action : std::uint8_t {
-    hold = 0,      // no parcel leaves or enters the node, for ten seconds at most
-    snapshot = 1,  // answers with JSON, which says what the snapshot has
-    release = 2,   // fails if the hold has ended by itself
-    read = 3,      // answers with some octets of a piece (persist/tools/backup_pieces.hpp)
+    hold = 0,      // no outbox batch leaves or enters the node, for up to ten seconds
+    snapshot = 1,  // replies with JSON that describes the snapshot
+    release = 2,   // fails if the hold has already timed out
+    read = 3,      // replies with some bytes of a piece (persist/tools/backup_pieces.hpp)
     close = 4,
   };
 
   action what = action::close;
-  std::uint64_t backup = 0;  // whoever makes the backup chooses it
+  std::uint64_t backup = 0;  // an id chosen by the client that makes the backup
   // These say what to read.
   std::string part{}, place{};
   std::uint64_t offset = 0;

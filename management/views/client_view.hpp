@@ -17,15 +17,15 @@ class client_view {
 public:
   virtual ~client_view() = default;
 
-  // All that have opened a virtual host. Answers once.
+  // Lists all clients that have opened a virtual host. Calls `answer` once.
   virtual void list_clients(std::function<void(std::vector<client_report>)> answer) const = 0;
-  // Leaves out those of the cluster's other nodes.
+  // Lists only the clients of this node.
   virtual void list_own_clients(std::function<void(std::vector<client_report>)> answer) const {
     list_clients(std::move(answer));
   }
-  // Closes one of its own, and tells it why; one that is gone is none of our business.
+  // Closes a client of this node, and sends it the reason. Does nothing if the client is gone.
   virtual void close_client(std::uint64_t id, const std::string& reason) = 0;
-  // New clients are closed with these words, until they are taken back by an empty text.
+  // New clients are closed with this reason. An empty reason admits them again.
   virtual void turn_away(const std::string& /*reason*/) {}
 };
 

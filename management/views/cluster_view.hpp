@@ -1,7 +1,7 @@
-// The cluster, as the management API of one of its nodes shows and asks it.
+// The interface through which one node's management API inspects and controls the cluster.
 //
-// Threads   plain values; the interface is called on any thread and never waits. Answers come once, on a thread that has
-//           other work, or not at all if the node stops.
+// Threads   plain values; the interface is called on any thread and never blocks. A callback runs once, on a
+//           thread that has other work, or not at all if the node stops.
 #pragma once
 
 #include "gateway/core/client_report.hpp"
@@ -42,7 +42,7 @@ struct link_summary {
 // A virtual host, and a name in it.
 using scoped_name = std::pair<std::string, std::string>;
 
-// A node tells this about itself in a survey.
+// What a node reports about itself in a survey.
 struct member_report {
   node_summary totals{};  // counts its own queues and clients
   std::uint64_t schema_index = 0, outbox = 0;
@@ -57,9 +57,9 @@ struct member_summary {
   std::string name{}, address{};
   std::uint64_t incarnation = 0;
   bool votes = false, keeps_queues = true, is_self = false, is_running = false;
-  std::int64_t down_since = 0;                    // milliseconds since 1970; 0: it runs, or nobody saw it go
+  std::int64_t down_since = 0;  // milliseconds since 1970; 0 if it is running, or was not seen going down
   std::vector<std::string> alarms{};              // "memory", "disk"
-  std::shared_ptr<const member_report> report{};  // null: it has not answered the last survey
+  std::shared_ptr<const member_report> report{};  // null if it did not reply to the last survey
   bool is_standby = false;
   lag_summary lag{};  // only a standby has one
   bool is_drained = false;
@@ -74,11 +74,11 @@ struct cluster_summary {
   std::uint64_t term = 0;
   std::vector<member_summary> members;  // the oldest comes first
   std::vector<group_summary> groups{};
-  // Nobody asks these or counts on them, so a standby is among `members` only in its own summary.
+  // Standbys are not surveyed or relied on, so a standby is among `members` only in its own summary.
   std::vector<member_summary> standbys{};
-  bool is_spreading = false;  // leads or replicas may yet move
+  bool is_spreading = false;  // leaders or replicas may still move
 
-  // Null: no member has this name.
+  // Returns null if no member has this name.
   [[nodiscard]] const member_summary* find(std::string_view name) const {
     const auto found =
         std::find_if(members.begin(), members.end(), [name](const auto& one) { return one.name == name; });
@@ -94,13 +94,15 @@ struct cluster_summary {
         std::find_if(groups.begin(), groups.end(), [group](const auto& one) { return one.id == group; });
     return found == groups.end() ? nullptr : &*found;
   }
-  // A mailbox is lost when that node is gone for good. As long as nobody has told of its replicas, it counts as its founder's.
+  // Returns true if the mailbox is lost when `node` is gone for good. While its replicas are unknown, it
+  // counts as belonging to the node that created it.
   [[nodiscard]] bool is_lost_without(node_number node, mailbox_id mailbox, group_id in) const {
     const auto* const group = find(in);
     return group == nullptr || group->replicas.empty() ? home_of(mailbox) == node
                                                        : group->is_lost_without(node);
   }
-  // So many more voters may stop before the schema cannot change any more; below 0, it cannot now.
+  // The number of voters that may still stop before the cluster metadata loses its majority. It is negative
+  // if the majority is already lost.
   [[nodiscard]] int spare_voters() const noexcept {
     int all = 0, running = 0;
     for (const auto& one : members) {
@@ -111,19 +113,20 @@ struct cluster_summary {
   }
 };
 
-// Says whether this node should be given clients and work, and how much of it is left.
+// Whether this node should be given clients and work, and how much work it still has.
 struct service_summary {
   bool is_drained = false, has_majority = true;
-  bool is_busy = false;                              // it sends new clients to a node that has far fewer
-  std::uint64_t lead_count = 0, heirless_count = 0;  // no other node could take so many of its leads
-  bool is_catching_up = false;                       // its replicas lack entries from before its start
-  std::string fenced_because{};                      // unless this is empty, the node serves no client
+  bool is_busy = false;  // it sends new clients to a node that has far fewer
+  // Groups that it leads, and those no other node could lead.
+  std::uint64_t lead_count = 0, heirless_count = 0;
+  bool is_catching_up = false;   // its replicas lack entries from before its start
+  std::string fenced_because{};  // if not empty, the node serves no client
 };
 
-// Has the names of the nodes that are to have each group's replicas. With none, the cluster decides.
+// The names of the nodes that should have each group's replicas. If a list is empty, the cluster decides.
 using replica_choices = std::map<group_id, std::vector<std::string>>;
 
-// A call of a user who has logged in at another node.
+// A forwarded request of a user who authenticated at another node.
 struct passed_call {
   std::string user;
   request asked;
@@ -132,52 +135,54 @@ using passed_handler = std::function<void(passed_call, const responder&)>;
 
 class cluster_view {
 public:
-  // A node has so long for its part of a list, and so long for an order or a look at messages.
+  // The timeouts for a node's part of a list, and for a command or for browsing messages.
   static constexpr std::chrono::milliseconds list_time{2000}, order_time{25'000};
 
   virtual ~cluster_view() = default;
 
-  // These two also work on a node alone. A drain lasts until the node starts anew.
+  // These two also work on a standalone node. A drain lasts until the node restarts.
   virtual void drain(bool is_drained) = 0;
   [[nodiscard]] virtual service_summary own_service() const = 0;
 
-  // False: the node is alone, or still starts. Nothing below is called then.
+  // Returns false if the node is standalone or still starting. The functions below must not be called then.
   [[nodiscard]] virtual bool is_member() const noexcept = 0;
   [[nodiscard]] virtual node_number self() const noexcept = 0;
   [[nodiscard]] virtual cluster_summary summary() const = 0;
   [[nodiscard]] virtual std::vector<link_summary> own_links() const = 0;
-  // Nothing: no node has a durable actor of this name.
+  // Returns nullopt if no node has a durable actor of this name.
   [[nodiscard]] virtual std::optional<node_number> home_of_actor(const std::string& name) const = 0;
-  // Gives its metrics in the text format of Prometheus.
+  // Returns the cluster's metrics in the Prometheus text format.
   [[nodiscard]] virtual std::string metrics() const = 0;
 
-  // Asks all running nodes. When `done` is called, their reports and the figures of their queues are no older than this call.
+  // Queries all running nodes. When `done` is called, their reports and queue stats are no older than this
+  // call.
   virtual void survey(std::function<void()> done) = 0;
-  // Calls `done` when the time is over, or sooner if a door closes.
+  // Calls `done` after `delay`, or sooner if an HTTP server closes.
   virtual void after(std::chrono::milliseconds delay, std::function<void()> done) = 0;
-  // Starts a survey if the last one is a second old. False: the figures are too old to be shown until it is over.
+  // Starts a survey if the last one is a second old. Returns false if the stats are too old to show until it
+  // completes.
   virtual bool keep_fresh() = 0;
-  // An error names the node, and says why it has not answered.
+  // Forwards a request to another node. An error names the node, and says why it did not reply.
   virtual void pass(node_number to, passed_call what, std::chrono::milliseconds within,
                     std::function<void(result<response>)> answer) = 0;
-  // That node, which may be this one, does the step. An error names it.
+  // Runs the step on node `at`, which may be this one. An error names the node.
   virtual void back_up(node_number at, backup_step step, std::function<void(result<std::string>)> answer) = 0;
   // Adds the clients of the other nodes to this node's.
   virtual void add_clients(std::vector<client_report> own,
                            std::function<void(std::vector<client_report>)> answer) = 0;
   virtual void forget(node_number who, std::function<void(const result<void>&)> done) = 0;
-  // Runs `order` on the cluster's thread. The first answer that it gives goes on to `answer`.
+  // Runs `order` on the cluster's thread, and forwards its first response to `answer`.
   virtual void order_recovery(std::function<void(cluster::recovery_commands&, const responder&)> order,
                               responder answer) = 0;
-  // This node leads the group. `done` is called when the other one does.
+  // Transfers the leadership of a group that this node leads. `done` is called when node `to` is the leader.
   virtual void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) = 0;
-  // `done` is called when the summary says that the groups are being spread.
+  // Starts rebalancing the groups. `done` is called when the summary shows `is_spreading`.
   virtual void spread(std::function<void(const result<void>&)> done) = 0;
-  // `done` is called when the schema has the choices. The replicas follow.
+  // `done` is called when the cluster metadata contains the choices. The replicas move afterwards.
   virtual void choose_replicas(replica_choices chosen, std::function<void(const result<void>&)> done) = 0;
 };
 
-// Gives the cluster, or null while the node belongs to none.
+// Returns the cluster, or null while the node is not a member of one.
 [[nodiscard]] inline cluster_view* if_member(cluster_view* cluster) noexcept {
   return cluster != nullptr && cluster->is_member() ? cluster : nullptr;
 }

@@ -1,6 +1,6 @@
-// Durable actors and their kinds, as the management API shows them to people. Looking wakes nobody.
+// Durable actors and their kinds, as the management API shows them. Inspecting an actor does not wake it.
 //
-// Time      milliseconds since 1970, by the wall clock; 0: nobody knows.
+// Time      milliseconds since 1970, by the wall clock; 0 if unknown.
 // Threads   plain values; the interface is called on the HTTP server's threads.
 #pragma once
 
@@ -20,7 +20,7 @@ namespace posthorn::http {
 // A message or an event with the name of its struct.
 struct typed_json {
   std::string type;
-  std::string json;  // empty: this program cannot read it
+  std::string json;  // empty if this program cannot decode it
 };
 
 struct kind_summary {
@@ -37,7 +37,7 @@ struct durable_summary {
   std::uint64_t waiting = 0;
   std::uint64_t failures = 0;  // since it woke
   std::int64_t last_turn_at = 0;
-  std::optional<std::uint64_t> state_size{};  // nothing: it was not read
+  std::optional<std::uint64_t> state_size{};  // nullopt if the state was not read
 };
 
 struct durable_range {
@@ -45,12 +45,12 @@ struct durable_range {
 
   std::string prefix, after;
   std::size_t count_max = 100;
-  figure first = figure::none;  // up to `count_max` actors that have most of it stand before the others
+  figure first = figure::none;  // up to `count_max` actors with the highest values are listed first
 };
 
 struct durable_list {
   std::vector<durable_summary> actors;
-  std::string next;  // the next page begins after this name; empty: there is none
+  std::string next;  // the next page begins after this name; empty on the last page
 };
 
 struct durable_inside {
@@ -68,7 +68,7 @@ struct durable_inside {
 
   durable_summary summary;
   std::uint64_t schema_version = 0;
-  std::string state;              // JSON; empty: this program cannot read it
+  std::string state;              // JSON; empty if this program cannot decode it
   std::uint64_t state_event = 0;  // the last event that this state contains
   std::uint64_t last_event = 0;
   bool has_journal = false;
@@ -81,23 +81,24 @@ public:
   virtual ~durable_view() = default;
 
   [[nodiscard]] virtual std::vector<kind_summary> list_kinds() const = 0;
-  // Gives each message that the kind handles, with its fields as broker/durable/schema_fields.hpp describes them.
+  // Returns each message type that the kind handles, with its fields as broker/durable/schema_fields.hpp
+  // describes them.
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
-  // A message to this name would reach an actor.
+  // Returns true if a message to this name would reach an actor.
   [[nodiscard]] virtual bool knows(std::string_view actor) const = 0;
   [[nodiscard]] virtual result<durable_list> list_actors(const durable_range& which) const = 0;
-  // The events are those before this number. `unreachable`: there is no such actor.
+  // Includes the events before number `events_before`. Fails with `unreachable` if there is no such actor.
   [[nodiscard]] virtual result<durable_inside> look_inside(const std::string& actor,
                                                            std::uint64_t events_before) const = 0;
-  // `refused`: the actor could not read this message.
+  // Fails with `refused` if the actor could not decode this message.
   [[nodiscard]] virtual result<void> check_message(std::string_view actor,
                                                    const typed_json& message) const = 0;
 
-  // Makes a mailbox for one answer, and gives its name. `take` is called once, on any thread, unless the wait is given up:
-  // with nothing if no answer has come in time.
+  // Creates a mailbox for one reply, and returns its name. Unless `give_up` cancels the wait, `take` is
+  // called once, on any thread: with the reply, or with nullopt on timeout.
   virtual result<std::string> await_answer(std::chrono::milliseconds within,
                                            std::function<void(std::optional<typed_json>)> take) = 0;
-  // False: `take` was called already.
+  // Cancels the wait. Returns false if `take` was already called.
   virtual bool give_up(const std::string& mailbox) = 0;
 };
 

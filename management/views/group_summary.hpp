@@ -1,4 +1,4 @@
-// A journal group as operators see it: who leads it, and which replicas it has.
+// A Raft group as operators see it: its leader and its replicas.
 //
 // Threads   plain values.
 #pragma once
@@ -15,7 +15,7 @@ namespace posthorn::http {
 
 struct replica_summary {
   node_number node{};
-  std::string name{};  // empty: the node is forgotten, and its replica is not replaced yet
+  std::string name{};  // empty if the node was forgotten, and its replica is not replaced yet
   bool votes = false, is_running = false;
   // Only the leader knows these.
   bool gets_copy = false;
@@ -28,7 +28,7 @@ struct group_summary {
   std::uint64_t term = 0, committed = 0;
   std::vector<replica_summary> replicas{};
 
-  // Says whether the voters that fit are a majority.
+  // Returns true if the voters that satisfy `fits` are a majority.
   template <class Fits>
   [[nodiscard]] bool has_majority_of(Fits fits) const {
     int balance = 0;
@@ -39,13 +39,13 @@ struct group_summary {
     return std::any_of(replicas.begin(), replicas.end(),
                        [node](const auto& one) { return one.votes && one.node == node; });
   }
-  // The group stands still while that node is stopped.
+  // Returns true if the group is unavailable while `node` is stopped.
   [[nodiscard]] bool stops_without(node_number node) const {
     return has_voter(node) && !has_majority_of([node](const auto& one) {
              return one.node != node && one.is_running && !one.gets_copy;
            });
   }
-  // The group never works again when that node is gone for good.
+  // Returns true if the group can never regain a majority once `node` is gone for good.
   [[nodiscard]] bool is_lost_without(node_number node) const {
     return has_voter(node) &&
            !has_majority_of([node](const auto& one) { return one.node != node && !one.name.empty(); });
@@ -54,7 +54,8 @@ struct group_summary {
     return std::any_of(replicas.begin(), replicas.end(),
                        [](const auto& one) { return one.votes && !one.is_running; });
   }
-  // Its queues are shown on this node: the leader, or else the one that they cannot do without.
+  // Returns the node on which the group's queues are shown: the leader, or else a node without which they are
+  // lost.
   [[nodiscard]] std::optional<node_number> home() const {
     if (leader) return leader;
     for (const auto& one : replicas) {

@@ -1,11 +1,11 @@
-// Words that choose messages. All of them have to fit.
+// Search terms that select messages. A message has to match all of them.
 //
 //   amount "no stock"      in the body, the headers, the routing key or the exchange, in any letter case
 //   key:order.*            the routing key; '*' is any text
 //   reason:expired         why a dead letter died
 //   from:order/*           where it died; cause:ID as the list of reasons gives it
 //   state:held  move:ID    its state; the move that sent it here
-//   age>1h  failures>0     since when it is here; its deliveries that failed
+//   age>1h  failures>0     its time in this queue; its failed deliveries
 //   size>10kB  size<1MB    of the body
 //   /amount<0  /currency=EUR  /currency:none    a field of a JSON body, by its pointer (RFC 6901)
 //
@@ -26,11 +26,11 @@ class message_filter {
 public:
   static constexpr std::size_t terms_max = 20;
 
-  // Refuses what cannot be meant.
+  // Parses a filter. Fails if it is invalid.
   [[nodiscard]] static result<message_filter> of(std::string_view text);
-  // `message` has its whole body.
+  // `message` must contain its whole body.
   [[nodiscard]] bool fits(const message_summary& message) const;
-  // Every message fits.
+  // An empty filter matches every message.
   [[nodiscard]] bool is_empty() const noexcept { return terms_.empty(); }
 
 private:

@@ -1,4 +1,4 @@
-// Messages and the states of durable actors, as the management API shows them to people. Looking changes nothing.
+// Messages and the states of durable actors, as the management API shows them. Reading them changes nothing.
 //
 // Threads   plain values; the interface is called on the HTTP server's threads, several at a time.
 #pragma once
@@ -17,17 +17,19 @@
 namespace posthorn::http {
 
 struct message_summary {
-  std::uint64_t place = 0;  // in its queue; it only grows
+  std::uint64_t place = 0;  // the position in its queue; positions only grow
   std::string exchange, routing_key, type, content_type, message_id;
   std::uint64_t size = 0;  // bytes of the body
-  // The body is here as far as it is shown: octets, or JSON made of a Cap'n Proto message that the program knows.
+  // The shown part of the body: raw bytes, or JSON made from a Cap'n Proto message that the program knows.
   std::string body;
-  bool is_printed = false;  // the latter
-  bool is_cut = false;      // the body is longer than what stands here
-  // A dead letter says why it died, in a word and in words, and which queue or actor gave it up.
+  bool is_printed = false;  // `body` is such JSON
+  bool is_cut = false;      // `body` is truncated
+  // For a dead letter: the reason as a keyword and as a description, and the queue or actor that
+  // dead-lettered it.
   std::string death_reason, death_text, death_queue;
-  std::string cause;       // a number that all deaths share whose words differ only in digits and quotations
-  std::string properties;  // encoded as in AMQP, without blind copies
+  // A number shared by all deaths whose descriptions differ only in digits and quoted text.
+  std::string cause;
+  std::string properties;       // encoded as in AMQP, without the BCC header
   std::string state = "ready";  // or "held", "delayed", "dead"
   std::uint64_t holder = 0;     // the id of the consumer that holds it
   std::uint64_t move = 0;       // the id of the move that sent it last
@@ -37,38 +39,40 @@ struct message_summary {
   std::optional<std::int64_t> age;
 };
 
-// A search has come upon these so far.
+// The results of a search so far.
 struct found_messages {
   std::vector<message_summary> messages;
-  std::uint64_t read = 0;               // messages that were looked at
-  std::optional<std::uint64_t> next{};  // the place from which it goes on; nothing: it has seen all
-  envelope_ptr single{};                // the message itself, if one place was asked for
+  std::uint64_t read = 0;               // the number of messages scanned
+  std::optional<std::uint64_t> next{};  // the position at which to continue; nullopt at the end
+  envelope_ptr single{};                // the message itself, if a single position was requested
 };
 
 struct actor_state_summary {
   std::string name;  // "order/7"
   bool is_awake = false;
-  std::uint64_t turns = 0;  // that were carried out
+  std::uint64_t turns = 0;  // completed turns
   std::uint64_t schema_version = 0;
   std::uint64_t size = 0;  // bytes of the state
-  std::string state;       // JSON; empty: this program cannot read it
+  std::string state;       // JSON; empty if this program cannot decode it
 };
 
 class repair_view;
 
-// `unreachable`: there is no such thing.
+// The functions fail with `unreachable` if the queue or actor does not exist.
 class message_view {
 public:
   virtual ~message_view() = default;
 
-  // Those of a queue or a durable actor that are on disk, from this place on, in order.
+  // Returns the messages of a queue or a durable actor that are on disk, in order, starting at position
+  // `from`.
   [[nodiscard]] virtual result<std::vector<message_summary>> list_messages(const std::string& vhost,
                                                                            const std::string& queue,
                                                                            std::uint64_t from,
                                                                            std::size_t count_max) const = 0;
-  // Everything that has to ask the mailbox itself is reached through this.
+  // Returns the interface for all operations that have to ask the mailbox itself.
   [[nodiscard]] virtual repair_view& repairs() = 0;
-  // Durable actors whose names begin so, awake or not, in order and behind `after`.
+  // Returns the names of durable actors, awake or not, that start with `prefix` and sort after `after`, in
+  // order.
   [[nodiscard]] virtual result<std::vector<std::string>> find_actors(std::string_view prefix,
                                                                      std::string_view after,
                                                                      std::size_t count_max) const = 0;

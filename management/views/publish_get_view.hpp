@@ -1,4 +1,4 @@
-// Messages that go in and out by the management API, one at a time.
+// Publishing and getting individual messages through the management API.
 //
 // Threads   called on the HTTP server's threads, several at a time; answers come on any.
 #pragma once
@@ -23,12 +23,12 @@ struct publish_order {
 };
 
 struct fetch_order {
-  // The messages have this fate when they were seen.
+  // What happens to the messages after they are fetched.
   enum class fate : std::uint8_t {
-    returned,         // they go back to where they stood
-    taken,            // they are gone
-    returned_failed,  // they go back, and count as failed
-    rejected,         // they are gone, and become dead letters
+    returned,         // requeued at their old positions
+    taken,            // removed
+    returned_failed,  // requeued, and counted as failed deliveries
+    rejected,         // removed and dead-lettered
   };
   std::string vhost, user, queue;
   std::uint64_t count_max = 1;
@@ -38,7 +38,7 @@ struct fetch_order {
 struct fetched_message {
   std::string exchange, routing_key;
   bool redelivered = false;
-  std::uint64_t remaining = 0;  // messages that were ready behind it
+  std::uint64_t remaining = 0;  // messages that were ready after this one
   basic_properties properties;
   std::string body;
 };
@@ -50,13 +50,13 @@ class publish_get_view {
 public:
   virtual ~publish_get_view() = default;
 
-  // Answers when it is as safe as it has to be, with whether some queue has it.
+  // Replies when the message is as durable as it has to be. The reply is true if it was routed to a queue.
   virtual void publish(publish_order order, std::function<void(std::variant<bool, refusal>)> answer) = 0;
-  // Answers when what becomes of them is durable. There may be fewer than were asked for: `fetched_size_max`.
+  // Replies when the messages' fate is durable. It may return fewer than requested: see `fetched_size_max`.
   virtual void fetch(fetch_order order,
                      std::function<void(std::variant<std::vector<fetched_message>, refusal>)> answer) = 0;
 
-  // Bytes of messages, beyond which no further one is fetched.
+  // No further message is fetched once the fetched ones exceed this many bytes.
   static constexpr std::size_t fetched_size_max = std::size_t{16} << 20U;
 };
 

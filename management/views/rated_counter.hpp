@@ -1,4 +1,4 @@
-// Numbers that are shown with how fast they change, as RabbitMQ shows them: {"ack": 12, "ack_details": {"rate": 0.4}}.
+// Counters with their rates, in RabbitMQ's format: {"ack": 12, "ack_details": {"rate": 0.4}}.
 //
 // Threads   plain values.
 #pragma once
@@ -29,7 +29,7 @@ struct rated_counter_name {
   std::string_view value, details;
 };
 
-// The counters of a queue, in the order of its figures.
+// The names of a queue's counters, in the order of its stats.
 inline constexpr std::array<rated_counter_name, 8> queue_figure_names = {
     {{"publish", "publish_details"},
      {"deliver", "deliver_details"},
@@ -42,7 +42,7 @@ inline constexpr std::array<rated_counter_name, 8> queue_figure_names = {
 using queue_figures_shown = std::array<rated_counter, queue_figure_names.size()>;
 
 void add_figure(boost::json::object& to, const rated_counter_name& name, const rated_counter& what);
-// With `deliver_get`, all that went out, behind them.
+// Also appends `deliver_get`, the sum of all deliveries and gets.
 void add_figures(boost::json::object& to, std::span<const rated_counter_name> names,
                  std::span<const rated_counter> figures);
 

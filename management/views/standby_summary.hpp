@@ -13,8 +13,9 @@
 namespace posthorn::http {
 
 struct lag_summary {
-  std::optional<std::uint64_t> entries{};  // nothing: the standby has not told this node
-  // It has all that was committed so long ago, which was at that date. Nothing: it has not told, or has no whole copy.
+  std::optional<std::uint64_t> entries{};  // nullopt if the standby has not reported to this node
+  // The standby has everything that was committed `age` ago, that is, at `complete_until`. nullopt if it has
+  // not reported, or has no complete copy.
   std::optional<std::chrono::milliseconds> age{};
   std::int64_t complete_until = 0;  // milliseconds since 1970
   bool is_promoted = false;         // it was seen in a cluster of its own
@@ -22,8 +23,8 @@ struct lag_summary {
 
 struct promotion_summary {
   lag_summary lag{};
-  bool has_caught_up = false;            // the node has all that was committed before the order
-  std::vector<group_id> empty_groups{};  // it has no whole copy of these
+  bool has_caught_up = false;            // the node has everything that was committed before the command
+  std::vector<group_id> empty_groups{};  // groups of which it has no complete copy
 };
 
 }  // namespace posthorn::http

@@ -1,5 +1,5 @@
-// The exchanges, queues and bindings of the node: to be read as they are, and to be changed in the name of a user, who needs the
-// permissions that AMQP asks for.
+// Reads the node's exchanges, queues and bindings, and changes them on behalf of a user, who needs the same
+// permissions as over AMQP.
 //
 // Threads   called on the HTTP server's threads, several at a time; answers come on any.
 #pragma once
@@ -34,11 +34,11 @@ class topology_view {
 public:
   virtual ~topology_view() = default;
 
-  // Null: there is no such virtual host.
+  // Returns null if there is no such virtual host.
   [[nodiscard]] virtual std::shared_ptr<const topology> find_topology(const std::string& vhost) const = 0;
-  // The time by which the figures of exchanges count, in milliseconds.
+  // Returns the time in milliseconds, on the clock that the stats of exchanges use.
   [[nodiscard]] virtual std::int64_t now() const = 0;
-  // Answers when the order is carried out and durable, or with why it is not.
+  // Replies when the change is applied and durable, or with the reason why it was rejected.
   virtual void change(topology_order order, std::function<void(std::optional<refusal>)> answer) = 0;
 };
 

@@ -12,7 +12,7 @@ class trace_view {
 public:
   virtual ~trace_view() = default;
 
-  // `overloaded`: another trace still watches, or the node is starting.
+  // Fails with `overloaded` if another trace is still running, or the node is starting.
   virtual result<void> start(const trace_watch& watch) = 0;
   virtual void stop() = 0;
   [[nodiscard]] virtual trace_report report(wanted_stations which) const = 0;
