@@ -26,7 +26,7 @@ public:
     http::server_limits limits;
   };
 
-  // The caller has to be the node of the directory, since this replaces the token that is there.
+  // The caller has to be the node that owns the directory, because this replaces the existing token.
   [[nodiscard]] static result<std::unique_ptr<admin_socket>> open(boost::asio::io_context& io, parts with);
   ~admin_socket();
   admin_socket(const admin_socket&) = delete;

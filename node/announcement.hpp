@@ -1,4 +1,4 @@
-// A node that is ready tells where its doors are: in the log, on the terminal, and to the management API.
+// Announces the listeners of a node that is ready: in the log, on the terminal, and to the management API.
 #pragma once
 
 #include "gateway/amqp091/server.hpp"
@@ -11,8 +11,8 @@ namespace posthorn {
 struct open_doors {
   const amqp091::server& amqp;
   const http::server& management;
-  const http::server* metrics = nullptr;  // null: they have no port of their own
-  std::string cluster{};                  // other nodes reach this one there; empty: it is alone
+  const http::server* metrics = nullptr;  // null if metrics have no separate port
+  std::string cluster{};  // the address at which other nodes reach this one; empty on a standalone node
 };
 
 [[nodiscard]] std::vector<http::listener_summary> listeners_of(const settings& chosen,

@@ -1,7 +1,9 @@
-// Whether this daemon belongs to a cluster, and how that changes. A node's number is fixed before its broker starts, so a node
-// that joins, leaves or was forgotten stops in order and starts anew with another store (node/store_change.hpp).
+// Tracks whether this daemon belongs to a cluster, and changes that. A node's number is fixed before its
+// broker starts, so a node that joins, leaves or was forgotten shuts down cleanly and restarts with another
+// store (node/store_change.hpp).
 //
-// Threads   the one that starts and stops the node, except for `join`, `leave`, `promote` and `stop_app`, which run on that of HTTP.
+// Threads   the one that starts and stops the node; `join`, `leave`, `promote` and `stop_app` run on the HTTP
+//           thread.
 #pragma once
 
 #include "broker/broker.hpp"
@@ -17,14 +19,14 @@
 
 namespace posthorn {
 
-// A node knows this of itself while it is stopped and its store is closed.
+// What a node knows about itself while it is stopped and its store is closed.
 struct node_standing {
   access_registry_ptr access;
-  std::optional<cluster::cluster_id> shared_cluster{};  // nothing: the node has no fellow members
+  std::optional<cluster::cluster_id> shared_cluster{};  // nullopt if there are no other members
   std::string residents{};  // names the durable queues and actors that no other node can take over
 };
 
-// Says why a node of this name cannot join the cluster at `address`, where a probe has found this.
+// Checks that a node named `own_name` can join the cluster at `address`. `found` is the result of probing it.
 [[nodiscard]] result<void> check_probed(const std::string& address,
                                         const result<cluster::node_identity>& found,
                                         const std::string& own_name);
@@ -32,34 +34,36 @@ struct node_standing {
 
 class node_membership final : public http::membership_view {
 public:
-  // `on_change` is called on HTTP's thread, and has the node stopped.
+  // `on_change` is called on the HTTP thread, and has to stop the node.
   node_membership(const settings& chosen, node_log& log, http::run_later later,
                   std::function<void()> on_change);
   ~node_membership() override;
 
-  // Completes a change of the store that was decided, and reads what the last change chose.
+  // Completes a pending store change, and reads the cluster choice of the last change.
   result<void> settle_store();
-  // Makes the broker one of a cluster, if it is to be. An error is a wrong setting.
+  // Configures the broker as a cluster member, if it is to be one. An error means an invalid setting.
   result<void> prepare(broker_settings& wanted);
-  // Null: the node is alone.
+  // Returns null on a standalone node.
   [[nodiscard]] cluster::cluster_node* part() const noexcept { return part_.get(); }
-  // Other nodes reach this one there. Empty: it is alone.
+  // Returns the address at which other nodes reach this one. It is empty on a standalone node.
   [[nodiscard]] std::string address() const;
-  // The store has its users from a cluster, so the node makes no first one.
+  // Returns true if the store's users come from a cluster, so that the node must not create an initial user.
   [[nodiscard]] bool has_changed_store() const noexcept { return choice_.has_value(); }
-  // The broker could not start. If that was to complete a join, the old store is to come back, and this says so.
+  // Call this if the broker failed to start. If that start was to complete a join, it arranges the return to
+  // the former store, and returns true.
   [[nodiscard]] bool gives_up_joining(const std::string& why);
   // Waits for the cluster, if there is one.
   void serve(broker& running);
   [[nodiscard]] bool is_removed() const noexcept { return is_removed_; }
-  // The node was forgotten before this start, and no operator has reset it since.
+  // Returns true if the node was forgotten before this start, and no operator has reset it since.
   [[nodiscard]] bool is_forgotten() const noexcept { return choice_ && choice_->is_forgotten; }
   [[nodiscard]] bool is_standby() const { return part_ != nullptr && part_->standbys().is_standby(); }
-  // Reads the cluster's certificate files again, if the node uses any. Runs on the thread of HTTP.
+  // Reloads the cluster's certificate files, if the node uses any. Runs on the HTTP thread.
   void reload_certificates();
-  // Is called when HTTP has stopped, and before the broker does. True: the next start has another store or cluster.
+  // Call this after HTTP has stopped, and before the broker stops. Returns true if the next start uses
+  // another store or cluster.
   result<bool> record_change();
-  // Is called at the same time. Nothing: nobody has given `stop_app`.
+  // Call this at the same point as `record_change`. Returns nullopt unless `stop_app` was requested.
   [[nodiscard]] std::optional<node_standing> standing_if_stopped() const;
   [[nodiscard]] bool stops_app() const noexcept { return stops_app_; }
 
@@ -99,13 +103,13 @@ private:
   const http::run_later later_;
   const std::function<void()> on_change_;
   std::optional<cluster_choice> choice_;
-  std::optional<ordered_promotion> completed_;  // this start completes it
+  std::optional<ordered_promotion> completed_;  // the promotion that this start completes
   std::shared_ptr<cluster::cluster_node> part_;
-  broker* broker_ = nullptr;  // is set before HTTP lets anybody in
+  broker* broker_ = nullptr;  // set before HTTP serves any request
   std::atomic<bool> is_removed_ = false;
   std::atomic<bool> was_asked_to_leave_ = false;
 
-  // These belong to HTTP's thread for as long as it serves.
+  // These belong to the HTTP thread for as long as it serves.
   outcome asked_;
   std::optional<cluster_choice> next_;
   bool stops_app_ = false;

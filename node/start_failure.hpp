@@ -1,4 +1,4 @@
-// Why a node cannot start, and the checks of its data directory that come before all else.
+// The reasons why a node cannot start, and the checks of its data directory that run first.
 #pragma once
 
 #include "base/result.hpp"
@@ -16,10 +16,10 @@ struct start_failure {
 };
 
 [[nodiscard]] exit_code exit_code_of(const error& failure);
-// The same for a port that cannot be listened on. `refused` means that this user may not have it.
+// Like `exit_code_of`, for a port that cannot be bound. `refused` means that this user lacks the permission.
 [[nodiscard]] exit_code exit_code_of_port(const error& failure);
 
-// Makes the directory if it is missing. Nothing: the node can use it.
+// Creates the directory if it is missing. Returns nullopt if the node can use it.
 [[nodiscard]] std::optional<start_failure> prepare_data_directory(const std::filesystem::path& directory);
 
 }  // namespace posthorn

@@ -1,7 +1,8 @@
-// Tells the log and the service manager how far a start is. A large store or a cluster may take longer than a service manager
-// waits for a start: it is told to wait on for as long as the node gets on or waits for others. One that hangs is ended.
+// Reports the progress of startup to the log and the service manager. A large store or a cluster may take
+// longer than the service manager's start timeout. So the timeout is extended while the node makes progress
+// or waits for other nodes. A node that hangs still times out.
 //
-// Threads   any; the watch itself runs on that of its io_context.
+// Threads   any; the watch itself runs on the thread of its io_context.
 #pragma once
 
 #include "node/config/log.hpp"
@@ -14,7 +15,7 @@
 
 namespace posthorn {
 
-// A failure goes to the log.
+// Notifies the service manager. A failure is logged.
 void tell_service(node_log& log, std::string_view state, notification how = notification::waits);
 
 class start_watch {
@@ -24,7 +25,7 @@ public:
   void begin();
   void on_progress(std::uint64_t read, std::uint64_t total) noexcept;
   void on_waiting_for_cluster() noexcept { waits_for_cluster_ = true; }
-  // Says that the node is ready, behind all that the watch has said. It waits for the watch's thread.
+  // Reports that the node is ready, after all earlier notifications. It waits for the watch's thread.
   void end();
 
 private:

@@ -1,7 +1,8 @@
-// The program of a node between `stop_app` and `start_app`. The store is closed, there are no clients and no links, and the
-// other members count the node as down. Only the management port answers (node/stopped_server.hpp).
+// The main loop of a node between `stop_app` and `start_app`. The store is closed, there are no clients and
+// no links, and the other members see the node as down. Only the management port responds
+// (node/stopped_server.hpp).
 //
-// Threads   the one that started the node carries out the orders, one at a time; HTTP and signals have another.
+// Threads   the one that started the node runs the commands, one at a time; HTTP and signals use another.
 #pragma once
 
 #include "node/membership.hpp"
@@ -9,7 +10,7 @@
 
 namespace posthorn {
 
-// Returns as `run_node` does: nothing means that the program is to be executed anew.
+// Like `run_node`, returns the exit code, or nullopt if the program has to re-execute itself.
 [[nodiscard]] std::optional<int> stay_stopped(const settings& chosen, const settings_reader& read_again,
                                               node_standing standing);
 

@@ -1,4 +1,4 @@
-// The management port of a node that is stopped. It takes the orders that such a node has, and answers all else with 503.
+// The management port of a stopped node. It serves these requests, and responds to all others with 503.
 //
 //   GET  /api/app                    the node's name, and that it does not run
 //   POST /api/app/stop               does nothing
@@ -6,9 +6,10 @@
 //   POST /api/app/reset?force=true
 //   POST /api/cluster/join           {"node": "host:port"}
 //
-// The users are those that the node had when it stopped, also after a reset: else a script could not go on.
+// The users are those that the node had when it stopped, even after a reset. Otherwise a script could not
+// continue.
 //
-// Threads   those of its io_context, and one for passwords. Orders are handed over on either.
+// Threads   those of its io_context, and one for passwords. Commands are handed over on either.
 #pragma once
 
 #include "broker/password_checker.hpp"
@@ -30,11 +31,11 @@ class stopped_server {
 public:
   using order_taker = std::function<void(stopped_order, http::responder)>;
 
-  // The settings and the log outlive the door.
+  // The settings and the log must outlive the server.
   stopped_server(const settings& chosen, node_log& log, access_registry_ptr access, order_taker take);
 
   result<void> listen(boost::asio::io_context& io);
-  // No order is handed over once the io_context has run what stood in its line.
+  // No command is handed over once the io_context has run the handlers that are already queued.
   void close();
 
 private:

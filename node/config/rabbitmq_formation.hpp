@@ -1,4 +1,4 @@
-// The keys cluster_formation.* of a rabbitmq.conf, which make sense only together, as settings of a node.
+// Converts the cluster_formation.* keys of a rabbitmq.conf into node settings. They only make sense together.
 //
 // Threads   pure functions.
 #pragma once
