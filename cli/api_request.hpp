@@ -1,4 +1,4 @@
-// One order to a node, and one list of it as a table: what most commands that administrate do.
+// Sends one request to a node, or prints one of its lists as a table. Most admin commands do only that.
 #pragma once
 
 #include "cli/command.hpp"
@@ -13,12 +13,12 @@
 
 namespace posthorn {
 
-// Prints `done` when it is carried out, unless nobody wants to hear of it, and warnings and refusals to `err`.
+// Prints `done` on success, unless the output is quiet. Prints warnings and errors to `err`.
 exit_code order(const command_context& context, const char* method, const std::string& path,
                 const std::optional<boost::json::object>& body, const std::string& done,
                 const std::string& reason = {});
 
-// Deletes what is there. Whoever calls may be content when there is nothing.
+// Sends a DELETE request. With `is_fine_without`, it is not an error if the object does not exist.
 exit_code order_to_delete(const command_context& context, const std::string& path, const std::string& done,
                           bool is_fine_without,
                           const std::optional<boost::json::object>& body = std::nullopt);
@@ -29,14 +29,14 @@ struct listed_column {
 exit_code list(const command_context& context, const std::string& path,
                const std::vector<listed_column>& columns);
 
-// The same of what is at hand.
+// Like `list`, for entries that the caller already has.
 exit_code show_list(const command_context& context, const boost::json::array& entries,
                     const std::vector<listed_column>& columns);
 
-// Prints an answer of the node for --json.
+// Prints a response of the node for --json.
 exit_code show_json(const command_context& context, const boost::json::value& answer);
 
-// A value as it stands in a table.
+// Formats a value as a table cell.
 std::string cell_of(const boost::json::value& value);
 
 }  // namespace posthorn

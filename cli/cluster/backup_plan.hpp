@@ -1,4 +1,4 @@
-// Decides which node gives which part of a cluster's backup, and names what none can give.
+// Decides which node supplies which part of a cluster backup, and lists the parts that no node can supply.
 //
 // Threads   plain values.
 #pragma once
@@ -12,11 +12,11 @@
 
 namespace posthorn {
 
-// A member of the cluster, and what its snapshot has.
+// A member of the cluster, and what its snapshot contains.
 struct backup_member {
   struct replica {
     std::uint64_t index = 0;
-    bool leads = false;  // it has all that was confirmed
+    bool leads = false;  // a leader has everything that was confirmed
   };
   std::string name;
   node_number number{};
@@ -29,12 +29,12 @@ struct backup_member {
 struct backup_plan {
   std::vector<std::vector<std::string>> parts;  // of each member, in the members' order
   std::size_t group_count = 0;
-  // Each node or group that is out of reach, and has anything, gets one sentence.
+  // One sentence for each unreachable node or group that has data.
   std::vector<std::string> gaps;
-  std::vector<group_id> leaderless;  // an election would close the gaps of these
+  std::vector<group_id> leaderless;  // groups whose gaps an election would close
 };
 
-// `corrupted`: a record of the access registry is none.
+// Fails with `corrupted` if a record of the access registry is invalid.
 [[nodiscard]] result<backup_plan> plan_backup(const std::vector<backup_member>& members,
                                               const copied_definitions& definitions);
 

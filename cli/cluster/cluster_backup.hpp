@@ -1,7 +1,8 @@
-// Makes one store of all that a cluster has, by the management API of one of its nodes. docs/backup.md says what is in it.
+// Backs up a whole cluster into one store, through the management API of one node. docs/backup.md describes
+// what the backup contains.
 //
-// Threads   the caller's, and for a moment one more for each node.
-// Errors    `overloaded`: the target's disk is full. Any other says which node has failed, or what is out of reach.
+// Threads   the caller's, and briefly one more for each node.
+// Errors    `overloaded`: the target's disk is full. Any other error names what failed or is unreachable.
 #pragma once
 
 #include "cli/http_client.hpp"
@@ -18,16 +19,16 @@ namespace posthorn {
 struct cluster_copy {
   std::size_t node_count = 0, group_count = 0;
   std::uint64_t message_count = 0;
-  std::chrono::milliseconds spread{0};  // the moments of all nodes lie within so much time
+  std::chrono::milliseconds spread{0};  // the time between the first and the last node's snapshot, at most
   std::vector<std::string> gaps{};      // each is a sentence
 };
 
 struct cluster_backup_request {
   node_access access;
-  std::filesystem::path to;    // is made if it is not there, and gets its `data.mdb` last
-  std::uint64_t rate_max = 0;  // bytes per second; 0: as fast as it goes
-  bool takes_gaps = false;     // it goes on without what is out of reach
-  // It is called when all is fetched, before the store gets its name.
+  std::filesystem::path to;    // created if it is missing; its `data.mdb` appears last
+  std::uint64_t rate_max = 0;  // bytes per second; 0 for no limit
+  bool takes_gaps = false;     // continue without the unreachable nodes and groups
+  // Called when everything is fetched, before the store gets its final name.
   std::function<result<void>(const cluster_copy&)> on_fetched{};
 };
 

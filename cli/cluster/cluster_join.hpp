@@ -1,4 +1,4 @@
-// `posthorn cluster join`, for the command that says the same in RabbitMQ's words.
+// `posthorn cluster join`, exposed for the equivalent rabbitmqctl command.
 #pragma once
 
 #include "cli/command.hpp"
@@ -7,7 +7,7 @@
 
 namespace posthorn {
 
-// A node that runs starts anew as a member, which may take so many seconds. One that is stopped joins when it starts.
+// A running node restarts as a member, which may take up to `seconds`. A stopped node joins when it starts.
 exit_code join_cluster_at(const command_context& context, const std::string& address, unsigned seconds);
 
 }  // namespace posthorn

@@ -6,7 +6,7 @@
 namespace posthorn {
 
 struct drain_order {
-  std::string node;  // empty: the one that is asked
+  std::string node;  // empty for the node that receives the request
   bool closes_clients = false;
   unsigned seconds = 60;
 };
@@ -16,10 +16,10 @@ struct rebalance_order {
   unsigned seconds = 600;
 };
 
-// Returns when the node leads no group that another one could.
+// Returns when the node leads no group that another node could lead.
 exit_code drain_a_node(const command_context& context, const drain_order& given);
 exit_code resume_a_node(const command_context& context, const drain_order& given);
-// Returns when nothing moves any more.
+// Returns when the rebalancing has finished.
 exit_code rebalance_the_cluster(const command_context& context, const rebalance_order& given);
 
 void add_cluster_care(CLI::App& group, command_context& context);

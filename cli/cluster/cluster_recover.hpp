@@ -1,4 +1,4 @@
-// posthorn cluster recover: a queue goes on from one replica.
+// posthorn cluster recover: recovers a queue from a single replica.
 #pragma once
 
 #include "cli/command.hpp"

@@ -1,4 +1,4 @@
-// posthorn cluster recover --from-dir: what a node still has that is no member any more goes into queues of the cluster.
+// posthorn cluster recover --from-dir: imports the messages of a former member into the cluster's queues.
 #pragma once
 
 #include "cli/command.hpp"
@@ -7,7 +7,7 @@
 
 namespace posthorn {
 
-// Without a queue's name, it takes all queues of all virtual hosts.
+// Without a queue name, it imports all queues of all virtual hosts.
 exit_code bring_in(const command_context& context, const std::string& directory, const std::string& vhost,
                    const std::string& queue);
 

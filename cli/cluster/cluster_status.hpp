@@ -5,9 +5,9 @@
 
 namespace posthorn {
 
-// The text is the same on every node of a calm cluster. Ends with 1 if there is no majority.
+// The output is the same on every node of a stable cluster. The exit code is 1 if there is no majority.
 exit_code print_cluster_status(const command_context& context);
-// Adds both to the group `cluster`.
+// Adds both commands to the command group `cluster`.
 void add_cluster_status(CLI::App& group, command_context& context);
 
 }  // namespace posthorn

@@ -1,5 +1,5 @@
-// Reads the queues in the data directory of a node that is stopped: what its store has, and what only its groups' log has.
-// It opens both as a start does, and takes no message out.
+// Reads the queues in the data directory of a stopped node, from its store and from its Raft log. It opens
+// both as a starting node does, and removes no message.
 //
 // Threads   one; it waits for the disk.
 #pragma once
@@ -28,9 +28,9 @@ public:
   [[nodiscard]] std::uint64_t cluster() const noexcept { return cluster_; }
   [[nodiscard]] std::uint64_t store_id() const noexcept { return store_id_; }
   [[nodiscard]] const std::vector<queue>& queues() const noexcept { return queues_; }
-  // Nothing: its log of that group is not whole.
+  // Returns nullopt if the node's log of that group is incomplete.
   [[nodiscard]] std::optional<std::uint64_t> last_index(group_id group) const;
-  // It has durable actors, delayed messages, or messages in outboxes between groups.
+  // Returns true if the node has durable actors, delayed messages, or messages in outboxes between groups.
   [[nodiscard]] bool has_more_than_queues() const noexcept { return has_more_; }
 
   // Each queue can be read once.

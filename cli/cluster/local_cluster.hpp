@@ -12,7 +12,7 @@ struct local_cluster_plan {
 
   unsigned count = 3;
   std::string directory = "posthorn-cluster";
-  unsigned port = 5701;  // the first node takes AMQP clients there, if it is free
+  unsigned port = 5701;  // the AMQP port of the first node, if it is free
 };
 
 // Returns when all nodes have ended.

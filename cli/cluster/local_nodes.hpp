@@ -1,4 +1,4 @@
-// Lays out a cluster on this machine: free ports, a secret, and a file of settings for each node.
+// Sets up a cluster on this machine: free ports, a secret, and a configuration file for each node.
 #pragma once
 
 #include "cli/cluster/local_cluster.hpp"

@@ -1,5 +1,6 @@
-// A cluster that was made of one node remembers which messages of the former cluster it has had, so that those of the other nodes
-// are brought in once. The note is a global parameter. Without it, more is doubled, and nothing is lost.
+// A cluster that was rebuilt from one node records which messages of the former cluster it has already had,
+// so that those of the other nodes are imported only once. The note is a global parameter. Without it there
+// are more duplicates, but nothing is lost.
 //
 //   {"groups": {"GROUP": INDEX}, "queues": {"MAILBOX": [[FIRST, LAST], …]}}
 #pragma once
@@ -15,13 +16,13 @@ namespace posthorn {
 
 class recovery_note {
 public:
-  // `cluster` is the former one's id, as GET /api/cluster has shown it.
+  // `cluster` is the id of the former cluster, as GET /api/cluster showed it.
   recovery_note(std::string cluster, const boost::json::value& content);
-  // It is empty if the node has none.
+  // Returns an empty note if the node has none.
   [[nodiscard]] static result<recovery_note> fetch(const node_access& from, const std::string& cluster);
   [[nodiscard]] result<void> put(const node_access& to) const;
 
-  // The cluster has had what was left of the group's entries up to this index.
+  // Returns the log index of the group up to which the cluster has already received the remaining messages.
   [[nodiscard]] std::uint64_t index_of(group_id group) const;
   [[nodiscard]] sequence_set taken_of(const std::string& mailbox) const;
   void add(const std::string& mailbox, const sequence_set& taken);

@@ -1,4 +1,4 @@
-// posthorn cluster promote, and what `posthorn cluster status` says of standbys: docs/standby.md.
+// posthorn cluster promote, and the standby section of `posthorn cluster status` (docs/standby.md).
 #pragma once
 
 #include "cli/command.hpp"
@@ -12,7 +12,7 @@ namespace posthorn {
 void add_cluster_promote(CLI::App& group, command_context& context);
 // Does what `posthorn cluster promote --force` does.
 exit_code promote_by_force(const command_context& context);
-// `cluster` is the answer of /api/cluster. Empty: it has no standby.
+// `cluster` is the response of /api/cluster. Returns an empty string if there is no standby.
 [[nodiscard]] std::string standbys_as_text(const boost::json::value& cluster, const terminal& screen);
 
 }  // namespace posthorn

@@ -1,4 +1,4 @@
-// posthorn definitions import: sends a file to a node, shows how far the node is with it, and tells what became of it.
+// posthorn definitions import: uploads a file to a node, shows the progress, and prints the result.
 #pragma once
 
 #include "cli/command.hpp"

@@ -1,4 +1,4 @@
-// The commands by which an operator moves messages, empties and deletes queues into the bin, and undoes that.
+// The commands that move messages, empty or delete queues into the trash (`bin`), and undo that.
 #pragma once
 
 #include "cli/command.hpp"

@@ -1,4 +1,4 @@
-// Lists as RabbitMQ's tools print them, for scripts that take them apart.
+// Formats lists as RabbitMQ's tools do, for scripts that parse them.
 //
 // Threads   pure functions.
 #pragma once

@@ -1,4 +1,4 @@
-// Puts the arguments of rabbitmqadmin into the words of `posthorn`. Both of its grammars are known:
+// Translates the arguments of rabbitmqadmin into those of `posthorn`. Both of its syntaxes are supported:
 //
 //   rabbitmqadmin -V shop declare queue name=orders durable=true
 //   rabbitmqadmin -V shop queues declare --name orders --durable true

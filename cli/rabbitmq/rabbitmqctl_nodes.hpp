@@ -1,5 +1,5 @@
-// RabbitMQ's tools call a node `rabbit@HOST`. This finds out which node that is here, and gives their commands for clusters
-// the options that all of them have.
+// RabbitMQ's tools call a node `rabbit@HOST`. These functions resolve such a name to a Posthorn node, and add
+// the options that all of those tools' cluster commands share.
 //
 // Threads   any; the `check_` functions wait for the node.
 #pragma once
@@ -20,21 +20,21 @@ class Option;
 
 namespace posthorn {
 
-// `rabbit@mq1` and `mq1` become `mq1:25672`. A port that is given stays.
+// `rabbit@mq1` and `mq1` become `mq1:25672`. An explicit port is kept.
 [[nodiscard]] std::string cluster_address_of(std::string_view node);
 
-// Gives the name of the one among the `nodes` of /api/cluster that is called so, or that `rabbit@HOST` finds by its name or
-// its address.
+// Searches the `nodes` of /api/cluster for the one named `given`, or whose name or address matches
+// `rabbit@HOST`. Returns its name.
 [[nodiscard]] result<std::string> member_called(const boost::json::array& nodes, std::string_view given);
 
 // Returns true if `-n given` means the node that has this name.
 [[nodiscard]] bool means_node(std::string_view name, std::string_view given);
 
-// A command is about the node that answers it, or has the same effect on every member of a cluster.
+// A command applies either to the node that receives it, or equally to every member of a cluster.
 enum class command_reach : std::uint8_t { node, cluster };
 
-// Refuses if `-n` names another node than the one that would answer. For a command that reaches the whole
-// cluster, it may also name any member that runs.
+// Fails if `-n` names a node other than the one that would receive the request. For a cluster-wide command,
+// it may also name any running member.
 [[nodiscard]] result<void> check_named_node(const command_context& context, command_reach reach);
 
 // Adds `-n` and `--timeout`, which fill the context. Returns the two options.
@@ -55,13 +55,14 @@ using node_command = exit_code (*)(const command_context&, const node_words&);
 std::pair<CLI::App*, node_words*> add_node_verb(CLI::App& app, command_context& context, const char* name,
                                                 const char* help, node_command run);
 
-// Gives the name of the node at --url, and refuses if `-n` means another: a reset must not hit the wrong one.
+// Returns the name of the node at --url. Fails if `-n` names another node: a reset must not hit the wrong
+// one.
 [[nodiscard]] result<std::string> check_asked_node(const command_context& context);
 
-// Asks again and again until `why_not` has no objection. The error is the last one, when the time is over.
+// Polls `why_not` until it succeeds. On timeout, returns its last error.
 [[nodiscard]] result<void> wait_for_node(unsigned seconds, const std::function<result<void>()>& why_not);
 
-// Prints what has come of an order, unless nobody wants to hear of it.
+// Prints the result of a command, unless the output is quiet.
 exit_code tell_outcome(const command_context& context, const std::string& words);
 
 }  // namespace posthorn

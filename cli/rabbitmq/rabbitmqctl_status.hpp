@@ -1,6 +1,6 @@
-// The state of a node as rabbitmqctl has it, made of what the management API says.
+// The status of a node in rabbitmqctl's format, built from responses of the management API.
 //
-// Threads   the calling one, which waits for the node's answers.
+// Threads   the calling one, which waits for the node's responses.
 #pragma once
 
 #include "base/result.hpp"
@@ -14,7 +14,7 @@
 
 namespace posthorn {
 
-// Takes the listeners out of the answer to /api/overview: node, port, protocol, interface, purpose.
+// Extracts the listeners from the response of /api/overview: node, port, protocol, interface, purpose.
 [[nodiscard]] boost::json::array compat_listeners(const boost::json::value& overview);
 
 // Asks the node what its memory is used for, in bytes.

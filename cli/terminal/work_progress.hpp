@@ -1,5 +1,5 @@
-// How far long work is: on a terminal one line that is rewritten, with speed and time left; elsewhere a line now and then, so that a
-// log tells that something goes on.
+// Shows the progress of a long operation. On a terminal it rewrites one line, with the speed and the time
+// left. Otherwise it prints a line periodically, so that a log shows that work continues.
 //
 //   312 of 1,204 MiB, 64 MiB/s, 14 s left
 //
@@ -17,12 +17,12 @@ namespace posthorn {
 
 class work_progress {
 public:
-  // `total`: how much there is to do; 0: nobody knows. `is_quiet`: nothing is said.
+  // `total` is the amount of work, or 0 if that is unknown. With `is_quiet`, nothing is printed.
   work_progress(std::ostream& err, std::string unit, std::uint64_t total, bool is_quiet);
 
-  // So much is done by now.
+  // Reports the amount of work done so far.
   void show(std::uint64_t done);
-  // The line on the terminal goes.
+  // Erases the line from the terminal.
   void clear() { line_.clear(); }
 
 private:
@@ -35,7 +35,7 @@ private:
   progress_line line_;
 };
 
-// Returns the text that `show` prints after so much time.
+// Returns the text that `show` prints when the time `passed` has elapsed.
 [[nodiscard]] std::string progress_text(std::uint64_t done, std::uint64_t total, const std::string& unit,
                                         std::chrono::nanoseconds passed);
 
