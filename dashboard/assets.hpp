@@ -1,6 +1,6 @@
-// The dashboard as it is in this program: its files, compressed. A build without it has none.
+// The dashboard's files, compressed and embedded in the program. A build without the dashboard has none.
 //
-// dashboard/bundle.py makes them and the table.
+// dashboard/bundle.py generates the files and their table.
 
 #pragma once
 
@@ -12,11 +12,11 @@ namespace posthorn::dashboard {
 struct asset {
   std::string_view path;                // as in the request: "/index.html"
   std::string_view type;                // its media type
-  std::span<const unsigned char> gzip;  // what it holds, as gzip
-  bool immutable;                       // its name has its hash: it may be kept for ever
+  std::span<const unsigned char> gzip;  // the content, compressed with gzip
+  bool immutable;  // the name contains a hash of the content, so it may be cached forever
 };
 
-// In the order of their paths. They live as long as the program.
+// Returns the assets sorted by path. They live as long as the program.
 std::span<const asset> assets();
 
 }  // namespace posthorn::dashboard
