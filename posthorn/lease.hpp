@@ -1,5 +1,5 @@
-// Leases: of several programs, or parts of one, one does something at a time. An actor for each lease says who has it, until when,
-// and with which fencing number.
+// Leases: mutual exclusion between programs, or between parts of one. Each lease is an actor that stores its
+// holder, its expiry time and a fencing token.
 //
 //   node.add(posthorn::leases());
 //   auto held = node.ask<posthorn::lease::Acquire, posthorn::lease::Held>("lease/backup", 5s, [](auto wanted) {
@@ -8,11 +8,13 @@
 //   });
 //   if (held && (*held)->get().getYours()) { … write with (*held)->get().getFence() … }
 //
-// Whoever has the lease renews it by asking again. It ends by itself, also if its holder is gone; the time counts from the answer's
-// turn, whatever becomes of the wall clock. Nothing can stop a holder who sleeps past the end: so what he writes to takes the highest
-// fencing number that it has seen, and refuses lower ones.
+// The holder renews a lease by acquiring it again. A lease expires by itself, even if its holder has died.
+// Its duration counts from the turn that replied, regardless of changes to the wall clock. A holder that
+// pauses past the expiry cannot be stopped, so the resource that it writes to must remember the highest
+// fencing token it has seen, and reject lower ones.
 //
-// A turn asks with `turn.ask`, a program in another language in JSON over AMQP (the types are "Acquire", "Release" and "Show").
+// A turn uses `turn.ask`. A program in another language sends JSON over AMQP, with the types "Acquire",
+// "Release" and "Show".
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -49,7 +51,8 @@ inline void end_lease(turn<lease::Held>& turn) {
 
 }  // namespace detail
 
-// The kind of these actors: "lease/NAME", or NAME/… with another name for the kind.
+// Returns the actor kind for leases. A lease is addressed as "lease/NAME"; `kind` replaces the prefix
+// "lease".
 [[nodiscard]] inline durable<lease::Held> leases(std::string kind = "lease") {
   using namespace std::chrono;
   return durable<lease::Held>(std::move(kind))
@@ -60,7 +63,7 @@ inline void end_lease(turn<lease::Held>& turn) {
         const std::string_view holder{now.getHolder().cStr()};
         if (holder.empty() || holder == asker) {
           if (holder.empty()) now.setFence(now.getFence() + 1);
-          // A longer one than a day is a mistake, or no lease.
+          // A lease of more than a day is probably a mistake, so the duration is capped.
           const auto time =
               std::min<std::uint64_t>(wanted.getMilliseconds(), duration_cast<milliseconds>(24h).count());
           now.setHolder(wanted.getHolder());

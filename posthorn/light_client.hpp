@@ -1,16 +1,17 @@
-// A program's way to the actors and queues of a cluster, without a store, a vote or the cluster's secret:
+// A client for the actors and queues of a cluster. It needs no store, no Raft vote and no cluster secret:
 //
 //   auto client = posthorn::light_client::connect({.addresses = {"mq1:5672", "mq2:5672", "mq3:5672"}});
 //   if (!client) { … client.error().text says what to do … }
 //   (*client)->send<bank::Deposit>("account/anna", [](auto deposit) { deposit.setAmount(7); }).get();
 //
-// When its node dies, freezes or refuses everything, it goes on at the next address, and sends again what is unconfirmed. An actor
-// takes what is sent to it once all the same; a question, and a message for a queue or an exchange, may then arrive twice.
-// docs/actors-reference.md has the exact promises.
+// When its node dies, hangs or rejects everything, the client fails over to the next address and resends all
+// unconfirmed messages. An actor still handles each sent message only once. A request (`ask`), or a message
+// for a queue or an exchange, may arrive twice. docs/actors-reference.md lists the exact guarantees.
 //
-// Ownership   what is unconfirmed fails when the client goes out of scope, and its consumers get nothing more.
+// Ownership   when the client is destroyed, unconfirmed messages fail and its consumers receive nothing more.
 // Threads     any.
-// Errors      `refused` says why it will never work. `overloaded` and `unreachable` say whether the message may have arrived.
+// Errors      `refused` says why a retry will not help. `overloaded` and `unreachable` say whether the
+//             message may have arrived.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -34,14 +35,14 @@
 
 namespace posthorn {
 
-// A message that a light client holds. Without an answer, it goes back when this ends. An answer that is lost with a node lets the
-// message come again.
+// A message delivered to a `light_client`. It is requeued if this object is destroyed before an ack or a
+// reject. If the ack is lost with a node, the message is redelivered.
 class light_message {
 public:
-  // By the consumer.
+  // Called by the consumer.
   light_message(std::shared_ptr<light_link> link, light_delivery what)
       : link_{std::move(link)}, what_{std::move(what)} {}
-  // Gives the message back, unless it was answered.
+  // Requeues the message, unless it was already acknowledged, rejected or requeued.
   ~light_message() { give_back(); }
   light_message(light_message&&) noexcept = default;
   light_message& operator=(light_message&&) = delete;
@@ -52,14 +53,14 @@ public:
   [[nodiscard]] std::string_view text() const noexcept {
     return {reinterpret_cast<const char*>(message().body().data()), message().body().size()};
   }
-  // Whether somebody may have had this delivery before. A copy that its publisher sent again is not marked.
+  // Whether the message may have been delivered before. A duplicate that its publisher resent is not marked.
   [[nodiscard]] bool redelivered() const noexcept { return what_.redelivered; }
 
-  // It is done with. The first of the three answers counts, and later ones do nothing.
+  // Acknowledges the message. Only the first call of `acknowledge`, `reject` or `give_back` has an effect.
   void acknowledge() { answer(light_link::verdict::acknowledged); }
-  // It goes to the queue's dead letters, or away.
+  // Rejects the message: it is dead-lettered if the queue is set up for that, and dropped otherwise.
   void reject() { answer(light_link::verdict::rejected); }
-  // It goes back to its queue, as a failed delivery.
+  // Requeues the message. This counts as a failed delivery.
   void give_back() { answer(light_link::verdict::given_back); }
 
 private:
@@ -67,18 +68,19 @@ private:
     if (const auto link = std::exchange(link_, nullptr)) link->answer(what_, how);
   }
 
-  std::shared_ptr<light_link> link_;  // null: it was answered, or is another's by now
+  std::shared_ptr<light_link> link_;  // null after an ack, reject, requeue or move
   light_delivery what_;
 };
 
-// A consumer of a light client, with a thread of its own on which its function runs.
+// A consumer of a `light_client`. Its callback runs on the consumer's own thread.
 class light_consumer {
 public:
-  // By the client.
+  // Called by the client.
   light_consumer(std::shared_ptr<light_link> link, light_link::consumer_handle handle,
                  std::function<void(light_message&)> take)
       : link_{std::move(link)}, handle_{handle}, take_{std::move(take)}, thread_{[this] { run(); }} {}
-  // Waits for a call of its function that runs, so not in that function. What is unanswered goes back.
+  // Waits for a running callback to return, so do not destroy the consumer in its callback. Unacked messages
+  // are requeued.
   ~light_consumer() {
     link_->stop_waiting(handle_);
     thread_.join();
@@ -111,77 +113,83 @@ private:
 
 class light_client {
 public:
-  // Returns when a node has taken the login. The error says what each address has failed with.
+  // Returns when a node has accepted the login. The error lists the failure of each address.
   [[nodiscard]] static result<std::unique_ptr<light_client>> connect(light_settings settings) {
     auto link = light_link::connect(std::move(settings));
     if (!link) return link.error();
     return std::unique_ptr<light_client>{new light_client{std::move(*link)}};
   }
-  // Hands the last acknowledgements to its node, and waits a second at most for that.
+  // Sends the last acknowledgements to the node, and waits up to one second for that.
   ~light_client() { link_->close(); }
   light_client(const light_client&) = delete;
   light_client& operator=(const light_client&) = delete;
 
-  // To an actor ("kind/id") or a queue. The future is ready when the message is durable, or at the deadline of the settings.
+  // Sends to an actor ("kind/id") or a queue. The future is ready when the message is durable, or when the
+  // deadline in the settings has passed.
   template <class Message, class Fill>
   [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill) {
     return publish<Message>("", to, fill);
   }
-  // The same to an exchange; it may lead nowhere.
+  // Like `send`, but publishes to an exchange. An unroutable message is not an error.
   template <class Message, class Fill>
   [[nodiscard]] std::future<result<void>> publish(std::string_view exchange, std::string_view key,
                                                   Fill&& fill) {
     return link_->publish(typed<Message>(exchange, key, fill));
   }
-  // The same with any body, for those who read no Cap'n Proto. With the exchange "", the key names a queue.
+  // Like `publish`, with an arbitrary body, for consumers that do not use Cap'n Proto. With the exchange "",
+  // the key is a queue name.
   [[nodiscard]] std::future<result<void>> publish_bytes(std::string_view exchange, std::string_view key,
                                                         std::string_view body,
                                                         std::string_view content_type = "") {
     return link_->publish(made(exchange, key, "", content_type, std::as_bytes(std::span{body})));
   }
 
-  // Sends, and waits for the answer. A question whose node is lost is asked again, and may have two turns.
+  // Sends a request and waits for the reply. If the node is lost, the request is resent, and may be handled
+  // twice.
   template <class Question, class Answer, class Fill>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                std::chrono::milliseconds deadline,
                                                                Fill&& fill) {
     return answer_as<Answer>(to, ask_later<Question>(to, deadline, fill).get());
   }
-  // The same without waiting: `posthorn::answer_as<Answer>(to, future.get())` reads what came.
+  // Like `ask`, but does not wait. Read the reply with `posthorn::answer_as<Answer>(to, future.get())`.
   template <class Question, class Fill>
   [[nodiscard]] std::future<result<envelope_ptr>> ask_later(std::string_view to,
                                                             std::chrono::milliseconds deadline, Fill&& fill) {
     return link_->ask(typed<Question>("", to, fill), deadline);
   }
 
-  // A durable queue, with rules that it keeps for good. `refused`: it is there with others.
+  // Declares a durable queue, whose rules are then fixed. Returns `refused` if it exists with other rules.
   [[nodiscard]] result<void> declare_queue(std::string_view name, const mailbox_rules& rules = {}) {
     return link_->declare_queue(name, arguments_of(rules));
   }
-  // A replicated queue, with no other arguments than its type and these: so it agrees with the declarations of other AMQP clients.
+  // Declares a replicated queue. Its only arguments are the queue type and `arguments`, so it matches the
+  // declarations of other AMQP clients.
   [[nodiscard]] result<void> declare_quorum_queue(std::string_view name, field_table arguments = {}) {
     arguments.set("x-queue-type", field_value::of_string("quorum"));
     return link_->declare_queue(name, arguments);
   }
-  // A durable exchange. What is there already in the same way is no error.
+  // Declares a durable exchange. It is not an error if an equivalent exchange exists.
   [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type) {
     return link_->declare_exchange(name, type);
   }
-  // `to`: a queue, or a durable actor ("kind/id").
+  // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
   [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange,
                                   std::string_view routing_key = "") {
     return link_->bind(to, exchange, routing_key);
   }
 
-  // Has the messages of a queue come to `take`, one after the other; up to `credit` of them may be unanswered at a time. Without an
-  // answer, a message is acknowledged when `take` returns, and goes back when it throws. `take` may wait, also for this client.
+  // Calls `take` for each message of a queue, one at a time. Up to `credit` messages may be unacked (the
+  // prefetch count). Unless `take` acks, rejects or requeues it, a message is acknowledged when `take`
+  // returns, and requeued when it throws. `take` may block, including in calls to this client.
   [[nodiscard]] result<std::unique_ptr<light_consumer>> consume_bytes(
       std::string_view queue, std::uint32_t credit, std::function<void(light_message&)> take) {
     const auto handle = link_->consume(queue, credit);
     if (!handle) return handle.error();
     return std::make_unique<light_consumer>(link_, *handle, std::move(take));
   }
-  // The same for `take(Message::Reader, light_message&)`. A message of another type is rejected.
+  // Like `consume_bytes`, but calls `take(Message::Reader, light_message&)`. A message of another type is
+  // rejected.
   template <class Message, class Take>
   [[nodiscard]] result<std::unique_ptr<light_consumer>> consume(std::string_view queue, std::uint32_t credit,
                                                                 Take take) {
@@ -193,7 +201,7 @@ public:
     });
   }
 
-  // "host:port" of the node that it is connected to; empty while it looks for one.
+  // "host:port" of the connected node; empty while the client is not connected.
   [[nodiscard]] std::string address() const { return link_->address(); }
 
 private:

@@ -1,4 +1,4 @@
-// The actors of a node that runs elsewhere, with the same types as inside of it:
+// A client for the actors of a remote node, with the same typed calls as inside the node:
 //
 //   auto shop = posthorn::remote_node::connect("amqp://clerk:secret@shop.example/");
 //   if (!shop) { … shop.error().text says what to do … }
@@ -6,7 +6,7 @@
 //   auto state = (*shop)->ask<Show, Order>("order/7", 5s, [](auto) {});
 //   (*shop)->watch("/actors/order/7", [](const posthorn::remote_event& event) { … });
 //
-// It connects again by itself. What was on its way meanwhile is told as `unreachable`: it may have come.
+// It reconnects automatically. A message that was in flight fails with `unreachable`, and may have arrived.
 //
 // Threads   any.
 #pragma once
@@ -27,7 +27,7 @@
 
 namespace posthorn {
 
-// A node that runs elsewhere.
+// A connection to a remote node.
 class remote_node {
 public:
   // amqp://USER:PASSWORD@HOST:PORT/VHOST, each part optional. The durable actors of a node are in the virtual host "/".
@@ -38,7 +38,7 @@ public:
     if (!link) return link.error();
     return std::make_unique<remote_node>(std::move(*link));
   }
-  // Over another way to it.
+  // Uses another transport to the node.
   explicit remote_node(std::unique_ptr<actor_link> link) : link_{std::move(link)} {}
 
   // As posthorn::node::send.
@@ -56,8 +56,8 @@ public:
                                    return link_->ask_raw(to, m, deadline);
                                  }).get());
   }
-  // Tells what befalls the actor of this path ("/actors/order/7"), or with "/…" at its end, all below it. On the link's thread: it
-  // must not wait.
+  // Calls `tell` for each event of the actor at `path` ("/actors/order/7") or, if the path ends in "/…", of
+  // all actors below it. `tell` runs on the link's thread, and must not block.
   void watch(std::string_view path, std::function<void(const remote_event&)> tell) {
     link_->watch(path, std::move(tell));
   }

@@ -1,5 +1,6 @@
-// Something slow that a turn wants done: a call over the network, a file, a long calculation. A turn must not wait, so it starts an
-// activity, which runs on a thread of its own and may wait; what comes of it is a message in a later turn.
+// An activity does slow work for a turn: a network call, file I/O or a long calculation. A turn must not
+// block, so it starts an activity, which runs on its own thread and may block. The result arrives as a
+// message in a later turn.
 //
 //   node.add(posthorn::activity<Charge, Charged>("card", [](posthorn::activity_call& call, Charge::Reader order,
 //                                                           Charged::Builder out) {
@@ -8,9 +9,10 @@
 //
 //   turn.start<Charge>("card", [&](auto charge) { charge.setCents(995); });    // in a turn; `on<Charged>` gets the answer
 //
-// The order to start it is durable with the turn that gave it, and the answer with the end of the activity. One that throws, or that
-// the node's end cuts short, runs again, later and later, as a turn would: it may act on the world more than once, and the
-// idempotency key is the same each time.
+// The request to start an activity is committed with the turn that made it, and the result is committed when
+// the activity ends. An activity that throws, or is interrupted because the node stops, is retried with
+// backoff, like a turn. Its side effects may therefore happen more than once; the idempotency key is the same
+// for every attempt.
 //
 // Ownership   a value, until it is added.
 // Threads     `run` is called on several threads at a time.
@@ -30,14 +32,15 @@
 
 namespace posthorn {
 
-// An activity asks this object about its call.
+// Gives an activity information about its current call.
 class activity_call {
 public:
-  // By whoever runs the activity.
+  // Called by the code that runs the activity.
   explicit activity_call(const raw_turn& of) : of_{of} {}
-  // The same for each attempt at this call, and for no other: hand it to systems outside, which must not act twice.
+  // A key that is unique to this call and the same for each attempt. Pass it to external systems that must
+  // not act twice.
   [[nodiscard]] std::string idempotency_key() const { return of_.idempotency_key(); }
-  // How often it has failed before.
+  // The number of earlier failed attempts.
   [[nodiscard]] std::uint32_t attempts() const noexcept { return of_.attempts(); }
 
 private:
@@ -47,7 +50,8 @@ private:
 template <class Request, class Result>
 class activity {
 public:
-  // `run(activity_call&, Request::Reader, Result::Builder)`. `name`: not empty, without '/', and not that of a kind of actors.
+  // The callback is `run(activity_call&, Request::Reader, Result::Builder)`. `name` must not be empty,
+  // contain '/', or be the name of an actor kind.
   template <class Run>
   activity(std::string name, Run run)
       : name_{name},
@@ -66,25 +70,25 @@ public:
     count_ = count == 0 ? 1 : count;
     return std::move(*this);
   }
-  // A call that takes longer is told as a problem, with its message. Default: one minute.
+  // A call that takes longer is reported as a problem, together with its message. Default: one minute.
   activity&& time_limit(std::chrono::milliseconds time) && {
     kind_ = std::move(kind_).may_wait(time);
     return std::move(*this);
   }
-  // How often a call may fail before it is given up. Default: 100, which takes 14 hours.
+  // How often a call may fail before it is dead-lettered. Default: 100, which takes 14 hours.
   activity&& delivery_limit(std::uint32_t times) && {
     kind_ = std::move(kind_).delivery_limit(times);
     return std::move(*this);
   }
-  // The pause after a failure, as for a kind of actors.
+  // Sets the retry delay after a failure, as for an actor kind.
   activity&& supervision(child_spec rules) && {
     kind_ = std::move(kind_).supervision(std::move(rules));
     return std::move(*this);
   }
 
-  // The definitions that a node is given: who runs the calls, and who shares them out.
+  // The actor kind that runs the calls. `node::add` registers it.
   [[nodiscard]] const durable<Request>& kind() const noexcept { return kind_; }
-  // The same.
+  // The router that distributes the calls. `node::add` registers it.
   [[nodiscard]] router shares() const {
     std::vector<router_member> all;
     for (unsigned n = 1; n <= count_; ++n) all.push_back({name_ + "/" + std::to_string(n)});

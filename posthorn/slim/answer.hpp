@@ -1,4 +1,4 @@
-// Messages that a program reads outside of turns: answers, states, and what it consumes.
+// Messages that a program reads outside of turns: replies, actor states and consumed messages.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -13,17 +13,17 @@
 
 namespace posthorn {
 
-// An answer, with the bytes that it stands in.
+// A decoded reply, which owns its bytes.
 template <class Message>
 class answer_of {
 public:
-  // Reads a message with this type of body, which is copied. Throws `unreadable_message` when it is none.
+  // Copies and reads the body of a message. Throws `unreadable_message` if it is not a valid `Message`.
   explicit answer_of(const envelope& message) : answer_of{message.body()} {}
-  // The same of its octets.
+  // The same, from the bytes of a body.
   explicit answer_of(std::span<const std::byte> flat)
       : words_{detail::checked_words(flat, detail::name_of<Message>())},
         reader_{words_, detail::without_limits()} {}
-  // Valid as long as this is.
+  // Returns a reader that is valid for the lifetime of this object.
   [[nodiscard]] typename Message::Reader operator*() { return reader_.getRoot<Message>(); }
   // The same.
   [[nodiscard]] typename Message::Reader get() { return reader_.getRoot<Message>(); }
@@ -35,14 +35,14 @@ private:
 
 namespace detail {
 
-// Returns the error if there is no answer, or if the answer has another type.
+// Returns an error if there is no reply, or if the reply has another type.
 [[nodiscard]] std::optional<error> check_answer(std::string_view from, const result<envelope_ptr>& answer,
                                                 const std::string& type);
 [[nodiscard]] error unreadable_answer(std::string_view from, const unreadable_message& why);
 
 }  // namespace detail
 
-// Reads the message that came for a question as an answer of this type. `refused`: it has another type.
+// Reads the reply to a request as an `Answer`. Returns `refused` if it has another type.
 template <class Answer>
 [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> answer_as(std::string_view from,
                                                                    const result<envelope_ptr>& answer) {

@@ -7,10 +7,10 @@
 //                .dead_letters_to("dead", "accounts")
 //                .idle_after(std::chrono::minutes{1}));
 //
-// Its actors are "account/1", "account/anna", …: they exist because somebody sends to them.
+// Its actors are "account/1", "account/anna" and so on. An actor exists as soon as a message is sent to it.
 //
 // Ownership   a value, until it is added.
-// Threads     handlers run on the node's threads; one actor's never at the same time.
+// Threads     handlers run on the node's threads. One actor runs only one handler at a time.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -50,7 +50,7 @@ void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capn
 template <class State>
 class durable {
 public:
-  // `name`: the first part of its actors' names, not empty and without '/'.
+  // `name` is the prefix of the actors' names. It must not be empty or contain '/'.
   explicit durable(std::string name)
       : kind_{detail::make_kind(std::move(name), capnp::Schema::from<State>())} {}
 
@@ -82,21 +82,22 @@ public:
     return std::move(*this);
   }
 
-  // Messages that wait under an earlier name of this type are handled as of this one: the name of the struct, or its id as the log
-  // tells it ("0x…"). The fields have to be the same, as far as Cap'n Proto asks for it.
+  // Handles queued messages that have an earlier name of this type as `Message`. `earlier` is the old struct
+  // name, or its id as the log prints it ("0x…"). The fields must be compatible by Cap'n Proto's rules.
   template <class Message>
   durable&& alias(std::string earlier) && {
     kind_->aliases[std::move(earlier)] = type_of<Message>();
     return std::move(*this);
   }
-  // The same for the state: the id of its struct before it got another name.
+  // Like `alias`, for the state. `earlier` is the id that the state's struct had before it was renamed.
   durable&& state_alias(std::uint64_t earlier) && {
     kind_->former_state_types.insert(earlier);
     return std::move(*this);
   }
-  // Makes a state of the version behind `from_version` out of one of `from_version`: `change(Old::Reader, New::Builder)`. Called when
-  // an actor wakes with such a state; further steps follow, up to `schema_version`. It asks no clock and sends nothing, for
-  // it may be called again until a turn has written the new state.
+  // Migrates a state from `from_version` to the next version with `change(Old::Reader, New::Builder)`. It is
+  // called when an actor wakes with such a state; further migrations follow, up to `schema_version`. `change`
+  // must not read a clock or send messages, because it may be called again until a turn has written the new
+  // state.
   template <class Old, class New = State, class Change>
   durable&& migrate(std::uint32_t from_version, Change change) && {
     kind_->migrations[from_version] = {
@@ -113,11 +114,12 @@ public:
     return std::move(*this);
   }
 
-  // Keeps a log of events beside the state: `turn.record<Event>` writes an event, and `apply(State::Builder, Event::Reader)`
-  // says what it does to the state. It is called again for the same event whenever the actor wakes from an older state, and
-  // on a copy when an operator looks at the state, so it must do the same each time: it asks no clock, and sends nothing.
-  // An event type that was ever recorded must stay: an
-  // actor with an event that nobody can apply takes no messages until somebody can.
+  // Keeps an event log next to the state (event sourcing). `turn.record<Event>` appends an event, and
+  // `apply(State::Builder, Event::Reader)` applies it to the state. `apply` is called again for the same
+  // event whenever the actor wakes from an older state, and on a copy when an operator inspects the state. It
+  // must therefore be deterministic: it must not read a clock or send messages. Keep every event type that
+  // was ever recorded: an actor with an event that cannot be applied handles no messages until the type is
+  // registered again.
   template <class Event, class Apply>
   durable& on_event(Apply apply) & {
     detail::add_type(*kind_, type_of<Event>(), capnp::Schema::from<Event>());
@@ -135,13 +137,14 @@ public:
     on_event<Event>(std::move(apply));
     return std::move(*this);
   }
-  // With a log of events: the state is written when so many events came since it was, and else only the events are. A turn
-  // that changes the state itself, and not by events, writes it at once. 0: never; then such a turn fails. Default: 100.
+  // With an event log, the state is written after this many events; in between, only the events are written.
+  // A turn that changes the state directly, not through events, writes it at once. 0 means never, and such a
+  // turn then fails. Default: 100.
   durable&& snapshot_every(std::uint32_t events) && {
     kind_->journal.snapshot_every = events;
     return std::move(*this);
   }
-  // Whether events stay that the written state has in it. Default: they go.
+  // Whether to keep events that the stored state already includes. Default: they are deleted.
   durable&& keep_events(bool keep) && {
     kind_->journal.keep_events = keep;
     return std::move(*this);
@@ -152,37 +155,40 @@ public:
     return std::move(*this);
   }
 
-  // How often a message may fail before it goes to the dead letters. Default: 100, which takes 14 hours.
+  // How often a message may fail before it is dead-lettered. Default: 100, which takes 14 hours.
   durable&& delivery_limit(std::uint32_t times) && {
     kind_->rules.delivery_limit = times;
     return std::move(*this);
   }
-  // Where messages go that failed too often, expired or were rejected. Default: into the durable queue "KIND.dead".
+  // The destination of messages that failed too often, expired or were rejected. Default: the durable queue
+  // "KIND.dead".
   durable&& dead_letters_to(std::string exchange, std::string key) && {
     kind_->rules.dead_letter_exchange = std::move(exchange);
     kind_->rules.dead_letter_routing_key = std::move(key);
     return std::move(*this);
   }
-  // A message that waited for so long expires. Default: none does.
+  // A message expires after it has waited for this long. Default: messages do not expire.
   durable&& message_ttl(std::chrono::milliseconds ttl) && {
     kind_->rules.message_ttl = ttl;
     return std::move(*this);
   }
-  // How many messages a mailbox takes; more are refused, and their senders told. Default: no limit.
+  // The maximum number of messages in a mailbox. Further ones are rejected, and their senders are notified.
+  // Default: no limit.
   durable&& mailbox_max(std::uint64_t messages) && {
     kind_->rules.length_max = messages;
     kind_->rules.on_overflow = mailbox_rules::overflow::reject_publish;
     return std::move(*this);
   }
-  // Its handlers may wait, for a disk or another machine: each actor that is awake has a thread of its own, and its mailbox
-  // answers nobody meanwhile. One that takes longer than this is told as a problem. An activity (posthorn/activity.hpp) is nearly
-  // always what you want instead.
+  // Allows handlers to block, for example on a disk or another machine. Each awake actor gets its own thread,
+  // and its mailbox does not respond while a handler blocks. A handler that exceeds `time_limit` is reported
+  // as a problem. An activity (posthorn/activity.hpp) is nearly always the better choice.
   durable&& may_wait(std::chrono::milliseconds time_limit) && {
     kind_->may_wait = true;
     kind_->supervision.handler_limit = time_limit;
     return std::move(*this);
   }
-  // An actor that got nothing for so long leaves memory. 0: never. Default: one minute.
+  // An actor that has received no message for this long is removed from memory. 0 means never. Default: one
+  // minute.
   durable&& idle_after(std::chrono::milliseconds time) && {
     kind_->idle_after = time;
     return std::move(*this);
@@ -193,19 +199,20 @@ public:
     kind_->schema_version = version;
     return std::move(*this);
   }
-  // How failures are met: the pause before a message that failed comes again, and limits for each actor. What the rules leave
-  // open stays as it is; name and kind are not looked at.
+  // Sets the failure handling: the delay before a failed message is retried, and the limits for each actor.
+  // Fields that `rules` leaves unset keep their values; its name and kind are ignored.
   durable&& supervision(child_spec rules) && {
     kind_->supervision = completed(std::move(rules), kind_->supervision);
     return std::move(*this);
   }
-  // While a message is tried again, those behind it wait, so that an actor handles all in their order. Default: they go on.
+  // While a message is being retried, later messages wait, so that an actor handles all messages in order.
+  // Default: later messages may overtake it.
   durable&& strict_order() && {
     kind_->is_strictly_ordered = true;
     return std::move(*this);
   }
 
-  // The definition that a node is given.
+  // The definition that `node::add` registers.
   [[nodiscard]] std::shared_ptr<const actor_kind> kind() const { return kind_; }
 
 private:

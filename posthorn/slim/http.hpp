@@ -1,9 +1,9 @@
-// The HTTP door of a node in your own program: health, metrics, the management API, and what `posthorn status`,
-// `posthorn list queues` and `posthorn actors` talk to.
+// The HTTP listener of a node in your own program. It serves health checks, metrics and the management API,
+// which `posthorn status`, `posthorn list queues` and `posthorn actors` use.
 //
 //   auto door = posthorn::listen_for_http(*node, {.host = "127.0.0.1", .port = 15672});
 //
-// Ownership   the door goes before its node does, and before the AMQP door that it counts the connections of.
+// Ownership   destroy the listener before its node, and before the AMQP listener whose connections it counts.
 // Errors      `refused` or `unreachable` when the address cannot be used; the text says why.
 #pragma once
 

@@ -5,9 +5,10 @@
 //   (*node)->add(posthorn::durable<…>("account")…);
 //   (*node)->send<bank::Deposit>("account/anna", [](auto deposit) { deposit.setAmount(7); }).get();
 //
-// Ownership   stops when it goes out of scope; nothing of it may be used after that.
-// Threads     any, unless a function says otherwise. Waiting for a future in an actor's handler would stop the actor.
-// Errors      `refused` says why it will never work, `overloaded` may be tried again.
+// Ownership   the node stops when it is destroyed; nothing obtained from it may be used after that.
+// Threads     any, unless a function says otherwise. Waiting for a future in an actor's handler blocks the
+//             actor.
+// Errors      `refused` says why a retry will not help. A call that returns `overloaded` may be retried.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -56,55 +57,59 @@ class remote_actors;
 
 class node {
 public:
-  // Opens the store, which is made if it is not there, and brings back what it holds. Returns when everything durable can
-  // be used. The error says what is wrong with the directory, or that another node uses it.
+  // Opens the store, or creates it, and recovers its contents. Returns when all durable entities are usable.
+  // The error says what is wrong with the directory, or that another node uses it.
   static result<std::unique_ptr<node>> start(broker_settings settings);
-  // The same as a member of a cluster, in which each node has a `node_name` of its own: all queues, exchanges and actors of the
-  // other nodes can be used by the calls below. A new node waits here until a majority of `among.nodes` runs.
+  // Starts the node as a member of a cluster, in which each node needs a unique `node_name`. The calls below
+  // can then use all queues, exchanges and actors of the other nodes. A new node blocks here until a majority
+  // of `among.nodes` is running.
   static result<std::unique_ptr<node>> start(broker_settings settings, cluster_settings among);
   ~node();
   node(const node&) = delete;
   node& operator=(const node&) = delete;
 
-  // Everything that was confirmed is on disk already.
+  // Stops the node. All confirmed messages are already on disk.
   void stop();
 
-  // Actors of these kinds that have messages wake at once, when all of the kinds are there: add together what sends to
-  // each other, or the first to wake find nobody of the others. Error: one of them is not right, and none is added.
-  // In a cluster, a kind is replicated, and runs on one of the nodes that have added it.
+  // Adds actor kinds. Their actors with pending messages wake as soon as all of these kinds are added. Add
+  // kinds that send to each other in one call, or the first actors to wake will not find the others. If one
+  // kind is invalid, none is added. In a cluster, a kind is replicated, and runs on one of the nodes that
+  // have added it.
   template <class... States>
   requires(sizeof...(States) > 0) [[nodiscard]] result<void> add(const durable<States>&... kinds) {
     return add_kinds({kinds.kind()...});
   }
 
-  // From now on, turns may start it.
+  // Adds an activity, which turns may then start.
   template <class Request, class Result>
   [[nodiscard]] result<void> add(const activity<Request, Result>& what) {
     if (auto added = add(what.kind()); !added) return added;
     return add(what.shares());
   }
 
-  // From now on, "routers/NAME" is a name to send to. Its members are there already.
+  // Adds a router with the address "routers/NAME". Its members must already exist.
   [[nodiscard]] result<void> add(const router& which);
-  // Its members are these now. Error: it or one of them is not there, and then nothing has changed.
+  // Replaces the members of a router. Fails, and changes nothing, if the router or a member does not exist.
   [[nodiscard]] result<void> resize_router(std::string_view name, std::vector<router_member> members);
-  // Its members now, and how often each was chosen. Error: there is no such router.
+  // Returns the members of a router, and how often each was chosen. Fails if the router does not exist.
   [[nodiscard]] result<router_report> show_router(std::string_view name) const;
 
-  // To an actor ("kind/id"), a router ("routers/name") or a queue. The future is ready when the message is durable.
+  // Sends to an actor ("kind/id"), a router ("routers/name") or a queue. The future is ready when the message
+  // is durable.
   template <class Message, class Fill>
   [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill) {
     return detail::with_message<Message>(fill,
                                          [&](const typed_message& m) { return client_->send_raw(to, m); });
   }
-  // To an exchange; it may lead nowhere. The future is ready when all mailboxes that it leads to have it durably.
+  // Publishes to an exchange. An unroutable message is not an error. The future is ready when the message is
+  // durable in all mailboxes that it was routed to.
   template <class Message, class Fill>
   [[nodiscard]] std::future<result<void>> publish(std::string_view exchange, std::string_view key,
                                                   Fill&& fill) {
     return detail::with_message<Message>(
         fill, [&](const typed_message& m) { return client_->publish_raw(exchange, key, m); });
   }
-  // Sends, and waits for the answer. An answer after the deadline is dropped.
+  // Sends a request and waits for the reply. A reply that arrives after the deadline is dropped.
   template <class Question, class Answer, class Fill>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                std::chrono::milliseconds deadline,
@@ -113,39 +118,40 @@ public:
                                return ask_and_wait(to, m, deadline);
                              }));
   }
-  // The same without waiting: `answer_as<Answer>(to, future.get())` reads what came.
+  // Like `ask`, but does not wait. Read the reply with `answer_as<Answer>(to, future.get())`.
   template <class Question, class Fill>
   [[nodiscard]] std::future<result<envelope_ptr>> ask_later(std::string_view to,
                                                             std::chrono::milliseconds deadline, Fill&& fill) {
     return detail::with_message<Question>(
         fill, [&](const typed_message& m) { return client_->ask_raw(to, m, deadline); });
   }
-  // Reads the message that came for `ask_later` as an answer of this type. `refused`: it has another type.
+  // Reads the reply to `ask_later` as an `Answer`. Returns `refused` if it has another type.
   template <class Answer>
   [[nodiscard]] static result<std::unique_ptr<answer_of<Answer>>> answer_as(
       std::string_view from, const result<envelope_ptr>& answer) {
     return posthorn::answer_as<Answer>(from, answer);
   }
 
-  // Exchanges and queues of the vhost "/", durable. Each returns when the change is on disk; what is there already in
-  // the same way is no error.
+  // Declares a durable exchange. This call and the following ones work on the vhost "/", and return when the
+  // change is on disk. It is not an error if an equivalent exchange or queue exists.
   [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type);
-  // A durable queue, with rules that it keeps for good. `refused`: it is there with others.
+  // Declares a durable queue, whose rules are then fixed. Returns `refused` if it exists with other rules.
   [[nodiscard]] result<void> declare_queue(std::string_view name, const mailbox_rules& rules = {});
-  // With its bindings; one that is not there is no error.
+  // Deletes an exchange and its bindings. It is not an error if the exchange does not exist.
   [[nodiscard]] result<void> delete_exchange(std::string_view name);
-  // `to`: a queue, or a durable actor ("kind/id").
+  // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
   [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange,
                                   std::string_view routing_key = "");
-  // The opposite of `bind`; a binding that is not there is no error.
+  // Removes a binding. It is not an error if the binding does not exist.
   [[nodiscard]] result<void> unbind(std::string_view from, std::string_view exchange,
                                     std::string_view routing_key = "");
-  // One message of a queue, acknowledged; null: it is empty.
+  // Gets and acknowledges one message of a queue. Returns null if the queue is empty.
   [[nodiscard]] result<envelope_ptr> take(std::string_view queue);
 
-  // Has the messages of a queue come to `take(Message::Reader, held_message&)`, one after the other; up to `credit` of them may be
-  // unanswered at a time. Without an answer, a message is acknowledged when `take` returns, and goes back when it throws. One
-  // of another type is rejected. Ends with what is returned; not to be called in an actor's handler.
+  // Calls `take(Message::Reader, held_message&)` for each message of a queue, one at a time. Up to `credit`
+  // messages may be unacked (the prefetch count). Unless `take` acks, rejects or requeues it, a message is
+  // acknowledged when `take` returns, and requeued when it throws. A message of another type is rejected.
+  // Destroying the returned object cancels the consumer. Do not call this in an actor's handler.
   template <class Message, class Take>
   [[nodiscard]] result<std::unique_ptr<queue_consumer>> consume(std::string_view queue, std::uint32_t credit,
                                                                 Take take) {
@@ -156,11 +162,13 @@ public:
                         });
   }
 
-  // Durable actors whose names begin so ("order/2026"), awake or not, in order and behind `after`; up to `count_max`.
+  // Returns up to `count_max` names of durable actors, awake or not, that start with `prefix` ("order/2026").
+  // The names are sorted, and start after `after`.
   [[nodiscard]] result<std::vector<std::string>> find_actors(std::string_view prefix,
                                                              std::size_t count_max = 100,
                                                              std::string_view after = "") const;
-  // Reads the state of an actor, as of its last turn that is on disk. `unreachable`: it has no state, or its group no leader.
+  // Reads the state of an actor, as of its last turn that is on disk. Returns `unreachable` if the actor has
+  // no state, or its Raft group has no leader.
   template <class State>
   [[nodiscard]] result<std::unique_ptr<answer_of<State>>> state_of(std::string_view name) const {
     const auto found = stored_state(name, capnp::Schema::from<State>());
@@ -168,37 +176,42 @@ public:
     return std::make_unique<answer_of<State>>(std::span<const std::byte>{*found});
   }
 
-  // Your own CAF actors under a supervisor, at /user/NAME. Returns when all have started; not in an actor's handler.
+  // Starts your own CAF actors under a supervisor at /user/NAME. Returns when all have started. Do not call
+  // this in an actor's handler.
   [[nodiscard]] result<supervised_group> supervise(const group& which);
-  // One of them by its path, "/user/workers/parser": it stays valid over restarts. If this node has none, the other nodes of
-  // its cluster are asked and waited for, so not in an actor's handler; "mq2:/user/workers/parser" asks that node only.
+  // Finds a supervised actor by its path, such as "/user/workers/parser". The reference stays valid across
+  // restarts. If the actor is not on this node, the call queries the other nodes of the cluster and blocks,
+  // so do not make it in an actor's handler. "mq2:/user/workers/parser" queries only that node.
   [[nodiscard]] result<actor_reference> find_actor(std::string_view path) const;
-  // Supervisors of the cluster may have children on this node from now on, which `start(caf::actor_system&)` spawns: see
-  // `on_node`. `refused`: the name is empty or taken, or the node is in no cluster.
+  // Lets supervisors in the cluster start children on this node, which `start(caf::actor_system&)` spawns:
+  // see `on_node`. Returns `refused` if the name is empty or in use, or if the node is not in a cluster.
   template <class Start>
   [[nodiscard]] result<void> offer(const std::string& name, Start start) {
     return offer_child(name, {name, std::move(start)});
   }
-  // Tells what befalls the actors of the tree, on all nodes of a cluster, as long as the subscription is there.
+  // Calls `tell` for each event of an actor in the supervision tree, on all nodes of a cluster, for as long
+  // as the subscription exists.
   subscription on_event(std::function<void(const event&)> tell);
   // The same for the events that pass the filter.
   subscription on_event(std::function<void(const event&)> tell, event_filter filter);
 
-  // Called for each turn of a durable actor whose message belongs to a trace (header `traceparent`), when it is over: hand it to
-  // your tracer. On the actor's thread, so that it must not wait. To be set before the first kind is added.
+  // Calls `tell` at the end of each turn of a durable actor whose message belongs to a trace (header
+  // `traceparent`), so that you can pass the span to your tracer. It runs on the actor's thread, and must not
+  // block. Set it before the first kind is added.
   void on_span(std::function<void(const trace_span&)> tell);
   // Lists the problems of the node and its actors, the worst first, as `posthorn status` does.
   [[nodiscard]] std::vector<problem> problems() const;
 
-  // Everything that runs, and what an operator may do with it.
+  // The supervision tree: all running actors, and the operator's commands for them.
   [[nodiscard]] supervisor& tree() noexcept;
   // For plain CAF actors of your own.
   [[nodiscard]] caf::actor_system& system() noexcept;
-  // The broker, which doors to the outside need.
+  // The broker, which listeners need.
   [[nodiscard]] posthorn::broker& broker() noexcept { return *broker_; }
-  // The node's part in its cluster, which doors need, too. Null: it is alone.
+  // The node's cluster component, which listeners also need. Null on a standalone node.
   [[nodiscard]] cluster::cluster_node* cluster_part() noexcept { return part_.get(); }
-  // The operators of other nodes see this one through this door. Null: it is alone.
+  // The internal HTTP server, through which operators on other nodes see this node. Null on a standalone
+  // node.
   [[nodiscard]] const http_door* inner_door() const noexcept { return inner_door_.get(); }
 
 private:
@@ -218,9 +231,9 @@ private:
                                                             capnp::StructSchema schema) const;
   [[nodiscard]] result<void> offer_child(const std::string& name, const child& starter);
 
-  std::shared_ptr<cluster::cluster_node> part_;  // null: the node is alone
+  std::shared_ptr<cluster::cluster_node> part_;  // null on a standalone node
   std::unique_ptr<posthorn::broker> broker_;
-  cluster::remote_actors* others_;  // the same
+  cluster::remote_actors* others_;  // null on a standalone node
   std::unique_ptr<client> client_;
   std::unique_ptr<plain_actors> own_;
   std::unique_ptr<http_door> inner_door_;

@@ -1,5 +1,5 @@
-// A node for tests of your actors: in the test's own process and thread, with virtual time and an order of events that
-// comes from a seed. docs/testing.md has the whole of it.
+// A node for testing your actors. It runs on the test's own thread, with virtual time, and a seed determines
+// the order of events. See docs/testing.md.
 //
 //   posthorn::test_node node{{.seed = 7}};
 //   node.add(accounts());
@@ -8,9 +8,10 @@
 //   node.run();                                              // now it has
 //   probe.expect<bank::Balance>([](auto balance) { REQUIRE(balance.getAmount() == 0); });
 //
-// Ownership   the node's directory is a temporary one and goes with it, unless you give one. Probes end with their node.
+// Ownership   unless you pass a directory, the node uses a temporary one and deletes it at the end. Probes
+//             end with their node.
 // Threads     one: handlers run inside of `run`, `advance` and `ask`, on the thread that calls them.
-// Errors      `test_failure`, a std::exception whose text says what was expected and what was there.
+// Errors      `test_failure`, a std::exception whose message says what was expected and what was found.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -30,14 +31,14 @@
 
 namespace posthorn {
 
-// A Cap'n Proto struct that was read from somewhere, with the bytes that it stands in. Cheap to copy.
+// A decoded Cap'n Proto struct, which owns its bytes. Cheap to copy.
 template <class Struct>
 class read_struct {
 public:
   // Reads the fields.
   using reader = typename Struct::Reader;
 
-  // Without bytes, the defaults of the schema.
+  // If `bytes` is empty, the fields have the schema's defaults.
   explicit read_struct(std::span<const std::byte> bytes)
       : data_{std::make_shared<data>(bytes)},
         reader_{bytes.empty() ? data_->builder.template initRoot<Struct>().asReader()
@@ -64,18 +65,19 @@ private:
 
 class test_node;
 
-// An address that belongs to the test. Actors send and reply to it; it keeps what comes, in order, also over a crash of
-// the node.
+// An address that belongs to the test. Actors can send and reply to it. It keeps the messages that it
+// receives, in order, even across a crash of the node.
 class test_probe {
 public:
-  // Where it is sent to.
+  // The probe's address.
   [[nodiscard]] const std::string& name() const noexcept { return state_->name; }
-  // Messages that came and were not looked at.
+  // The number of received messages that the test has not taken yet.
   [[nodiscard]] std::size_t count() const noexcept { return state_->messages.size(); }
-  // Forgets what has come.
+  // Discards all received messages.
   void clear() noexcept { state_->messages.clear(); }
 
-  // The oldest message is one of these; it is taken off, and given.
+  // Removes and returns the oldest message. Throws `test_failure` if there is none, or if it is not a
+  // `Message`.
   template <class Message>
   read_struct<Message> expect() {
     if (state_->messages.empty()) {
@@ -91,7 +93,7 @@ public:
     state_->messages.pop_front();
     return read_struct<Message>{message->body()};
   }
-  // The same; `check(Message::Reader)` looks at it. One that gives a bool fails the test when that is false.
+  // The same, and calls `check(Message::Reader)`. If `check` returns a bool, false fails the test.
   template <class Message, class Check>
   read_struct<Message> expect(Check&& check) {
     auto message = expect<Message>();
@@ -105,7 +107,7 @@ public:
     }
     return message;
   }
-  // Throws if something came that was not looked at.
+  // Throws if the probe has received a message that the test has not taken.
   void expect_nothing() const {
     if (state_->messages.empty()) return;
     const auto type = text_property(state_->messages.front()->properties(), property::type);
@@ -113,7 +115,7 @@ public:
                        " messages, the first of type '" + std::string{type.value_or("")} + "'"};
   }
 
-  // As `test_node::send`; answers come to the probe.
+  // Like `test_node::send`, but replies go to the probe.
   template <class Message, class Fill>
   sent_message send(std::string_view to, Fill&& fill);
 
@@ -125,37 +127,40 @@ private:
   std::shared_ptr<probe_state> state_;
 };
 
-// The node, with the types of messages and states. What it inherits is about time, failures and what the node is made of.
+// The test node, with typed messages and states. It inherits the control of time and failures, and access to
+// the node's components.
 class test_node : public raw_test_node {
 public:
-  // Starts it. `test_failure`: the broker does not start.
+  // Starts the node. Throws `test_failure` if the broker does not start.
   explicit test_node(test_settings settings = {}) : raw_test_node{std::move(settings)} {}
 
-  // Also to the nodes after a crash.
+  // Adds an actor kind. It is added again after each crash.
   template <class State>
   test_node& add(const durable<State>& kind) {
     raw_test_node::add(kind.kind());
     return *this;
   }
   using raw_test_node::add;
-  // Also to the nodes after a crash. Its calls run on the test's thread, so that they must not wait there.
+  // Adds an activity. It is added again after each crash. Its calls run on the test's thread, so they must
+  // not block.
   template <class Request, class Result>
   test_node& add(const activity<Request, Result>& what) {
     return add(what.kind()).add(what.shares());
   }
-  // Also to the nodes after a crash.
+  // Adds a router. It is added again after each crash.
   test_node& add(const router& which) {
     add_router(which.definition());
     return *this;
   }
 
-  // To an actor ("kind/id"), a probe or a queue. It is on its way; what becomes of it can be asked after a run.
+  // Sends to an actor ("kind/id"), a probe or a queue. The result shows the outcome after the node has run.
   template <class Message, class Fill>
   sent_message send(std::string_view to, Fill&& fill) {
     return detail::with_message<Message>(fill, [&](const typed_message& m) { return send_raw(to, m); });
   }
 
-  // Sends, and runs until the answer has come; lets as much virtual time pass as that needs, up to `within`.
+  // Sends a request, and runs the node until the reply arrives. Advances virtual time as needed, by up to
+  // `within`.
   template <class Question, class Answer, class Fill>
   read_struct<Answer> ask(std::string_view to, Fill&& fill,
                           std::chrono::milliseconds within = std::chrono::seconds{5}) {
@@ -169,46 +174,47 @@ public:
     return read_struct<Answer>{answer->body()};
   }
 
-  // Durable exchanges, queues and bindings, as those of `posthorn::node`. They run the node until they are done.
+  // Declares a durable exchange, as `posthorn::node` does. This call and the next two run the node until they
+  // are done.
   void declare_exchange(std::string_view name, exchange_type type) {
     done(client().declare_exchange(name, type));
   }
-  // A durable queue, with rules that it keeps for good.
+  // Declares a durable queue, whose rules are then fixed.
   void declare_queue(std::string_view name, const mailbox_rules& rules = {}) {
     done(client().declare_queue(name, rules));
   }
-  // `to`: a queue, or a durable actor ("kind/id").
+  // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
   void bind(std::string_view to, std::string_view exchange, std::string_view routing_key = "") {
     done(client().bind(to, exchange, routing_key));
   }
-  // To an exchange; on disk when this returns.
+  // Publishes to an exchange. The message is on disk when this returns.
   template <class Message, class Fill>
   void publish(std::string_view exchange, std::string_view key, Fill&& fill) {
     done(detail::with_message<Message>(
         fill, [&](const typed_message& m) { return client().publish_raw(exchange, key, m); }));
   }
-  // One message of a queue, acknowledged, such as a dead letter; null: it is empty.
+  // Gets and acknowledges one message of a queue, such as a dead letter. Returns null if the queue is empty.
   [[nodiscard]] envelope_ptr take(std::string_view queue) { return done(client().take(queue)); }
 
-  // The same one for the same name.
+  // Returns the probe with this name. The same name always returns the same probe.
   [[nodiscard]] test_probe probe(std::string_view name) { return {*this, probe_named(name)}; }
 
-  // The state of an actor ("kind/id") as it is in the store; of one that has none, the defaults of the schema.
+  // Returns the stored state of an actor ("kind/id"), or the schema's defaults if it has none.
   template <class State>
   [[nodiscard]] read_struct<State> state(std::string_view name) {
     const auto found = stored(name);
     return read_struct<State>{found ? std::span<const std::byte>{found->state}
                                     : std::span<const std::byte>{}};
   }
-  // Puts a state into the store as an earlier program has left it, to see that this one can read it. Nobody has sent to the actor
-  // since the node started.
+  // Stores a state as an earlier version of the program would have, to test that this version can read it.
+  // The actor must not have received a message since the node started.
   template <class State, class Fill>
   void store_state(std::string_view name, std::uint32_t schema_version, Fill&& fill) {
     detail::with_message<State>(fill, [&](const typed_message& m) {
       store(name, schema_version, capnp::typeId<State>(), {m.body.begin(), m.body.end()});
     });
   }
-  // It has one: something was committed for it.
+  // Returns true if a state has been committed for the actor.
   [[nodiscard]] bool has_state(std::string_view name) {
     const auto found = stored(name);
     return found && !found->state.empty();

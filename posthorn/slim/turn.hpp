@@ -7,9 +7,10 @@
 //     turn.reply<bank::Balance>([&](auto balance) { balance.setAmount(turn.state().getBalance()); });
 //   }
 //
-// Ownership   everything a turn gives out ends with it.
+// Ownership   everything that a turn returns is valid only until the turn ends.
 // Threads     the handler's.
-// Errors      what cannot be sent throws `turn_error`, which fails the turn unless the handler catches it.
+// Errors      a message that cannot be sent throws `turn_error`, which fails the turn unless the handler
+//             catches it.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -34,7 +35,7 @@
 
 namespace posthorn {
 
-// How a message says what it is: its schema's 64-bit id, as 0x and 16 hexadecimal digits.
+// Returns the `type` property of a message: its schema's 64-bit id, as 0x and 16 hexadecimal digits.
 template <class Message>
 [[nodiscard]] std::string type_of() {
   char text[19];
@@ -44,7 +45,7 @@ template <class Message>
 
 namespace detail {
 
-// Words for bytes that may stand anywhere.
+// Copies bytes that may be unaligned into aligned words.
 inline kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes) {
   auto words = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
   if (words.size() != 0) std::memcpy(words.begin(), bytes.data(), words.size() * sizeof(capnp::word));
@@ -56,8 +57,9 @@ inline std::span<const std::byte> bytes_of(const kj::Array<capnp::word>& words) 
   return {reinterpret_cast<const std::byte*>(bytes.begin()), bytes.size()};
 }
 
-// For a message that `check_tree` has looked at, as it has at all that a node writes. Cap'n Proto counts what each getter
-// leads to, so that with a limit, a loop over `getItems()[i]` would end somewhere.
+// Reader options for a message that `check_tree` has validated, which includes all that a node writes. Cap'n
+// Proto counts each getter call against its traversal limit, so with a limit a loop over `getItems()[i]`
+// would eventually throw.
 inline capnp::ReaderOptions without_limits() {
   capnp::ReaderOptions options;
   options.traversalLimitInWords = std::numeric_limits<std::uint64_t>::max();
@@ -65,17 +67,17 @@ inline capnp::ReaderOptions without_limits() {
   return options;
 }
 
-// A struct's name without the file and the scope that it stands in.
+// A struct's name without its file and enclosing scope.
 [[nodiscard]] std::string name_of(capnp::StructSchema schema);
 template <class Message>
 [[nodiscard]] std::string name_of() {
   return detail::name_of(capnp::Schema::from<Message>());
 }
 
-// The words of a message that may come from anybody. Throws when it cannot be read without limits.
+// Validates and copies an untrusted message. Throws if it is not safe to read without limits.
 kj::Array<capnp::word> checked_words(std::span<const std::byte> bytes, const std::string& type);
 
-// The root of a flat message, as a copy; no bytes: with its defaults.
+// Copies the root of a flat message into `to`. If `stored` is empty, the root gets its defaults.
 template <class Struct>
 void load_root(capnp::MessageBuilder& to, std::span<const std::byte> stored) {
   if (stored.empty()) {
@@ -125,20 +127,21 @@ auto with_message(Fill&& fill, Use&& use) {
 template <class State>
 class turn {
 public:
-  // By whoever runs the handler.
+  // Called by the code that runs the handler.
   explicit turn(raw_turn& raw) : raw_{raw} {}
   turn(const turn&) = delete;
   turn& operator=(const turn&) = delete;
 
-  // The actor's state, to be read and changed; of a new actor, with the defaults of its schema.
+  // The actor's state, for reading and writing. A new actor starts with the schema's defaults.
   [[nodiscard]] typename State::Builder state() {
     handed_out_ = true;
     return load().template getRoot<State>();
   }
 
-  // Writes an event into the actor's log of events, and changes the state as the kind's `on_event<Event>` says: now, and
-  // again whenever the actor wakes and the store has an older state. Throws when the kind does not know such events. What
-  // the handler holds of lists and structs in the state may be out of date then: get them from `state()` again.
+  // Appends an event to the actor's event log, and applies it to the state with the kind's `on_event<Event>`:
+  // now, and again whenever the actor wakes from an older stored state. Throws if the kind does not know the
+  // event type. Lists and structs that the handler obtained from the state may be stale afterwards: get them
+  // from `state()` again.
   template <class Event, class Fill>
   void record(Fill&& fill) {
     detail::with_message<Event>(fill, [&](const typed_message& m) {
@@ -147,37 +150,40 @@ public:
     });
   }
 
-  // To an actor ("kind/id") or a queue, which may reply to this actor; its reply has the same correlation id. Throws when
-  // nothing has this name, or its mailbox is full.
+  // Sends to an actor ("kind/id") or a queue. The receiver may reply to this actor, with the same correlation
+  // id. Throws if the receiver does not exist, or its mailbox is full.
   template <class Message, class Fill>
   void send(std::string_view to, Fill&& fill, std::string_view correlation = {}) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.send_raw(to, m, correlation); });
   }
-  // The address of the actor or client that waits for an answer, and the id by which it knows its question. Both are empty
-  // when nobody waits. To answer in a later turn, keep both in the state and `send` to the one with the other.
+  // The address of the actor or client that waits for a reply; `correlation` returns the id of its request.
+  // Both are empty if no reply is expected. To reply in a later turn, keep both in the state and pass them to
+  // `send`.
   [[nodiscard]] std::string_view reply_to() const { return raw_.reply_to().value_or(std::string_view{}); }
   // See `reply_to`.
   [[nodiscard]] std::string_view correlation() const {
     return raw_.correlation_id().value_or(std::string_view{});
   }
-  // Has an activity done, outside of this turn (posthorn/activity.hpp); what comes of it is a message to this actor.
+  // Starts an activity, which runs outside of this turn (posthorn/activity.hpp). Its result arrives as a
+  // message to this actor.
   template <class Request, class Fill>
   void start(std::string_view activity, Fill&& fill, std::string_view correlation = {}) {
     send<Request>("routers/" + std::string{activity}, std::forward<Fill>(fill), correlation);
   }
-  // To an exchange; it may lead nowhere. Throws when there is no such exchange.
+  // Publishes to an exchange. An unroutable message is not an error. Throws if the exchange does not exist.
   template <class Message, class Fill>
   void publish(std::string_view exchange, std::string_view key, Fill&& fill) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.publish_raw(exchange, key, m); });
   }
-  // The same in JSON, for who reads no Cap'n Proto. The property `type` is the name of the struct.
+  // Like `publish`, but in JSON, for consumers that do not use Cap'n Proto. The property `type` is the name
+  // of the struct.
   template <class Message, class Fill>
   void publish_json(std::string_view exchange, std::string_view key, Fill&& fill) {
     capnp::MallocMessageBuilder builder;
     fill(builder.initRoot<Message>());
     detail::as_json<Message>(builder, [&](const typed_message& m) { raw_.publish_raw(exchange, key, m); });
   }
-  // To whoever sent the message, if it waits for an answer; in JSON, if the message was.
+  // Replies to the sender of the message, if it expects a reply. The reply is JSON if the message was JSON.
   template <class Message, class Fill>
   void reply(Fill&& fill) {
     if (!raw_.wants_reply()) return;
@@ -185,7 +191,7 @@ public:
     fill(builder.initRoot<Message>());
     reply_root<Message>(builder);
   }
-  // The same with a struct as it is, such as `turn.reply(turn.state())`.
+  // Replies with an existing struct, for example `turn.reply(turn.state())`.
   template <class Struct, class Message = typename detail::schema_of<Struct>::type>
   void reply(const Struct& what) {
     if (!raw_.wants_reply()) return;
@@ -194,9 +200,10 @@ public:
     builder.setRoot(reader);
     reply_root<Message>(builder);
   }
-  // Asks an actor or a queue, and does not wait. Then one of two messages comes to this actor, as a turn of its own, and with
-  // the correlation id that is returned: the answer, or a `Late` when none came `within` that time. Which one comes is
-  // durable; an answer behind its deadline is dropped. An actor may have 1000 open questions.
+  // Sends a request to an actor or a queue without blocking, and returns its correlation id. This actor then
+  // receives one of two messages with that id, in a separate turn: the reply, or a `Late` if no reply arrived
+  // `within` that time. The outcome is durable, and a reply after the deadline is dropped. An actor may have
+  // up to 1000 open requests.
   template <class Question, class Late, class Fill, class FillLate>
   std::string ask(std::string_view to, std::chrono::milliseconds within, Fill&& fill, FillLate&& fill_late) {
     return detail::with_message<Question>(fill, [&](const typed_message& question) {
@@ -204,15 +211,16 @@ public:
           fill_late, [&](const typed_message& late) { return raw_.ask_raw(to, question, within, late); });
     });
   }
-  // A durable reminder: this message comes to the actor itself, `after` from now and then every `period`, whatever happens
-  // in between, be it that somebody sets the wall clock. It replaces an earlier one of the same name.
+  // Sets a durable reminder: the actor receives this message after the delay `after`, and then every
+  // `period`, regardless of restarts and of changes to the wall clock. It replaces an earlier reminder with
+  // the same name.
   template <class Message, class Fill>
   void remind(std::string_view name, std::chrono::milliseconds after, Fill&& fill,
               std::chrono::milliseconds period = {}) {
     detail::with_message<Message>(fill,
                                   [&](const typed_message& m) { raw_.remind_raw(name, after, m, period); });
   }
-  // The same at a date, which is due when the wall clock says so; one that has passed is due at once.
+  // Like `remind`, but due when the wall clock reaches `date`. A date in the past is due at once.
   template <class Message, class Fill>
   void remind_at(std::string_view name, std::chrono::system_clock::time_point date, Fill&& fill,
                  std::chrono::milliseconds period = {}) {
@@ -220,55 +228,58 @@ public:
     detail::with_message<Message>(fill,
                                   [&](const typed_message& m) { raw_.remind_at_raw(name, at, m, period); });
   }
-  // A reminder that comes again by the calendar, in the words of cron and in UTC: "30 3 * * 1-5" is half past three on work
-  // days. Those that were missed while the node was down come once. `cancel_reminder` ends it.
+  // Sets a recurring reminder from a cron expression, in UTC: "30 3 * * 1-5" is 03:30 from Monday to Friday.
+  // Occurrences that were missed while the node was down result in one message. `cancel_reminder` cancels it.
   template <class Message, class Fill>
   void schedule(std::string_view name, std::string_view when, Fill&& fill) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.schedule_raw(name, when, m); });
   }
-  // One that is not there is no error.
+  // Cancels a reminder. It is not an error if the reminder does not exist.
   void cancel_reminder(std::string_view name) { raw_.cancel_reminder(name); }
 
-  // Timers that are not durable: they end when the actor is started again, and an actor that has some stays awake. The
-  // message comes to the actor itself, as a turn of its own, in order with the others; if that turn fails, it is gone. It
-  // replaces an earlier one of the same name. Throws when the name is empty or has more than 100 octets, the delay is
-  // negative, the period is not positive, the kind has no handler for the message, or 1000 timers are set.
+  // Sets a timer that is not durable: it is lost when the actor restarts, and it keeps the actor awake. The
+  // actor receives the message in a separate turn, in order with its other messages; if that turn fails, the
+  // message is dropped. The timer replaces an earlier one with the same name. Throws if the name is empty or
+  // longer than 100 bytes, the delay is negative, the period is not positive, the kind has no handler for the
+  // message, or 1000 timers are already set.
   template <class Message, class Fill>
   void after(std::string_view name, std::chrono::milliseconds delay, Fill&& fill) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.after_raw(name, delay, m); });
   }
-  // The same, again and again, each time so long after the last.
+  // Like `after`, but repeats every `period`.
   template <class Message, class Fill>
   void every(std::string_view name, std::chrono::milliseconds period, Fill&& fill) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.every_raw(name, period, m); });
   }
-  // One that is not set is no error. Its message does not come any more, not even if it was due.
+  // Cancels a timer. Its message is not delivered, even if it is already due. It is not an error if the timer
+  // is not set.
   void cancel_timer(std::string_view name) { raw_.cancel_timer(name); }
 
-  // The message is set aside: it stays in the mailbox, durable, and is not counted as failed; state and sent messages of
-  // this turn count. It comes again after `unstash_all`, or when the actor is started again. Throws when `stash_max`
-  // messages are set aside already, and in the turn of a timer.
+  // Stashes the message: it stays in the mailbox, is durable, and does not count as failed. The state and the
+  // sent messages of this turn are committed. The message is delivered again after `unstash_all`, or when the
+  // actor restarts. Throws if `stash_max` messages are already stashed, or in the turn of a timer.
   void stash() { raw_.stash(); }
-  // Messages that were set aside before this turn come again, in their order, before newer ones.
+  // Redelivers the messages that were stashed before this turn, in order and before newer messages.
   void unstash_all() { raw_.unstash_all(); }
 
-  // The message goes to the dead letters of the kind, and nothing else comes of this turn.
+  // Dead-letters the message, and discards all other effects of this turn.
   void reject(std::string why = "the actor rejected it") { raw_.reject(std::move(why)); }
 
-  // "kind/id", and the id alone.
+  // The actor's name, "kind/id".
   [[nodiscard]] const std::string& self() const noexcept { return raw_.self(); }
-  // The part of the name behind the '/'.
+  // The part of the name after the '/'.
   [[nodiscard]] std::string_view id() const noexcept { return raw_.id(); }
   // The time of the turn by the wall clock, in milliseconds since 1970.
   [[nodiscard]] std::int64_t now() const noexcept { return raw_.now(); }
   // How often this message has failed before.
   [[nodiscard]] std::uint32_t attempts() const noexcept { return raw_.attempts(); }
-  // The same for each attempt at this message, and for no other message: for effects outside of the node.
+  // A key that is unique to this message and the same for each attempt. Use it for side effects outside the
+  // node.
   [[nodiscard]] std::string idempotency_key() const { return raw_.idempotency_key(); }
-  // The turn without types: bytes, and the message as it came.
+  // The untyped turn: raw bytes, and the message as it arrived.
   [[nodiscard]] raw_turn& raw() noexcept { return raw_; }
 
-  // By whoever runs the handler, when it has returned.
+  // Called by the code that runs the handler, after the handler has returned.
   void finish() {
     if (!builder_) return;
     const auto words = capnp::messageToFlatArray(*builder_);
