@@ -1,5 +1,5 @@
-// The way to the actors of a node that runs elsewhere. Today it is a connection as any AMQP client has it (amqp_link.hpp); the links
-// of a cluster may stand behind the same interface.
+// An interface to the actors of a remote node. It is implemented by an ordinary AMQP client connection
+// (amqp_link.hpp); cluster links could implement it too.
 #pragma once
 
 #include "base/result.hpp"
@@ -15,7 +15,7 @@
 
 namespace posthorn {
 
-// Something that befell an actor, as `posthorn actors events` lists it.
+// A supervision event of an actor, as `posthorn actors events` lists it.
 struct remote_event {
   std::string path;    // "/actors/order/7"
   std::string kind;    // "failed", "restarted", "gave_up", …
@@ -23,8 +23,9 @@ struct remote_event {
   std::uint64_t restarts = 0;
 };
 
-// Threads   any. Functions that are given run on the link's thread, and must not wait.
-// Errors    `unreachable`: the node is not there just now, and what was sent may have come or not; `refused`: it will never work.
+// Threads   any. Callbacks run on the link's thread, and must not block.
+// Errors    `unreachable`: the node is currently unavailable, and a sent message may or may not have arrived.
+//           `refused`: a retry will not help.
 class actor_link {
 public:
   actor_link() = default;
@@ -32,13 +33,14 @@ public:
   actor_link(const actor_link&) = delete;
   actor_link& operator=(const actor_link&) = delete;
 
-  // To an actor ("kind/id"), a router or a queue. Ready when the message is durable there, or was refused.
+  // Sends to an actor ("kind/id"), a router or a queue. The future is ready when the message is durable
+  // there, or was rejected.
   [[nodiscard]] virtual std::future<result<void>> send_raw(std::string_view to, const typed_message& m) = 0;
-  // The answer, or that none came in time.
+  // Sends a request. The future holds the reply, or an error if none arrived before the deadline.
   [[nodiscard]] virtual std::future<result<envelope_ptr>> ask_raw(std::string_view to, const typed_message& m,
                                                                   std::chrono::milliseconds deadline) = 0;
-  // Tells what befalls the actor of this path, or, with "/…" at its end, all below it; as long as the link is there. Events of
-  // times without a connection are not told.
+  // Calls `tell` for each event of the actor at `path` or, if the path ends in "/…", of all actors below it,
+  // for as long as the link exists. Events that occur while the link is disconnected are not reported.
   virtual void watch(std::string_view path, std::function<void(const remote_event&)> tell) = 0;
 };
 

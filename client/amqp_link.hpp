@@ -1,7 +1,7 @@
 // An actor_link over AMQP 0-9-1. It is a light_link that reconnects, but never sends a message twice.
 //
 // Owns      the light_link, and the watchers.
-// Limits    `link_waiting_max` messages may wait for the socket; further ones are refused as `overloaded`.
+// Limits    up to `link_waiting_max` messages may wait for the socket; further ones fail with `overloaded`.
 #pragma once
 
 #include "client/actor_link.hpp"

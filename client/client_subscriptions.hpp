@@ -1,10 +1,12 @@
-// The consumers of a light client, and the declarations that it waits for. They outlast connections: each is told to the next node
-// again. Each has a channel of its own, so that the broker's refusal of one harms no other.
+// The consumers of a cluster client, and its pending declarations. They outlive connections: each is sent
+// again to the next node. Each has its own channel, so a channel error for one does not affect the others.
 //
-//   closed --write--> asked --its answer--> consuming, or ended if it is a declaration
-//      ^--a pause---- the broker closes the channel or cancels the consumer; one that has never consumed is refused instead
+//   closed --write--> requested --reply--> consuming, or finished if it is a declaration
+//      ^--delay------ the broker closes the channel or cancels the consumer
 //
-// Threads   a plain value without I/O; the time is given.
+// A consumer that has never reached `consuming` fails instead of being retried.
+//
+// Threads   a plain value without I/O; the caller passes in the time.
 #pragma once
 
 #include "base/result.hpp"
@@ -25,7 +27,7 @@ namespace posthorn {
 struct light_delivery {
   envelope_ptr message;
   bool redelivered = false;
-  // The tag counts only as long as the channel has not been opened anew.
+  // The delivery tag is valid only until the channel is reopened.
   std::uint16_t channel = 0;
   std::uint64_t opening = 0, tag = 0;
 };
@@ -40,7 +42,7 @@ public:
     std::function<void(std::uint16_t, amqp091::buffer&)> write;  // appends its methods for a channel
     bool consumes = false;
     time_point deadline;
-    // This is called once: when the broker agrees for the first time, or when the order ends before that.
+    // Called once: when the broker first accepts the request, or when the request ends before that.
     std::function<void(result<void>)> tell;
   };
 
@@ -48,14 +50,14 @@ public:
   static constexpr std::chrono::milliseconds pause{500};
 
   order_id add(order what);
-  // What the consumer holds goes back to its queue.
+  // Removes a consumer. Its unacked messages are requeued.
   void remove(order_id id, amqp091::buffer& out);
   void write(amqp091::buffer& out, std::uint16_t channel_max, time_point now);
   void end_overdue(time_point now, const std::optional<error>& trouble, amqp091::buffer& out);
   void end_all(const error& why);
 
   void on_connection_lost();
-  // These two return a sentence for the log, or none.
+  // These two return a line for the log, or an empty string.
   std::string on_method(const amqp091::frame& frame, amqp091::buffer& out, time_point now);
   std::string on_channel_closed(std::uint16_t channel, const error& why, time_point now);
   // The broker sends no more than the consumer's credit.
@@ -67,13 +69,13 @@ public:
 private:
   struct entry {
     order what;
-    std::uint16_t channel = 0;  // 0: it has none
+    std::uint16_t channel = 0;  // 0 if it has no channel
     time_point not_before{};
     std::deque<light_delivery> untaken{};
-    std::string interruption{};  // that was logged last
+    std::string interruption{};  // the one that was logged last
   };
   struct open_channel {
-    order_id of = 0;  // 0: it is closing
+    order_id of = 0;  // 0 if the channel is closing
     std::uint64_t opening = 0;
   };
 

@@ -1,7 +1,7 @@
 // The reconnecting AMQP client: one connection at a time, to whichever node of a cluster answers. posthorn/light_client.hpp and
 // posthorn/remote.hpp are built on it.
 //
-// Owns      a thread, which does all I/O, and what waits for a node.
+// Owns      a thread, which does all I/O, and the requests that wait for a node.
 // Threads   any.
 #pragma once
 
@@ -23,7 +23,7 @@ struct amqp_address;
 
 // Consumes on the channel on which a link publishes, so that its methods reach the node before the messages that follow them.
 //
-// Threads   all functions are called on the link's thread, and must not wait.
+// Threads   all functions are called on the link's thread, and must not block.
 class link_subscriber {
 public:
   link_subscriber() = default;
@@ -31,11 +31,11 @@ public:
   link_subscriber(const link_subscriber&) = delete;
   link_subscriber& operator=(const link_subscriber&) = delete;
 
-  // These two must not call the link. A new connection has none of the methods that were written before.
+  // These two must not call the link. Methods written to an earlier connection have no effect on a new one.
   virtual void on_connected() = 0;
   // Appends the methods that are due. The link ignores their replies.
   virtual void write(std::uint16_t channel, amqp091::buffer& out) = 0;
-  // Gets every delivery on that channel, the answers to questions too.
+  // Receives every delivery on that channel, including replies to requests.
   virtual void on_delivery(const envelope& message) = 0;
 };
 
@@ -44,7 +44,7 @@ public:
   using consumer_handle = client_subscriptions::order_id;
   enum class verdict : std::uint8_t { acknowledged, rejected, given_back };
 
-  // Returns when a node has taken it, or each address has failed once.
+  // Returns when a node has accepted the connection, or each address has failed once.
   [[nodiscard]] static result<std::shared_ptr<light_link>> connect(light_settings settings);
   // The same for one node, with `resend_policy::never`: a message fails at once while there is no connection, and a channel
   // error ends the connection. The subscriber must outlive the link.
@@ -54,7 +54,7 @@ public:
   light_link(const light_link&) = delete;
   light_link& operator=(const light_link&) = delete;
 
-  // What waits fails, and so does all that is asked afterwards. Only its owner calls this.
+  // Fails all pending requests, and all later ones. Only the link's owner calls this.
   void close();
   [[nodiscard]] std::string address() const;
 
@@ -68,15 +68,17 @@ public:
   [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange, std::string_view key);
   [[nodiscard]] result<consumer_handle> consume(std::string_view queue, std::uint32_t credit);
 
-  // Waits for a message, without a deadline. Nothing: `stop_waiting` was called for this consumer, or the link is closed.
+  // Blocks until a message arrives. Returns nullopt if `stop_waiting` was called for this consumer, or the
+  // link is closed.
   [[nodiscard]] std::optional<light_delivery> next_delivery(consumer_handle of);
   void stop_waiting(consumer_handle of);
   void end_consumer(consumer_handle which);
-  // Nothing happens if its channel is gone: the message is delivered again then.
+  // Acks, rejects or requeues a delivery. Does nothing if its channel has closed: the message is then
+  // redelivered.
   void answer(const light_delivery& what, verdict how);
-  // Has the client's thread log the sentence.
+  // Logs a line on the client's thread.
   void note(std::string sentence);
-  // Has the link call its subscriber's `write` soon.
+  // Makes the link call its subscriber's `write` soon.
   void wake();
 
 private:

@@ -1,4 +1,4 @@
-// Where a light client finds its cluster, and how long it waits: docs/actors-reference.md.
+// The addresses, credentials and timeouts of a cluster client: see docs/actors-reference.md.
 #pragma once
 
 #include <chrono>
@@ -11,29 +11,33 @@
 
 namespace posthorn {
 
-// The files with which a light client speaks TLS, all in PEM. A node's certificate has to name the host of its address.
+// The TLS files of a cluster client, all in PEM format. A node's certificate must match the host in its
+// address.
 struct light_tls {
-  std::filesystem::path ca{};  // has signed the nodes' certificates; empty: an authority of the system has
-  std::filesystem::path certificate{};  // the client's own, if the nodes ask for one
-  std::filesystem::path key{};          // belongs to it, and has no passphrase
+  std::filesystem::path ca{};           // signed the nodes' certificates; if empty, the system's CAs are used
+  std::filesystem::path certificate{};  // the client certificate, if the nodes ask for one
+  std::filesystem::path key{};          // its private key, without a passphrase
 };
 
-// Only the addresses have to be given.
+// The settings of a cluster client. Only `addresses` is required.
 struct light_settings {
-  std::vector<std::string> addresses{};  // "host:port" of the nodes' AMQP doors, tried in this order
+  std::vector<std::string> addresses{};  // "host:port" of the nodes' AMQP listeners, tried in this order
   std::string user = "guest";            // the login, which is the same on all nodes
-  std::string password = "guest";        // belongs to the user
+  std::string password = "guest";        // the user's password
   std::string vhost = "/";               // durable actors are in "/"
-  std::optional<light_tls> tls{};        // nothing: all travels in the clear
-  // A node that says nothing for so long, or takes so long for a step of the login, is left. It is 2 s at least.
+  std::optional<light_tls> tls{};        // nullopt disables TLS
+  // The client disconnects from a node that is silent for this long, or takes this long for one step of the
+  // login. The minimum is 2 s.
   std::chrono::milliseconds silence_max{5000};
-  // A message, a declaration or the start of a consumer is tried for so long, at whichever nodes.
+  // How long a message, a declaration or the start of a consumer is retried, across all nodes.
   std::chrono::milliseconds deadline{60'000};
-  // So many messages may be unconfirmed or unanswered; one more is `overloaded` at once.
+  // The maximum number of messages that wait for a confirm or a reply. Further ones fail at once with
+  // `overloaded`.
   std::size_t waiting_max = 10'000;
-  std::size_t waiting_size_max = std::size_t{64} << 20;  // the same for their bytes; one alone may have more
-  // Hears a sentence when a node is reached or lost, and when a consumer is interrupted. It runs on the client's thread, and must
-  // neither wait nor throw.
+  // The same limit for their total size in bytes. A single message may exceed it.
+  std::size_t waiting_size_max = std::size_t{64} << 20;
+  // Receives a log line when a node is connected or lost, and when a consumer is interrupted. It runs on the
+  // client's thread, and must not block or throw.
   std::function<void(const std::string&)> log{};
 };
 

@@ -1,7 +1,7 @@
-// Finds a light client its next node: it tries one address after the other, on a thread of its own, so that deadlines pass on time
-// meanwhile.
+// Connects a cluster client to its next node. It tries the addresses in order on its own thread, so that the
+// client's deadlines still expire on time.
 //
-// Threads   belongs to the client's thread. `on_attempt_ended` runs on the other one.
+// Threads   belongs to the client's thread. `on_attempt_ended` runs on the connecting thread.
 #pragma once
 
 #include "client/amqp_client.hpp"
@@ -17,7 +17,7 @@
 
 namespace posthorn {
 
-// `refused`: an address or a file for TLS is wrong.
+// Returns `refused` if an address or a TLS file is invalid.
 [[nodiscard]] result<std::vector<amqp_address>> addresses_in(const light_settings& settings);
 
 class node_rotation {
@@ -29,17 +29,18 @@ public:
   node_rotation(const node_rotation&) = delete;
   node_rotation& operator=(const node_rotation&) = delete;
 
-  // Begins an attempt if one is due. Null: none has succeeded yet.
+  // Starts a connection attempt if one is due. Returns null until an attempt has succeeded.
   [[nodiscard]] std::unique_ptr<amqp_client> next_connection(time_point now);
   void on_lost(const error& why, time_point now);
-  // Attempts and connections wait for one more second at most.
+  // After this call, attempts and connections block for at most one more second.
   void give_up() noexcept { ending_.wish(); }
 
-  // "host:port" of the node that is connected, or is tried.
+  // "host:port" of the node that is connected or being tried.
   [[nodiscard]] std::string current() const;
   [[nodiscard]] std::size_t count() const noexcept { return addresses_.size(); }
   [[nodiscard]] bool has_tried_all() const noexcept { return failures_in_row_ >= addresses_.size(); }
-  // Says what each address has failed with. `refused`: a node has refused the login, or has a wrong certificate.
+  // Returns an error that lists the failure of each address. It is `refused` if a node has rejected the
+  // login, or has an invalid certificate.
   [[nodiscard]] error why_none() const;
   // The error of the latest attempt or connection. Only valid while `has_tried_all` and there is no connection.
   [[nodiscard]] const error& last_failure() const;

@@ -1,16 +1,16 @@
-// What a light client has sent or is to send, until it is confirmed, answered, refused or overdue. It outlasts connections, and speaks
-// on one channel of each.
+// The outgoing messages of a cluster client, kept until each is confirmed, replied to, rejected or timed out.
+// They outlive connections, and use one channel of each.
 //
-//   unsent --write--> sent --basic.ack--> ended; a question: by its answer
+//   unsent --write--> sent --basic.ack--> ended (a request ends with its reply)
 //      ^               |--basic.nack--> resting --a pause--> unsent
 //      '---------------'--the channel or the connection is lost
 //
-// A broker that closes the channel does not say for which message. So those that were under way are sent one at a time, and the one
-// that closes it alone is refused.
+// A broker that closes the channel does not say which message caused it. The messages that were in flight are
+// therefore resent one at a time, and the one that closes the channel by itself fails.
 //
 // With `resend_policy::never`, a basic.nack or a lost connection ends the message instead.
 //
-// Threads   a plain value without I/O; the time is given.
+// Threads   a plain value without I/O; the caller passes in the time.
 #pragma once
 
 #include "base/result.hpp"
@@ -31,7 +31,7 @@
 
 namespace posthorn {
 
-// A message as the program gives it. Its names have been checked.
+// A message as the program passes it in. Its names have been validated.
 struct light_publish {
   std::string exchange, key, type, content_type;
   std::vector<std::byte> body;
@@ -40,23 +40,24 @@ struct light_publish {
 };
 
 enum class resend_policy : std::uint8_t {
-  until_deadline,  // each message carries headers by which a node drops its copies
+  until_deadline,  // each message has headers that let a node drop duplicates
   never,           // the only limit is `count_max`, and it counts the messages that are not written yet
 };
 
 class unconfirmed_messages {
 public:
   using time_point = std::chrono::steady_clock::time_point;
-  // It is called once for each message: with the answer of a question, with null for another that is confirmed.
+  // Called once for each message: with the reply to a request, or with null when any other message is
+  // confirmed.
   using teller = std::function<void(result<envelope_ptr>)>;
 
   static constexpr std::uint16_t channel = 1;
-  // A message that was refused by basic.nack is sent again after so long.
+  // The delay before a message is resent after a basic.nack.
   static constexpr std::chrono::milliseconds rest{250};
-  // The numbers of so many actors are kept; then all begin anew, under other names.
+  // Message numbers are kept for up to this many actors. Then all numbering restarts, under new sender names.
   static constexpr std::size_t actors_max = 65'536;
 
-  // No other client, and no other run of this one, has the same `name`.
+  // `name` must be unique among all clients and all runs of this client.
   unconfirmed_messages(std::string name, std::size_t count_max, std::size_t size_max,
                        resend_policy policy = resend_policy::until_deadline)
       : name_{std::move(name)},
@@ -65,15 +66,16 @@ public:
         resends_{policy != resend_policy::never} {}
 
   void add(light_publish message, teller tell, time_point now);
-  // Appends the frames of what is due, in the order of `add`, until `out` has `size_enough`.
+  // Appends the frames of the messages that are due, in the order of `add`, until `out` contains
+  // `size_enough` bytes.
   void write(amqp091::buffer& out, std::size_t size_enough, std::uint32_t frame_max, time_point now);
-  // `trouble` says what is known to be in the way, or is empty.
+  // Fails the messages whose deadline has passed. `trouble` is the cause, if one is known.
   void end_overdue(time_point now, const std::optional<error>& trouble);
   void end_all(const error& why);
 
   // A connection begins with the channel open.
   void on_connected();
-  // `why` is for the messages that are not sent again.
+  // Messages that will not be resent fail with `why`.
   void on_connection_lost(const error& why = {errc::unreachable, "the connection was lost"});
   void on_channel_closed(const error& why);
   void on_settled(std::uint64_t tag, bool is_multiple, bool is_taken, time_point now);
@@ -81,7 +83,7 @@ public:
   void on_answer(const envelope_ptr& message);
 
   [[nodiscard]] time_point next_deadline() const;
-  // For so long this node has refused messages and confirmed none.
+  // How long this node has been nacking messages without confirming any.
   [[nodiscard]] std::chrono::steady_clock::duration refusing_for() const {
     return last_refusal_ - first_refusal_;
   }
@@ -117,9 +119,9 @@ private:
   std::uint64_t last_ordinal_ = 0;
   std::set<message_id> unsent_, resting_;
   time_point rest_ends_{};
-  message_id last_suspect_ = 0;  // this one and those before it travel alone
+  message_id last_suspect_ = 0;  // messages up to this id are sent one at a time
 
-  // These end with the channel.
+  // The following fields are reset when the channel closes.
   channel_phase phase_ = channel_phase::closed;
   std::map<std::uint64_t, message_id> sent_;  // by delivery tag; also those that have ended meanwhile
   std::uint64_t last_tag_ = 0;
