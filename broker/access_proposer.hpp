@@ -1,5 +1,6 @@
-// In a cluster, the requests for the access registry come here. They change a copy of the snapshot, and the records that differ
-// are proposed to the schema (broker/schema_log.hpp). If another node has changed any record first, it is all done again.
+// Handles requests for the access registry in a cluster. It applies them to a copy of the snapshot, and
+// proposes the changed records to the cluster metadata (broker/schema_log.hpp). If another node has changed
+// any record first, it starts over.
 //
 // Threads   none: it belongs to the access registry's actor.
 #pragma once
@@ -22,7 +23,7 @@ public:
   void on(const proposal_answered& answered);
   // A handler has thrown. Requests that were not proposed are tried again, or rejected.
   void resume(bool may_retry);
-  // The snapshot shows this version of the schema's records.
+  // The snapshot now reflects this version of the metadata records.
   void on_followed(std::uint64_t version) noexcept { version_ = version; }
 
 private:
@@ -40,7 +41,7 @@ private:
   node_context& node_;
   access_port& port_;
 
-  std::uint64_t version_ = 0;  // 0: the snapshot is the store's
+  std::uint64_t version_ = 0;  // 0 while the snapshot is the one loaded from the store
   std::deque<access_request> waiting_;
   std::deque<attempt> proposed_;
   enum class phase : std::uint8_t { trying, proposed, answering };

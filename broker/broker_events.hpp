@@ -1,4 +1,4 @@
-// The broker sends its events as messages to whoever binds a queue to the topic exchange `amq.rabbitmq.event` of the virtual host
+// The broker publishes its events as messages to the topic exchange `amq.rabbitmq.event` of the virtual host
 // "/", with RabbitMQ's routing keys:
 //
 //   queue.created, queue.deleted, exchange.…, binding.…, connection.created, connection.closed, channel.…, consumer.created,
@@ -6,9 +6,10 @@
 //   permission.created, permission.deleted, topic.permission.…, vhost.created, vhost.deleted, vhost.limits.set, ….cleared,
 //   user.limits.…, policy.set, policy.cleared, parameter.set, parameter.cleared, alarm.set, alarm.cleared
 //
-// The body is empty: everything is in the headers. As long as nothing is bound there, an event costs a look.
+// The body is empty: all data is in the headers. While nothing is bound to the exchange, an event costs only
+// a lookup.
 //
-// Threads   any; nothing here waits.
+// Threads   any; nothing here blocks.
 #pragma once
 
 #include "access/access_registry.hpp"
@@ -25,18 +26,18 @@ struct node_context;
 [[nodiscard]] bool has_event_listeners(const node_context& node);
 void tell_event(node_context& node, std::string_view key, field_table about);
 
-// Calls `about` for the headers only if somebody listens.
+// Calls `about` to build the headers only if the event exchange has bindings.
 template <class About>
 void announce(node_context& node, std::string_view key, const About& about) {
   if (has_event_listeners(node)) [[unlikely]]
     tell_event(node, key, about());
 }
 
-// Publishers have to wait for this resource, or need not any more: "disk", "memory".
+// Announces that the alarm for a resource ("disk" or "memory") was set or cleared.
 void announce_alarm(node_context& node, std::string_view resource, bool is_raised);
-// The changes of a virtual host that were made.
+// Announces the changes that were applied to a virtual host.
 void announce(node_context& node, const std::string& vhost, const topology::changes& changes);
-// A command of the access registry that was carried out.
+// Announces a command that the access registry has applied.
 void announce(node_context& node, const access_command& command, access_answer outcome);
 
 }  // namespace posthorn

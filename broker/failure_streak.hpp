@@ -1,7 +1,8 @@
-// Counts the failures in a row of one of the node's own actors, and lists the problem when the actor stops because of them.
+// Counts the consecutive failures of one of the node's own actors, and lists a problem when they stop the
+// actor.
 //
-// Failures are in a row unless the actor has worked for a second between them. An actor that has stopped keeps running, so that
-// it can reject requests instead of leaving them unanswered. An operator's restart ends the stop.
+// Failures are consecutive unless the actor has worked for a second between them. A stopped actor stays
+// alive, so that it can reject requests instead of leaving them unanswered. An operator's restart resumes it.
 //
 // Ownership   a part of the actor's logic.
 // Threads     the actor's.
@@ -32,7 +33,8 @@ public:
   // Times are those of `node_context::now`.
   void on_failure(std::int64_t now) noexcept;
   void on_recovered(std::int64_t now) noexcept { works_since_ = now; }
-  // A request at which the actor has failed is tried again. Otherwise it is rejected, since it may be the cause.
+  // Returns true if the request at which the actor failed may be retried. Otherwise the request is rejected,
+  // since it may be the cause.
   [[nodiscard]] bool allows_retry() const noexcept { return count_ < retries_max + 1; }
   [[nodiscard]] bool is_too_long() const noexcept { return count_ >= count_max; }
 
@@ -44,7 +46,7 @@ public:
   [[nodiscard]] bool is_stopped() const noexcept { return stop_ != nullptr; }
   // The text with which a stopped actor rejects requests.
   [[nodiscard]] const std::string& why_stopped() const noexcept;
-  // Ends the stop and its problem, if there is one, and begins to count anew.
+  // Clears the stopped state and its problem, if any, and resets the count.
   void reset() noexcept;
 
 private:

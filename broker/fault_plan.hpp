@@ -8,17 +8,17 @@
 
 namespace posthorn {
 
-// Deliberate defects, by which the crash tests prove that they notice. The shipped program has no way to set them.
+// Deliberate defects, which prove that the crash tests can detect them. The shipped program cannot set them.
 struct fault_plan {
   bool confirm_before_commit = false;
   bool skip_fsync = false;
-  std::chrono::milliseconds commit_delay{0};  // passes before each
-  // So much time passes before a queue counts what others or earlier leads stored.
+  std::chrono::milliseconds commit_delay{0};  // a delay before each commit
+  // A delay before a queue counts the messages that other actors or earlier leader terms have stored.
   std::chrono::milliseconds count_delay{0};
-  bool slow_start = false;   // a tenth of a second passes at each step of reading the store
+  bool slow_start = false;   // each step of reading the store takes 100 ms longer
   bool split_turn = false;   // state and acknowledgement in one transaction, what was sent in the next
   std::string crash_at{};    // one of `fault_points`: the process ends there
-  unsigned crash_on = 1;     // 1: the first time that it comes there; 2: the second time, …
+  unsigned crash_on = 1;     // crash when the point is reached for the nth time, counted from 1
   std::string in_cluster{};  // the name of a defect of replication: docs/testing.md
 
   void delay_count() const {
@@ -37,13 +37,13 @@ inline constexpr std::string_view fault_points[] = {
     "commit.messages_written",
     "commit.actors_written",
     "commit.all_written",
-    "commit.done",         // it is on disk, and nobody knows
-    "commit.handed_over",  // the receivers of what was sent have heard, the sender has not
-    "commit.answered",     // the sender's mailbox has heard
+    "commit.done",         // on disk, but no actor has been notified
+    "commit.handed_over",  // the receivers of sent messages are notified, the sender is not
+    "commit.answered",     // the sender's mailbox is notified
     "turn.taken",          // before the handler
     "turn.handled",        // after it
     "turn.finished",       // state and sent messages wait for the next batch
-    "arrived",             // a message of another actor stands in the mailbox
+    "arrived",             // a message from another actor is in the mailbox
 };
 
 }  // namespace posthorn

@@ -1,5 +1,5 @@
-// The backup of a cluster or of a member belongs to no cluster. It still names the journal groups and the homes that it had, and
-// messages may wait in its outboxes.
+// A store restored from the backup of a cluster or a member does not belong to a cluster. It still refers to
+// its former Raft groups and owner nodes, and messages may wait in its outboxes.
 //
 // Threads   the one that starts the broker, before any actor runs.
 #pragma once
@@ -12,8 +12,9 @@
 
 namespace posthorn {
 
-// Makes it the store of a node alone. If it `is_to_found` a cluster, its mailboxes also get the ids of a founder's. A start that is
-// cut off in this goes on with it. True: messages have moved, and the store has to be opened and recovered anew.
+// Converts the store to that of a standalone node. With `is_to_found`, its mailboxes also get the ids of a
+// cluster's founding node. An interrupted conversion resumes at the next start. Returns true if messages were
+// moved, in which case the store must be reopened and recovered again.
 result<bool> leave_cluster_behind(store& in, recovered_store& recovered, bool is_to_found,
                                   const std::function<void(node_context::severity, const std::string&)>& log);
 

@@ -1,4 +1,5 @@
-// Notes twelve figures of the node every 10 s, and keeps them in memory for 24 hours, so that an overview has a past.
+// Samples twelve metrics of the node every 10 s, and keeps them in memory for 24 hours, so that the overview
+// can show their history.
 //
 // Threads   `watch` from one thread at a time; `since` from any.
 #pragma once
@@ -19,7 +20,7 @@ class health_history {
 public:
   static constexpr std::int64_t interval_ms = 10'000;
   static constexpr std::size_t notes_max = 8640;
-  // Rates, and the time of a sync, are averages since the note before.
+  // Rates and the sync latency are averages since the previous sample.
   static constexpr std::array<std::string_view, 12> names{
       "published_per_s", "confirmed_per_s", "delivered_per_s", "acknowledged_per_s",
       "syncs_per_s",     "sync_us",         "ready",           "unacknowledged",
@@ -32,7 +33,7 @@ public:
 
   // The broker calls this about once a second.
   void watch(const broker& node);
-  // Gives the notes from this time on, the oldest first.
+  // Returns the samples from this time on, the oldest first.
   [[nodiscard]] std::vector<note> since(std::int64_t from) const;
 
 private:

@@ -1,9 +1,10 @@
-// Follows chosen messages through the node. It marks the envelope of a message that fits the watch, and whoever meets a marked
-// envelope tells it of a station. A node has one trace at a time, in memory only.
+// Traces selected messages through the node. It marks the envelope of each message that matches the watch,
+// and code that handles a marked envelope reports a trace event. A node has one trace at a time, in memory
+// only.
 //
-// Cost      While no trace runs, each call below tests one flag or the mark, and returns. While one runs, a message that does
-//           not fit is compared with the watch, and takes no part in the book.
-// Threads   any. A mutex guards the book; nobody waits for anything while holding it.
+// Cost      While no trace runs, each call below tests one flag or the mark, and returns. While one runs, a
+//           message that does not match is only compared with the watch, and never touches the trace buffer.
+// Threads   any. A mutex guards the buffer; no code blocks while holding it.
 #pragma once
 
 #include "broker/messages.hpp"
@@ -25,13 +26,15 @@ public:
   message_tracer(const message_tracer&) = delete;
   message_tracer& operator=(const message_tracer&) = delete;
 
-  // Replaces the last trace. `overloaded`: that one still watches. `date` is in milliseconds since 1970.
+  // Replaces the last trace. Returns `overloaded` if that trace is still watching. `date` is in milliseconds
+  // since 1970.
   result<void> start(const trace_watch& watch, std::int64_t date);
-  // The trace notes nothing more, and can be read until the next one starts.
+  // Stops recording. The trace can be read until the next one starts.
   void stop();
   [[nodiscard]] trace_report report(wanted_stations which);
 
-  // A message enters the node. The caller asks `is_watching` first, and calls before any queue has the message.
+  // When a message enters the node, the caller checks `is_watching`, and then calls `on_published` before any
+  // queue has the message.
   [[nodiscard]] bool is_watching() const noexcept { return is_watching_.load(std::memory_order_relaxed); }
   void on_published(std::string_view vhost, const envelope& message, std::span<const queue_ptr> to,
                     std::string_view by, bool is_reply = false);
@@ -43,7 +46,7 @@ public:
     if (is_on()) [[unlikely]]
       note_written(batch, with_appends);
   }
-  // The store keeps no marks, so messages that were read from it get theirs again.
+  // The store does not keep marks, so messages that were read from it are marked again.
   void on_loaded(mailbox_id from, std::span<const loaded_message> messages) {
     if (is_on()) [[unlikely]]
       mark_again(from, messages);
@@ -56,13 +59,13 @@ public:
     if (awaits_answers_.load(std::memory_order_relaxed)) [[unlikely]]
       note_answers(answers);
   }
-  // The copy goes on as the same message.
+  // The dead-lettered copy is traced as the same message.
   void on_dead_letter(std::string_view queue, const dead_letter& dead, const envelope& copy) {
     if (dead.message->trace_mark() != 0) [[unlikely]]
       note_death(queue, dead, copy);
   }
 
-  // The caller of these two has seen the mark.
+  // The caller of these two has already checked that the envelope is marked.
   void note(const envelope& message, station_kind kind, std::string_view where, std::string_view detail = {});
   // The turn of `cause` has sent these, and each is followed as a message of its own.
   void note_sent(const envelope& cause, std::string_view actor, const outgoing& sent);
@@ -77,7 +80,7 @@ private:
   void note_delivered(const delivery& what, std::string_view queue, std::string_view to, bool awaits_answer);
   void note_answers(const answer_held& answers);
   void note_death(std::string_view queue, const dead_letter& dead, const envelope& copy);
-  // True: the message fits, and is followed from now on.
+  // Returns true if the message matches, and is traced from now on.
   bool admit(std::string_view vhost, const envelope& message, std::span<const std::string_view> to,
              std::string_view by);
   void note_routes(const envelope& message, std::span<const std::string_view> to);

@@ -1,5 +1,5 @@
-// The node counts its clients and their messages here. Lists, metrics and live pages show these numbers. Each is added to where it
-// happens, many at a time on busy ways.
+// The node's counters of clients and messages, which lists, metrics and live pages show. Each counter is
+// updated where the event happens, in batches on hot paths.
 //
 // Threads   any.
 #pragma once
@@ -21,7 +21,7 @@ enum class queue_event : std::uint8_t {
   fetched_no_ack,
   found_empty,  // by basic.get
   acknowledged,
-  redelivered,  // of those that went out
+  redelivered,  // deliveries that were redeliveries
 };
 inline constexpr std::size_t queue_event_count = 8;
 
@@ -31,20 +31,20 @@ inline constexpr std::size_t queue_type_count = 4;
 // All queues of one type together.
 struct type_figures {
   std::array<std::atomic<std::int64_t>, queue_event_count> events{};
-  std::atomic<std::int64_t> ready{0}, held{0}, consumers{0};  // now: messages, and who consumes
+  std::atomic<std::int64_t> ready{0}, held{0}, consumers{0};  // gauges; `held` is unacked
 
   [[nodiscard]] std::int64_t count(queue_event what) const noexcept {
     return events[static_cast<std::size_t>(what)].load(std::memory_order_relaxed);
   }
 };
 
-// Events at the doors, and of queues as a whole.
+// Events at the listeners, and lifecycle events of queues.
 enum class node_event : std::uint8_t {
   received,               // publishes of clients
   received_with_confirm,  // of those, the ones that are to be confirmed
   routed,                 // copies of them for queues
-  returned,               // no queue wanted them, and their publishers heard so
-  dropped,                // no queue wanted them, and nobody asked
+  returned,               // unroutable, and returned to the publisher
+  dropped,                // unroutable, and not mandatory
   channel_opened,
   channel_closed,
   queue_declared,  // new or not
@@ -62,7 +62,7 @@ struct login_figures {
   }
 };
 
-// Bytes of bodies; what is larger than the last stands behind it.
+// Upper bounds of the buckets for body sizes, in bytes. One more bucket counts all larger bodies.
 inline constexpr std::array<std::uint64_t, 8> message_size_bounds = {
     100, 1000, 10'000, 100'000, 1'000'000, 10'000'000, 50'000'000, 100'000'000};
 using message_sizes = std::array<std::uint64_t, message_size_bounds.size() + 1>;
@@ -74,14 +74,14 @@ using message_sizes = std::array<std::uint64_t, message_size_bounds.size() + 1>;
 
 struct node_stats {
   std::array<type_figures, queue_type_count> queues{};
-  type_figures answers{};  // mailboxes of those who wait for the answers of durable actors: nobody's queues
-  std::array<std::atomic<std::int64_t>, message_size_bounds.size() + 1> sizes{};  // of publishes, by class
+  type_figures answers{};  // client mailboxes for the replies of durable actors; not counted as queues
+  std::array<std::atomic<std::int64_t>, message_size_bounds.size() + 1> sizes{};  // publishes by size
   std::atomic<std::int64_t> size_sum{0};
   std::atomic<std::int64_t> publishers{0};  // channels that are open and have published
   std::array<std::atomic<std::int64_t>, node_event_count> events{};
   login_figures amqp_logins, http_logins;
-  // From a publish to its confirm, and from a message's arrival in its queue to its acknowledgement: of one message at a time
-  // in each channel and queue, so that it costs next to nothing.
+  // Latency from a publish to its confirm, and from a message's arrival in its queue to its acknowledgement.
+  // Only one message at a time is sampled in each channel and queue, so the cost is negligible.
   duration_counts until_confirmed, until_acknowledged;
 
   void add(node_event what, std::uint64_t count = 1) noexcept {

@@ -1,4 +1,4 @@
-// All that is counted for the node as a whole, in one row, and how fast it changes.
+// All node-wide counters in one array, and their rates.
 //
 // Threads   `watch` from one thread at a time; everything else from any.
 #pragma once
@@ -36,7 +36,7 @@ enum class node_total : std::uint8_t {
   queue_deleted,
 };
 inline constexpr std::size_t node_total_count = 21;
-// The first ones are those of messages with a client, and are counted for each channel, too.
+// The first counters in `node_total` concern client messages, and are also kept for each channel.
 inline constexpr std::size_t channel_number_count = 11;
 
 class node_totals {
@@ -44,7 +44,7 @@ public:
   using change = recent_change<node_total_count>;
 
   explicit node_totals(const node_context& of) : node_{of} {}
-  // Once a second or so.
+  // Call this about once a second.
   void watch();
   [[nodiscard]] change::numbers now() const;
   [[nodiscard]] change::rates rates() const;

@@ -1,7 +1,9 @@
-// The other nodes of a cluster, as far as actors need to know them. cluster/ stands behind this interface; a node alone has none.
+// The interface through which actors reach the other nodes of a cluster. cluster/ implements it; a standalone
+// node has none.
 //
-// A mailbox of another node has a *proxy port* here. The messages of clients go from there to the mailbox's home. Messages that
-// become durable together with a batch of this node wait in the port's *outbox*, which is stored under the mailbox's own id.
+// A mailbox on another node has a *proxy port* here, which forwards the messages of clients to the mailbox's
+// owner node. Messages that become durable together with a batch of this node wait in the port's *outbox*,
+// which is stored under the mailbox's own id.
 //
 // Threads   any, unless a function says otherwise.
 #pragma once
@@ -21,7 +23,7 @@ struct node_context;
 struct problem;
 struct recovered_store;
 
-// This file stands in the data directory of a node that belongs to a cluster.
+// This file exists in the data directory of a node that belongs to a cluster.
 inline constexpr std::string_view member_file = "cluster/member";
 
 struct proxied_message {
@@ -40,14 +42,15 @@ public:
   // the node's number, incarnation and schema. After the second, nothing reaches another node or comes from one.
   virtual result<void> join(node_context& node, const recovered_store& recovered) = 0;
   virtual void stop() = 0;
-  // No actor runs any more, and their system is about to end: the last ports are let go.
+  // Releases the last ports. Called when no actor runs any more, just before the actor system is destroyed.
   virtual void let_go() = 0;
 
-  // Empty: it is no member.
+  // Returns an empty string if the node is not a member.
   [[nodiscard]] virtual std::string name_of(node_number node) const = 0;
   [[nodiscard]] virtual bool is_up(node_number node) const = 0;
 
-  // Sends messages of one client on, in order. An envelope that several of them have crosses a link once.
+  // Forwards messages of one client, in order. An envelope that several of them share crosses a link only
+  // once.
   virtual void forward(std::vector<proxied_message> messages) = 0;
   // Sends a direct reply to the node of the client that waits at this address.
   virtual void answer(node_number at, std::string address, envelope_ptr message) = 0;

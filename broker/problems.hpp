@@ -1,9 +1,9 @@
-// A problem of a node's actors stays in this list until it passes or somebody mends it. The list serves /healthz, /api/problems,
-// `posthorn status` and the metrics.
+// The current problems of a node's actors. A problem stays listed until it clears or is fixed. The list
+// serves /healthz, /api/problems, `posthorn status` and the metrics.
 //
 // Owns      an entry for each actor and kind of problem, as long as it lasts.
 // Threads   any.
-// Limits    `entries_max` actors are told of; of more, only how many entries there are is known.
+// Limits    `entries_max` entries; further problems are not listed.
 #pragma once
 
 #include <array>
@@ -24,9 +24,9 @@ namespace posthorn {
 // The worst first.
 enum class problem_kind : std::uint8_t {
   journal,          // the store cannot even keep acknowledgements
-  memory,           // publishers have to wait for it
-  disk,             // the same
-  quota,            // publishers of some virtual hosts have to wait
+  memory,           // the memory alarm blocks publishers
+  disk,             // the disk alarm blocks publishers
+  quota,            // a quota blocks the publishers of some virtual hosts
   damaged,          // a queue has stopped, because the store has lost one of its messages
   replica_damaged,  // this node's replica of a group is damaged, and not refilled yet
   given_up,         // an actor is not started again
@@ -36,11 +36,11 @@ enum class problem_kind : std::uint8_t {
   failing,          // turns of a durable actor fail, and are tried again
   unknown_type,     // messages wait for a program that knows their type
   nobody_takes,     // messages wait for a minute without a consumer
-  stuck,            // consumers hold all they may, and none has answered for a minute
+  stuck,            // consumers are at their prefetch limit, and none has acked or rejected for a minute
   filling,          // a queue is full within an hour at its present rate
   outbox,           // messages wait in an outbox, because their receiver is full or unreachable
-  dead_letters,     // messages that queues or durable actors gave up wait to be looked at
-  certificate,      // the node's certificate ends within 14 days
+  dead_letters,     // dead letters of queues or durable actors wait for inspection
+  certificate,      // the node's certificate expires within 14 days
   poison_message,   // a message was dead-lettered because its handler crashed the node
 };
 inline constexpr std::array all_problem_kinds{
@@ -51,29 +51,31 @@ inline constexpr std::array all_problem_kinds{
     problem_kind::nobody_takes,  problem_kind::stuck,        problem_kind::filling,
     problem_kind::outbox,        problem_kind::dead_letters, problem_kind::certificate,
     problem_kind::poison_message};
-// As it is written here: "given_up".
+// Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 
-// A reason without what differs from one actor to the next: digits and quoted words. Those with the same kernel are the same.
+// Normalizes a reason by removing what differs between actors: digits and quoted words. Reasons with the same
+// result count as equal.
 [[nodiscard]] std::string kernel_of(std::string_view reason);
 
 struct problem {
   problem_kind what{};
-  std::string path;         // of the actor; of several with the same reason, of the one that came first
+  std::string path;         // the actor's path; for several with the same reason, the first one's
   std::string reason;       // a sentence
   std::int64_t since = 0;   // milliseconds since 1970
-  std::uint64_t count = 1;  // actors with this reason; of dead letters, how many there are
+  std::uint64_t count = 1;  // actors with this reason, or the number of dead letters
   std::string vhost{};      // is set if `path` is the name of a queue
 };
-// One of many groups that has used up its restarts ends for this reason, and leaves the tree. Only its program can start it again.
+// The reason with which one of many supervised groups ends and leaves the tree when it has used up its
+// restarts. Only its program can start it again.
 inline constexpr std::string_view end_of_group = "the group has ended with the failure of ";
 [[nodiscard]] inline bool is_end_of_group(std::string_view reason) noexcept {
   return reason.starts_with(end_of_group);
 }
-// The command that mends it, or that shows more.
+// Returns the command that fixes the problem, or shows more about it.
 [[nodiscard]] std::string remedy_of(const problem& which);
 
-// A queue remembers the consumer that left last, to say why nobody takes its messages.
+// A queue remembers the consumer that left last, to explain why its messages are not consumed.
 struct departed_consumer {
   std::string who, why;
   std::int64_t at = 0;  // by the node's clock for durations
@@ -82,26 +84,26 @@ struct departed_consumer {
 // The problem of one actor.
 struct known_problem {
   std::string reason;
-  std::int64_t since = 0, last_at = 0;  // when it began, and when it was last told; milliseconds since 1970
-  std::uint64_t count = 1;              // how often it was told
+  std::int64_t since = 0, last_at = 0;  // first and last report, in milliseconds since 1970
+  std::uint64_t count = 1;              // how often it was reported
 };
 
 class problem_list {
 public:
   static constexpr std::size_t entries_max = 10'000;
 
-  // It began, or goes on with another reason. `now` in milliseconds since 1970.
+  // Adds a problem, or updates its reason. `now` is in milliseconds since 1970.
   void begin(problem_kind what, const std::string& path, std::string reason, std::int64_t now);
-  // It is over, if there was one.
+  // Removes the problem, if it is listed.
   void end(problem_kind what, const std::string& path);
 
   [[nodiscard]] bool has(problem_kind what, const std::string& path) const;
-  // The first of these that the actor has.
+  // Returns the first problem among `kinds` that the actor has.
   [[nodiscard]] std::optional<known_problem> find(std::span<const problem_kind> kinds,
                                                   const std::string& path) const;
-  // Another number than before when the list has changed.
+  // A number that changes whenever the list changes.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_.load(std::memory_order_relaxed); }
-  // Each by itself.
+  // Returns the problems of one kind, without grouping them by reason.
   [[nodiscard]] std::vector<problem> of(problem_kind what) const;
   // One for each reason, the worst first. Reasons are the same if they differ only in digits and quoted words.
   [[nodiscard]] std::vector<problem> by_reason() const;

@@ -1,7 +1,8 @@
-// The quotas of all virtual hosts as this node applies them: whether a publish has to wait, and how much of the disk and of the
-// total rate is left for those without a quota. access/quota.hpp has the arithmetic.
+// Enforces the quotas of all virtual hosts on this node. It decides whether a publish has to wait, and how
+// much disk space and total rate remain for virtual hosts without a quota. access/quota.hpp has the
+// arithmetic.
 //
-// Nobody is woken. A publisher that has to wait is told when to ask again.
+// The registry wakes no publisher. A publisher that has to wait is told when to retry.
 //
 // Owns      an account for each virtual host.
 // Threads   any. A publisher takes no lock.
@@ -28,13 +29,13 @@ namespace posthorn {
 class metrics_text;
 struct node_context;
 
-// The members of a cluster tell each other this.
+// The usage that the members of a cluster report to each other.
 struct quota_report {
   using counts = std::map<std::string, std::uint64_t, std::less<>>;
-  counts stored{};                            // of virtual hosts with a quota of bytes
-  counts published{};                         // of those with a rate, since the start
-  std::uint64_t shared_published = 0;         // the same of those that share the rest of the total
-  std::optional<std::uint64_t> spare_room{};  // of its disk, beside what it keeps; nothing: it keeps none
+  counts stored{};                            // bytes, for virtual hosts with a byte quota
+  counts published{};                         // publishes since startup, for those with a rate
+  std::uint64_t shared_published = 0;         // the same for those that share the remaining rate
+  std::optional<std::uint64_t> spare_room{};  // unreserved disk space; nullopt if it reserves none
 
   friend bool operator==(const quota_report&, const quota_report&) = default;
 };
@@ -44,14 +45,15 @@ struct quota_wait {
   reason why;
   std::chrono::nanoseconds ask_again_after;
 
-  // Only an operator or a consumer ends it, so that the client is told.
+  // Returns true if only an operator or a consumer can end the wait, so the client is notified that it is
+  // blocked.
   [[nodiscard]] bool blocks() const noexcept { return why != reason::rate && why != reason::little_room; }
   [[nodiscard]] std::string_view text() const noexcept;
 };
 
-// A publisher keeps its turn while it waits, so that none is overtaken for ever.
+// A publisher keeps its time slot while it waits, so that no publisher starves.
 struct quota_turn {
-  std::int64_t rate = 0;  // at which it was taken; 0: the publisher has none
+  std::int64_t rate = 0;  // the rate at which the slot was reserved; 0 if there is no slot
   std::chrono::nanoseconds at{0};
 };
 
@@ -59,33 +61,34 @@ class quota_registry {
 public:
   using time = std::chrono::nanoseconds;  // of the steady clock
 
-  // Makes it if there is none.
+  // Returns the account of a virtual host, and creates it if necessary.
   [[nodiscard]] std::shared_ptr<quota_account> account_of(const std::string& vhost);
-  // The quotas are those of this registry from now on.
+  // Updates the quotas from the access registry.
   void follow(const access_registry& access);
-  // Refuses a quota that cannot be kept.
+  // Rejects a quota that cannot be guaranteed.
   [[nodiscard]] result<void> check(const access_command& command, const access_registry& access,
                                    const node_context& node) const;
 
   // --- publishers ---
 
-  // False: there is no quota, and nobody has to ask.
+  // Returns false if no quota is set, in which case publishers need not call `admit`.
   [[nodiscard]] bool is_in_use() const noexcept { return is_in_use_.load(std::memory_order_relaxed); }
-  // Nothing: the publish goes on. The publisher has `in_flight` bytes that no queue has settled. Without `turn` it does not
-  // wait, and a refusal takes nothing of the rate.
+  // Returns nullopt if the publish may proceed. `in_flight` is the size of the publisher's messages that no
+  // queue has confirmed or rejected yet. If `turn` is null, the publisher does not wait, and a rejection uses
+  // none of the rate.
   [[nodiscard]] std::optional<quota_wait> admit(quota_account& of, quota_turn* turn, std::uint64_t in_flight,
                                                 time now);
-  // So many messages with so many bytes of bodies have gone to queues.
+  // Counts messages that were routed to queues, and the bytes of their bodies.
   void count(const quota_account& of, std::uint64_t message_count, std::uint64_t body_size) noexcept;
 
   // --- the disk and the other nodes ---
 
-  // Once a second.
+  // Call this once a second.
   void look_at_disk(const node_context& node);
-  // New messages may take so many bytes of the store's disk, before the alarm.
+  // Sets how many bytes new messages may use on the store's disk before the disk alarm is set.
   void on_room(std::uint64_t room);
   [[nodiscard]] quota_report report() const;
-  // Gives the last reports of all members that run. A node that keeps no queues keeps no room.
+  // Receives the latest reports of all running members. A node that hosts no queues reserves no disk space.
   void on_reports(std::span<const quota_report* const> others, bool keeps_queues);
   // Counts the publishes that a member had between two of its reports.
   void on_published(const quota_report& before, const quota_report& after, time now);
@@ -107,7 +110,7 @@ private:
 
   std::atomic<bool> is_in_use_{false};
   rate_line shared_;  // of virtual hosts without a rate
-  // Virtual hosts without a quota of bytes may publish so many until the disk is looked at again.
+  // The bytes that virtual hosts without a byte quota may publish until the next disk check.
   std::atomic<std::int64_t> allowance_{INT64_MAX};
   std::atomic<bool> has_no_room_{false};
 

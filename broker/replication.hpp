@@ -1,7 +1,8 @@
-// The journal groups of a cluster, as far as actors need to know them. cluster/leads/ stands behind this interface.
+// The interface through which actors use the Raft groups of a cluster. cluster/leads/ implements it.
 //
-// Each time that this node leads a group is a *lead*, and has a journal of its own. When the lead is over, that journal writes
-// nothing any more, and its ports are thrown away with all that they know. They answer nobody: proxies ask the next leader.
+// Each term in which this node leads a group is called a *lead*, and has its own journal. When the term ends,
+// that journal stops writing, and its ports are discarded with all their state. They send no replies: proxies
+// resend their requests to the next leader.
 //
 // Threads   any.
 #pragma once
@@ -20,18 +21,18 @@ public:
   replication(const replication&) = delete;
   replication& operator=(const replication&) = delete;
 
-  // Nothing: this node knows of none just now.
+  // Returns nullopt if this node currently knows no leader.
   [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
-  // Null: this node has no open lead of the group.
+  // Returns null if this node is not the active leader of the group.
   [[nodiscard]] virtual std::shared_ptr<journal> journal_of(group_id group) const = 0;
 
   // A replicated queue or exchange has got its proxy port, or a policy has changed its rules there.
   virtual void on_defined(const std::shared_ptr<queue_port>& proxy) = 0;
-  // The schema has removed the queue.
+  // The queue was removed from the cluster metadata.
   virtual void on_removed(const std::shared_ptr<queue_port>& proxy) = 0;
 
   struct way {
-    std::shared_ptr<queue_port> port;  // null: the lead of the sender is over
+    std::shared_ptr<queue_port> port;  // null if the sender's leader term has ended
     envelope_ptr message;
   };
   // Says where a batch of `from` puts a message for `to`: into that mailbox, or into an outbox together with its address.

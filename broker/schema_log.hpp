@@ -1,11 +1,12 @@
-// In a cluster, the actors of virtual hosts and of the access registry decide nothing: they ask for changes here, and get
-// `follow_topology` and `follow_access` for what the cluster has decided, whoever asked (docs/adr/0015-one-schema-that-nodes-follow.md).
+// In a cluster, the actors of virtual hosts and of the access registry decide nothing themselves. They
+// propose changes to the cluster metadata here, and receive `follow_topology` and `follow_access` for every
+// decided change, whichever node proposed it (docs/adr/0015-one-schema-that-nodes-follow.md).
 //
-// Proposals are decided and answered in the order of the calls. The answer comes when this node's snapshots show the decision,
-// and those of the other nodes do, or their leases have ended. After an error the change may still be made; the error takes long
-// enough to come that the asker may ask again at once.
+// Proposals are decided and answered in the order of the calls. The reply arrives when this node's snapshots
+// include the decision, and each other node's snapshots do too or its lease has expired. After an error, the
+// change may still be applied. Errors are delayed long enough that the caller may retry at once.
 //
-// Threads   any. Answers come on the cluster's thread, and none comes when that has stopped.
+// Threads   any. Replies arrive on the cluster's thread; none arrives after that thread has stopped.
 #pragma once
 
 #include "access/topology_rules.hpp"
@@ -19,7 +20,7 @@
 
 namespace posthorn {
 
-// Says whether this node's snapshots show every declaration that any node has answered.
+// Whether this node's snapshots include every declaration that any node has confirmed.
 enum class lease_state : std::uint8_t {
   held,     // they do
   awaited,  // the node is catching up: a publish waits, and asks again after `lease_poll_interval`
@@ -36,14 +37,16 @@ public:
 
   using answer = std::function<void(result<std::vector<command_outcome>>)>;
 
-  // The answer has an outcome for each command. An empty proposal is answered in its turn, without a majority;
-  // like any other, it waits for the nodes that do not show the latest declaration yet.
+  // The reply has an outcome for each command. An empty proposal is answered in order, and needs no majority.
+  // Like any other, it waits for the nodes that have not applied the latest declaration yet.
   virtual void propose(topology_proposal what, answer told) = 0;
-  // The answer has one outcome. It has changed nothing if the records are no longer of the version `built_on`.
+  // The reply has one outcome. The proposal changes nothing if the records are no longer at version
+  // `built_on`.
   virtual void propose(std::vector<access_record> records, std::uint64_t built_on, answer told) = 0;
   // Returns the member protocol that all members are known to have; 0 while one of them may be older than 4.
   [[nodiscard]] virtual std::uint16_t protocol() const noexcept = 0;
-  // The other nodes remember these messages too, as far as the links have room.
+  // Sends messages to the other nodes for the recent history of their exchanges, as far as the links have
+  // capacity.
   virtual void share(std::string vhost, remember passed) = 0;
 
   // Call this after a request has arrived, and before reading the snapshot for it.

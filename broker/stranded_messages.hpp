@@ -1,5 +1,6 @@
-// The outboxes in a copy from a cluster have nobody to carry their messages. Their receivers lie in the same store now, so the
-// start hands them over, but for those that a receipt names (docs/backup.md).
+// In a store restored from a cluster's backup, no relay delivers the messages in the outboxes. Their
+// receivers are now in the same store, so the node delivers them at startup, except for those that a receipt
+// shows to have arrived (docs/backup.md).
 //
 // Threads   the one that starts the broker, before any actor runs.
 #pragma once

@@ -1,4 +1,5 @@
-// Others read here how the turns of one durable actor have gone since it woke, and which timers it has, without asking it.
+// The stats of one durable actor's turns since it woke, and its timers. Other threads read them without
+// sending the actor a message.
 //
 // Threads   its actor writes; anyone reads.
 #pragma once
@@ -28,7 +29,7 @@ public:
     list->all.erase(change.name);
     if (change.message) list->all.emplace(change.name, change);
   }
-  // The timer was set before, and its message has its turn now.
+  // The timer was set earlier, and its message is being handled now.
   void on_timer_taken(const volatile_timers::due_message& taken) {
     const auto list = timers_.load();
     const std::lock_guard guard{list->mutex};

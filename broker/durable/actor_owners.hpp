@@ -1,5 +1,6 @@
-// Where durable actors live in a cluster, and the ways to them. The node that adds a kind first is its home, and the schema gives
-// the kind a journal group that begins there. The mailbox of a client stays on the client's node.
+// Locates durable actors in a cluster, and provides proxies for them. The first node to add a kind becomes
+// its owner (*home*), and the cluster metadata gives the kind a Raft group that starts there. A client's
+// mailbox stays on the client's node.
 //
 // Owns      the outboxes for the clients of other nodes, and for their kinds that have no group yet.
 // Threads   any.
@@ -21,13 +22,14 @@ class supervisor;
 
 class actor_owners {
 public:
-  // The outboxes stand under `tree`. Those among `recovered` start at once.
+  // The outboxes are supervised by `tree`. Those in `recovered` start at once.
   actor_owners(node_context& node, supervisor& tree,
                const std::map<mailbox_id, recovered_mailbox>& recovered);
 
-  // Makes this node the kind's home, unless it has one. Waits for the cluster.
+  // Makes this node the kind's owner, unless it already has one. Blocks until the cluster has decided.
   result<void> claim(const std::string& kind);
-  // The name is "kind/id", or that of a client's mailbox. Nothing: it has no home, or is no such name.
+  // Returns the owner node of an actor ("kind/id") or of a client's mailbox; nullopt if it has no owner, or
+  // the name is of neither form.
   [[nodiscard]] std::optional<node_number> home_of(std::string_view name) const;
   [[nodiscard]] std::shared_ptr<queue_port> proxy_for(std::string_view name, node_number home,
                                                       group_id group);
@@ -39,7 +41,7 @@ private:
   std::map<mailbox_id, std::shared_ptr<queue_port>> outboxes_;
 };
 
-// The mailboxes in which a program's clients wait for answers end with their process.
+// A client mailbox receives the replies for a program's client, and ends with its process.
 [[nodiscard]] inline bool is_name_of_client(std::string_view name) noexcept {
   return name.starts_with("clients/");
 }
@@ -48,10 +50,10 @@ private:
   return name.substr(0, name.find('/'));
 }
 
-// The same on every node.
+// Returns an id that is the same on every node.
 [[nodiscard]] mailbox_id id_of_actor(std::string_view name) noexcept;
 
-// A node that was alone stays the home of the kinds that its store has actors of.
+// Makes a formerly standalone node the owner of the kinds that have actors in its store.
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,
                                 access_registry::touched& touched);
 

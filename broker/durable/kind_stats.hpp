@@ -25,7 +25,7 @@ public:
     seconds_->observe(std::chrono::duration<double>(took).count());
     if (has_failed) failures_->inc();
   }
-  // A message was given up.
+  // Counts a dead-lettered message.
   void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
 
   [[nodiscard]] std::uint64_t turn_count() const noexcept {

@@ -1,8 +1,9 @@
-// Which numbered messages of senders outside have had their turn in one actor, so that a message that is sent again has no second.
-// docs/actors-reference.md has the headers and the limits, docs/store.md the form on disk.
+// Records which numbered messages from external senders one actor has handled, so that a resent message is
+// not handled twice. docs/actors-reference.md describes the headers and the limits, and docs/store.md the
+// format on disk.
 //
-// A number is noted only with a turn that went well, and the order of the numbers does not matter. So whatever is forgotten lets a
-// copy through, and never costs a message.
+// A number is recorded only with a successful turn, and numbers may arrive in any order. Forgetting a number
+// can therefore let a duplicate through, but never loses a message.
 //
 // Threads   a plain value.
 #pragma once
@@ -19,7 +20,8 @@
 
 namespace posthorn {
 
-// A sender counts its messages to one actor from 1, under a name that it uses for no other actor and in no other run.
+// A sender numbers its messages to one actor from 1, under a name that it uses for no other actor and in no
+// other run.
 struct sender_number {
   static constexpr std::string_view sender_header = "x-once-sender", number_header = "x-once-number";
   static constexpr std::size_t sender_size_max = 64;
@@ -28,21 +30,21 @@ struct sender_number {
   std::uint64_t number = 0;
 };
 
-// Nothing: the message has neither header. `refused`: it has only one, or one with a wrong value.
+// Returns nullopt if the message has neither header, and `refused` if it has only one, or an invalid value.
 [[nodiscard]] result<std::optional<sender_number>> sender_number_of(std::span<const std::byte> properties);
 
 class known_senders {
 public:
-  // Beyond these limits, the sender that was silent for longest is forgotten, and so is the lowest run of numbers.
+  // Beyond these limits, the least recently seen sender, or the lowest range of numbers, is evicted.
   static constexpr std::size_t count_max = 256, runs_max = 32;
   static constexpr std::int64_t silence_max = std::int64_t{24} * 3600 * 1000;  // milliseconds
 
-  // Takes its own lines out of those that stand with an actor's state, and leaves the others.
+  // Removes its own lines from those that are stored with an actor's state, and leaves the others.
   explicit known_senders(std::vector<std::string>& lines);
   void append_to(std::vector<std::string>& lines) const;
 
   [[nodiscard]] bool has(const sender_number& message) const;
-  // The message is not among those that it has.
+  // The message must not be recorded already.
   void add(const sender_number& message, std::int64_t now);
 
 private:
@@ -55,7 +57,7 @@ private:
     std::vector<run> runs;  // in order, with gaps between them
   };
 
-  std::vector<sender> senders_;  // the one that was heard last stands last
+  std::vector<sender> senders_;  // the most recently seen sender is last
 };
 
 }  // namespace posthorn

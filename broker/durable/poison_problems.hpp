@@ -12,8 +12,8 @@ namespace posthorn {
 class crash_log;
 struct node_context;
 
-// Each is listed by one node: by the one that has its dead-letter queue until that is empty, or else by the one that
-// dead-lettered it. It is listed for a day at most.
+// Each message is listed by one node: the node that has its dead-letter queue, until that queue is empty, or
+// else the node that dead-lettered it. It is listed for at most a day.
 [[nodiscard]] std::vector<problem> find_poison_problems(const node_context& node, const crash_log& crashes);
 
 }  // namespace posthorn

@@ -1,9 +1,9 @@
-// A program's consumer of a queue: messages come to a function, which says what becomes of each.
+// A queue consumer in a program. It passes each message to a callback, which acks, rejects or requeues it.
 //
-// Ownership   who has the consumer, has the queue's messages until they are answered; when it goes, they go back.
-// Threads     the function is called on the threads for the program's code, one message after the other. A message may be answered
-//             later, and on any thread.
-// Errors      a function that throws gives its message back, as a failed delivery.
+// Ownership   the consumer owns its unacked messages. They are requeued when it is destroyed.
+// Threads     the callback runs on the threads for the program's code, one message at a time. A message may
+//             be acked later, on any thread.
+// Errors      if the callback throws, its message is requeued, which counts as a failed delivery.
 #pragma once
 
 #include "base/result.hpp"
@@ -20,40 +20,41 @@ enum class outcome : std::uint8_t;
 struct node_context;
 struct queue_port;
 
-// A message that the program holds. Without an answer, it goes back when this ends.
+// A message delivered to the program. It is requeued if this object is destroyed before an ack or a reject.
 class held_message {
 public:
-  // By the consumer.
+  // Called by the consumer.
   held_message(std::shared_ptr<queue_port> queue, consumer_id by, delivery what);
   ~held_message();
   held_message(held_message&& other) noexcept;
   held_message& operator=(held_message&&) = delete;
 
   [[nodiscard]] const envelope& message() const noexcept { return *what_.message; }
-  // How often a delivery of it has failed, and whether somebody may have had it before.
+  // The number of failed deliveries, and whether the message may have been delivered before.
   [[nodiscard]] std::uint32_t attempts() const noexcept { return what_.attempts; }
   [[nodiscard]] bool redelivered() const noexcept { return what_.redelivered; }
 
-  // It is done with. Any of these counts once; later ones do nothing.
+  // Acknowledges the message. Only the first call of `acknowledge`, `reject` or `give_back` has an effect.
   void acknowledge();
-  // It goes to the queue's dead letters, or away.
+  // Rejects the message: it is dead-lettered if the queue is set up for that, and dropped otherwise.
   void reject();
-  // It goes back to where it stood, as a failed delivery.
+  // Requeues the message at its original position. This counts as a failed delivery.
   void give_back();
   [[nodiscard]] bool is_answered() const noexcept { return queue_ == nullptr; }
 
 private:
   void answer(outcome how);
 
-  std::shared_ptr<queue_port> queue_;  // null: it was answered, or is another's by now
+  std::shared_ptr<queue_port> queue_;  // null after an ack, reject, requeue or move
   consumer_id by_{};
   delivery what_;
 };
 
 class queue_consumer {
 public:
-  // `take(held_message&)` gets each message. If it returns without an answer and has not moved the message elsewhere, the
-  // message is acknowledged. `credit`: so many may be unanswered at a time. `refused`: there is no such queue, or it refuses.
+  // Calls `take(held_message&)` for each message. If it returns without acking, rejecting, requeuing or
+  // moving the message, the message is acknowledged. Up to `credit` messages may be unacked. Returns
+  // `refused` if the queue does not exist or rejects the consumer.
   static result<std::unique_ptr<queue_consumer>> start(node_context& node, std::string_view queue,
                                                        std::uint32_t credit,
                                                        std::function<void(held_message&)> take);

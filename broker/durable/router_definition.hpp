@@ -10,8 +10,8 @@
 
 namespace posthorn {
 
-// One of those that a router chooses from. mailbox/queue/balance.hpp explains the algorithms at `balance_algorithm`, and says
-// which of them look at weights.
+// The algorithms by which a router chooses a member. `balance_algorithm` in
+// mailbox/queue/balance_algorithm.hpp explains them, and says which of them use weights.
 enum class routing : std::uint8_t {
   round_robin,
   random,
@@ -30,8 +30,8 @@ struct router_member {
   // The same.
   router_member(const char* member, std::uint32_t its_weight = 1) : name{member}, weight{its_weight} {}
 
-  std::string name;          // an actor, "kind/id", or a queue, which comes first when both have the name
-  std::uint32_t weight = 1;  // 0: it gets nothing, whatever the algorithm, but stays a member
+  std::string name;          // an actor ("kind/id") or a queue; the queue wins if both have the name
+  std::uint32_t weight = 1;  // with 0 it stays a member, but receives nothing under any algorithm
 };
 
 struct router_definition {
@@ -41,18 +41,18 @@ struct router_definition {
   routing how = routing::round_robin;
   std::vector<router_member> members{};
   std::string key_header = "x-routing-hash";
-  std::uint32_t virtual_nodes = 100;  // of a consistent hash: of a member of weight 1
-  std::chrono::nanoseconds half_life = std::chrono::seconds{5};  // of least response time
+  std::uint32_t virtual_nodes = 100;  // consistent hash: ring points for a member of weight 1
+  std::chrono::nanoseconds half_life = std::chrono::seconds{5};  // for least response time
 };
 
-// A router as it stands.
+// The current state of a router.
 struct router_report {
-  // One member as it stands.
+  // The current state of one member.
   struct member {
     std::string name;          // as it was added
     std::uint32_t weight = 1;  // 0: it gets nothing
-    bool present = true;       // false: its queue was deleted
-    std::uint64_t chosen = 0;  // messages, since it joined
+    bool present = true;       // false if its queue was deleted
+    std::uint64_t chosen = 0;  // messages routed to it since it joined
   };
   std::string name;             // without "routers/"
   routing how{};                // how it chooses

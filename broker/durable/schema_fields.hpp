@@ -7,7 +7,7 @@
 
 namespace posthorn {
 
-// Gives a JSON array with one object for each field.
+// Returns a JSON array with one object for each field.
 [[nodiscard]] std::string describe_fields(capnp::StructSchema schema);
 
 }  // namespace posthorn

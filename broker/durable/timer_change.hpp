@@ -10,7 +10,7 @@ namespace posthorn {
 
 struct timer_change {
   std::string name;
-  envelope_ptr message;     // null: it is cancelled
+  envelope_ptr message;     // null if the timer is cancelled
   std::int64_t due = 0;     // milliseconds since 1970
   std::int64_t period = 0;  // milliseconds; 0: once
 };

@@ -1,5 +1,6 @@
-// Traces across actors, as https://www.w3.org/TR/trace-context has them: a message with the header `traceparent` makes its turn a
-// part of that trace, and what the turn sends has the turn as its parent.
+// Distributed tracing across actors, following https://www.w3.org/TR/trace-context. If a message has the
+// header `traceparent`, its turn becomes a span of that trace, and the parent of the messages that the turn
+// sends.
 //
 // Threads   plain values.
 #pragma once
@@ -16,23 +17,24 @@ namespace posthorn {
 
 class field_table;
 
-// One turn, or one activity, as tracers know it.
+// The span of one turn or one activity.
 struct trace_span {
   std::string trace_id, span_id, parent_id;  // hexadecimal digits: 32, 16 and 16
   std::string name;                          // the kind and what it handled: "order Place"
   std::string actor;                         // "order/7"
   std::int64_t began = 0, ended = 0;         // nanoseconds since 1970
-  std::string failure;                       // empty: it went well
+  std::string failure;                       // empty on success
 };
 
 class trace_context {
 public:
-  // Reads the trace from the properties of a message; returns nothing if it has none.
+  // Reads the trace context from the properties of a message; returns nullopt if it has none.
   [[nodiscard]] static std::optional<trace_context> of(std::span<const std::byte> properties);
 
-  // The same trace, with the part `seed` of it as the parent of what follows. The same seed gives the same part.
+  // Returns the context of a child span whose id is derived from `seed`. The same seed gives the same span
+  // id.
   [[nodiscard]] trace_context child(std::string_view seed) const;
-  // For a message that is sent.
+  // Adds the trace headers to an outgoing message.
   void add_to(field_table& headers) const;
 
   [[nodiscard]] std::string trace_id() const { return parent_.substr(3, 32); }
@@ -40,7 +42,7 @@ public:
 
 private:
   std::string parent_;  // "00-TRACE-SPAN-FLAGS"
-  std::string state_;   // of the tracers; may be empty
+  std::string state_;   // the `tracestate` header; may be empty
 };
 
 }  // namespace posthorn

@@ -13,7 +13,7 @@
 
 namespace posthorn {
 
-// How much larger the store may become by a definition, an event or a user. The same for a message: growth_of.
+// How much the store may grow for a definition, an event or a user. For a message, see `growth_of`.
 inline constexpr std::uint64_t growth_of_record = 4096;
 
 [[nodiscard]] std::size_t work_of(const write_batch& b) noexcept;
@@ -26,7 +26,7 @@ void each_message(const write_batch& b, Visit visit) {
   for (const auto& t : b.with->writes.transfers) visit(t.to, t.at, *t.message);
 }
 
-// Large messages are stored in parts, of a page each. So many are one commit's work.
+// Large messages are stored in parts of one page each. One commit writes up to this many parts.
 inline constexpr std::size_t parts_at_once = commit_share::work_max / (4096 + commit_share::record_work);
 [[nodiscard]] std::size_t part_count_of(const write_batch& b) noexcept;
 

@@ -1,5 +1,6 @@
-// Tells the node how its disk stands: that room is short, so that publishers wait; that acknowledgements cannot be kept; that the
-// store does without its log. The committer reports what its commits meet, and asks for a look once a second.
+// Reports the state of the disk to the node: space is low, so publishers are blocked; acknowledgements cannot
+// be saved; or the store runs without its commit log. The committer reports the outcome of its commits, and
+// triggers a check once a second.
 //
 // Threads   the committer's.
 #pragma once
@@ -14,12 +15,13 @@ class disk_watch {
 public:
   explicit disk_watch(node_context& node) noexcept : node_{node} {}
 
-  // A commit may make the store larger by so many octets. When a good part of what is kept free has been written, publishers
-  // hear of a low disk before the next look.
+  // A commit may grow the store by `growth` bytes. Once a sizeable part of the free-space reserve has been
+  // written, free space is checked at once, so that publishers are blocked before the next periodic check.
   void on_growth(std::uint64_t growth);
-  // A commit has found no room. The disk counts as low beyond the next look.
+  // A commit has failed for lack of space. The disk alarm stays set through the next check.
   void on_no_room();
-  // Acknowledgements that are not on disk would come back after a crash: whoever watches the node has to know.
+  // Reports whether acknowledgements are being saved. Operators must know, because messages whose acks are
+  // not on disk are redelivered after a crash.
   void on_removals(bool are_kept);
 
   void look_at_room();
@@ -30,8 +32,8 @@ private:
   void set_low(bool is_low);
 
   node_context& node_;
-  std::uint64_t grown_ = 0;   // octets that were written since growth last led to a look, or a little more
-  bool lacked_room_ = false;  // a commit since the last look found no room
+  std::uint64_t grown_ = 0;   // upper bound of the bytes written since growth last triggered a check
+  bool lacked_room_ = false;  // a commit since the last check ran out of space
   bool is_log_fault_told_ = false;
 };
 

@@ -1,7 +1,8 @@
-// Makes one event of many that are the same, so that a storm of failures does not drive everything else out of the store.
+// Merges equal events into one, so that a burst of failures does not push all other events out of the store.
 //
-// What happens within one second to the children of one dynamic supervisor, or again and again to one other actor, for one reason, is
-// one event: with how often it was, and the path of the last one. Reasons are the same if they differ only in digits and quoted words.
+// Events are merged if they occur within one second, have the same reason, and concern either the children of
+// one dynamic supervisor or one other actor. The merged event has a count, and the path of the last
+// occurrence. Reasons are the same if they differ only in digits and quoted words.
 //
 // Threads   a plain value.
 #pragma once
@@ -19,15 +20,16 @@ namespace posthorn {
 
 class event_digest {
 public:
-  // So many kinds of events are told apart in one second. What is more stands for itself.
+  // The number of distinct events that are tracked in one second. Further ones are not merged.
   static constexpr std::size_t kinds_max = 1000;
 
-  // `group`: the path that the event shares with those that are counted together; empty: it stands for itself. `last_number` is counted up for a new event; one
-  // that was told before comes back with its number, and stands for both.
+  // `group` is the path shared by the events that may be merged; if it is empty, the event is not merged. A
+  // new event increments `last_number`. A repeated event is returned with the number of the earlier one, and
+  // replaces it.
   [[nodiscard]] tree_event add(tree_event event, const std::string& group, std::uint64_t& last_number);
 
 private:
-  using key = std::tuple<std::string, std::string, std::string>;  // group, kind, kernel of the reason
+  using key = std::tuple<std::string, std::string, std::string>;  // group, kind, normalized reason
   struct known {
     std::uint64_t number = 0, count = 0;
   };
@@ -36,11 +38,11 @@ private:
   std::map<key, known> known_;  // of this second
 };
 
-// Does the same for the events of the node as a whole (broker/node_events.hpp), by the minute. Equal ones are one event. When a
-// kind from one source has had its share of different ones, one more event counts the rest.
+// Merges equal node-wide events (broker/node_events.hpp) within one minute. When one kind and source has
+// reached its `share` of distinct events, one more event counts the rest.
 class node_event_digest {
 public:
-  // Anybody can have a login refused, so that these get the smallest share.
+  // Any client can cause a rejected login, so these events get the smallest share.
   static constexpr std::size_t share = 60, share_of_refusals = 5;
 
   [[nodiscard]] tree_event add(tree_event event, const std::string& source, std::uint64_t& last_number);

@@ -1,7 +1,8 @@
 // The consumers that an earlier leader of a queue or stream had, as the proxies of their nodes remember them.
 //
-// The first message of a led port is `take_over`, with the claims of all nodes that answered in time. Until then its mailbox
-// does nothing, not even let messages expire. A node that comes later sends one of its own, in which nobody holds anything.
+// The first message to a leader-side port is `take_over`, with the claims of all nodes that replied in time.
+// Until then its mailbox does nothing, and does not even expire messages. A node that replies later sends its
+// own `take_over`, in which no consumer has unacked messages.
 #pragma once
 
 #include "broker/messages.hpp"
@@ -12,15 +13,18 @@ namespace posthorn {
 
 struct claims {
   struct holder {
-    // This is the request by which it came, with the credit that is left; it is not answered again. A reader of a stream names
-    // the offset behind the last one that it was sent. If the queue refuses it now, it gets `consumer_cancelled`.
+    // The consumer's original request, with its remaining credit. It gets no second reply. A stream reader
+    // names the offset after the last one that it was sent. If the queue now rejects the consumer, it gets
+    // `consumer_cancelled`.
     consume as;
-    bool consumes = true;  // false: it was cancelled, or has only fetched
+    bool consumes = true;  // false if it was cancelled, or has only used basic.get
     std::vector<sequence_range> held{};
   };
-  // They stand in the order in which they first came. Of single active consumers, one that holds messages stays the active one.
+  // In the order in which they first subscribed. Among single active consumers, one with unacked messages
+  // stays the active one.
   std::vector<holder> holders;
-  // These final answers may not be committed yet. Each counts for messages that nobody holds, whoever has given it.
+  // Final acks and rejects that may not be committed yet. Each applies to messages that no consumer holds,
+  // regardless of which consumer sent it.
   std::vector<held_answer> answers;
 };
 

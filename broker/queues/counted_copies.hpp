@@ -1,6 +1,7 @@
-// The counted publishes that a replicated mailbox has not answered, by the node that sent them. A node sends its publishes again
-// only to a new leader. When the mailbox is rebuilt within a lead, these copies take the place of that, and the mailbox's
-// records tell which of them it has stored (mailbox/queue/counted_publishes.hpp).
+// Copies of the numbered publishes that a replicated mailbox has not confirmed or rejected, by sending node.
+// A node resends its publishes only to a new leader. When the mailbox is rebuilt within one leader term,
+// these copies are replayed instead, and the mailbox's records show which of them it has stored
+// (mailbox/queue/counted_publishes.hpp).
 //
 // Ownership   shares the envelopes with the mailbox, which needs them for just as long.
 // Threads     a plain value.

@@ -1,7 +1,9 @@
-// Says whether deliveries of a replicated queue may still go to their client. While they were on their way, or the node stood
-// still, the queue may have given the same messages to another consumer (ADR 18).
+// Decides whether deliveries of a replicated queue may still be sent to their client. While they were in
+// transit, or while the node was paused, the queue may have delivered the same messages to another consumer
+// (ADR 18).
 //
-// Ownership   shared by the proxy of a journal group, which writes it, and the deliveries that it has sent to connections.
+// Ownership   shared by the proxy of a Raft group, which writes it, and the deliveries that it has sent to
+//             connections.
 // Threads     any.
 #pragma once
 
@@ -19,7 +21,7 @@ public:
   enum class state : std::uint8_t {
     valid,
     expired,  // the deliveries wait, in order
-    revoked,  // for good: the connection answers them as `released`
+    revoked,  // permanent: the connection returns them as `released`
   };
 
   explicit delivery_lease(std::function<void(const connection_actor&)> on_awaited)
@@ -30,7 +32,7 @@ public:
     const auto end = end_.load();
     return now < end ? state::valid : end == never ? state::revoked : state::expired;
   }
-  // The connection gets a `deliver` without deliveries when it is worth looking again.
+  // The connection gets an empty `deliver` when it should check the lease again.
   void await(const connection_actor& by) const { on_awaited_(by); }
 
   void set_end(std::int64_t end) noexcept { end_ = end; }

@@ -1,8 +1,8 @@
 // Lets a sender wait until an outbox has delivered its messages, so that a client that gets a confirm finds its
 // message in the queue.
 //
-// The watch travels as the claim of an `arrived`. The outbox keeps it until the receiver has the messages, or
-// until waiting is pointless because the receiver is full or away. It then wakes the sender.
+// The watch is carried as the claim of an `arrived`. The outbox keeps it until the receiver has the messages,
+// or until waiting is pointless because the receiver is full or unreachable. It then wakes the sender.
 //
 // Threads   one at a time: the sender until it writes its batch, then the outbox.
 #pragma once

@@ -1,6 +1,6 @@
-// The actor of a deleted queue or exchange may read its messages until it has heard of its removal. So the transaction of the
-// removal leaves them in the store, and they are erased when the actor is done. After a crash in between, the next start finds
-// that they belong to nobody.
+// The actor of a deleted queue or exchange may read its messages until it is notified of the deletion. The
+// deleting transaction therefore leaves them in the store, and they are erased when the actor is done. After
+// a crash in between, the next start finds them orphaned.
 //
 // Threads   any.
 #pragma once
@@ -12,7 +12,8 @@
 
 namespace posthorn {
 
-// Gives, in order, the mailboxes that these changes remove, and whose actors may read them. `before` has all of them still.
+// Returns, in order, the mailboxes that these changes remove and whose actors may still read them. `before`
+// still contains all of them.
 [[nodiscard]] std::vector<mailbox_id> read_while_removed(const topology::changes& changes,
                                                          const topology& before);
 

@@ -1,7 +1,8 @@
-// The records that a replicated mailbox leaves for its next leader: what became of the publishes of each node
-// (mailbox/queue/counted_publishes.hpp), and whether it ever had a consumer. The nodes get their answers from here.
+// The records that a replicated mailbox stores for its next leader: the outcome of each node's publishes
+// (mailbox/queue/counted_publishes.hpp), and whether it ever had a consumer. Confirms and nacks are sent to
+// the nodes from here.
 //
-// Ownership   a part of the logic behind a led port. Other mailboxes have none.
+// Ownership   a part of the logic of a leader-side port. Other mailboxes have none.
 // Threads     the actor's.
 #pragma once
 
@@ -21,7 +22,8 @@ class leader_records {
 public:
   leader_records(const queue_port& port, const recovered_mailbox& recovered);
 
-  // Leaves the messages that are new. False: they are not counted, and their connection is answered as on a node alone.
+  // Keeps only the new messages in the batch. Returns false if the publishes are not numbered; their
+  // connection then gets its confirms as on a standalone node.
   // It clears `from` in a batch that is counted: see salvaged_state.hpp.
   [[nodiscard]] bool admit(publish_batch& publishes);
   // Takes the settlements of counted publishes out of `settlements`, and sends all that are recorded.
@@ -37,7 +39,7 @@ public:
   // Adds the records for a batch that settles these publishes.
   void add_to(outgoing& with, std::span<const settlement> in_batch);
   void on_written() { publishes_.on_written(); }
-  // The records of the batch do not hold, and are taken out of what is written next.
+  // The batch's records were not written, and are removed from the next batch.
   void on_unwritten(outgoing& next);
   // A handler has failed: the rebuilt mailbox gets the counted publishes again that have no answer yet.
   void salvage(salvaged_state& into) const;

@@ -1,10 +1,11 @@
-// The messages that wait in front of a replicated queue or stream.
+// Holds back messages for a replicated queue or stream until it can handle them.
 //
-// Before its first `take_over`, all of them wait. Afterwards, a request that looks at the messages waits until those that were
-// published before it are committed, since only those are handed out: so a client finds what it has just published, as on a node
-// alone. Whatever comes behind it waits, too, and keeps its order. Only publishes may pass, where that changes no answer.
+// Before the first `take_over`, all messages wait. Afterwards, a request that reads the queue waits until all
+// earlier publishes are committed, since only committed messages are delivered. A client thus finds what it
+// has just published, as on a standalone node. Later messages wait too, in order. Only publishes may
+// overtake, and only if that changes no reply.
 //
-// Ownership   a part of the logic behind a led port.
+// Ownership   a part of the logic of a leader-side port.
 // Threads     the actor's.
 #pragma once
 
@@ -25,14 +26,15 @@ public:
   // The first `take_over` has come.
   [[nodiscard]] bool is_open() const noexcept { return is_open_; }
 
-  // True: the message has been moved in here. Every message before `unwritten` is committed.
+  // Returns true if the message has to wait, and has been moved into this object. All messages before
+  // `unwritten` are committed.
   [[nodiscard]] bool holds_back(queue_message& message, sequence unwritten);
   // Returns the oldest message if it need not wait any more, or null. The message stays valid until the next call.
   [[nodiscard]] queue_message* take_next(sequence unwritten);
 
-  // The queue is deleted, and the messages are answered as its port will answer others.
+  // The queue is deleted. The waiting messages get the same replies that its port will give to later ones.
   void answer_as_removed();
-  // The lead is over. Only operators are told.
+  // The leader term has ended. Only operators' requests get a reply.
   void drop();
   // A handler has failed: the messages wait for the rebuilt mailbox.
   void salvage(salvaged_state& into);
@@ -40,7 +42,7 @@ public:
 private:
   struct waiting {
     queue_message message;
-    std::optional<sequence> behind;  // nothing: publishes wait in front of it, which have no sequences yet
+    std::optional<sequence> behind;  // nullopt if it waits for publishes that have no sequences yet
   };
 
   [[nodiscard]] bool looks(const queue_message& message) const noexcept;
@@ -52,7 +54,7 @@ private:
   const queue_port& port_;
   ring<waiting> waiting_;
   std::optional<queue_message> taken_;  // it is being handled
-  std::size_t stopper_count_ = 0;       // so many of them let no publish pass
+  std::size_t stopper_count_ = 0;       // waiting messages that publishes may not overtake
   bool is_open_ = false;
 };
 

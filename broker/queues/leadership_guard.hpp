@@ -1,5 +1,6 @@
-// Keeps the logic of a led port within its lead. When that is over, the store changes under the mailbox: so the logic hears of
-// it before any message that still waits, and also in the middle of a handler that reads from the store.
+// Confines the logic of a leader-side port to its leader term. When the term ends, the store changes
+// underneath the mailbox, so the logic is notified before any waiting message, and even in the middle of a
+// handler that reads from the store.
 #pragma once
 
 #include "broker/queues/queue_port.hpp"
@@ -9,7 +10,7 @@
 
 namespace posthorn {
 
-// `make` is called once, by the port's first actor, so that it may take its time to read the store.
+// `make` is called once, by the port's first actor, so it may take time to read the store.
 [[nodiscard]] std::unique_ptr<mailbox_logic> within_lead(
     queue_port& port, std::function<std::unique_ptr<mailbox_logic>()> make);
 

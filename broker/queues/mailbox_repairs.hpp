@@ -1,8 +1,8 @@
-// Carries out the orders of operators (repair_command.hpp) for the actor of one mailbox.
+// Executes operators' commands (repair_command.hpp) for the actor of one mailbox.
 //
-//   waiting --the store has what the order needs--> carried out --the next batch is written whole--> answered
+//   waiting --the store has what it needs--> executed --the next batch is fully written--> answered
 //
-// Ownership   a part of the mailbox's logic, made with the first order: most mailboxes never get one.
+// Ownership   a part of the mailbox's logic, created with the first command: most mailboxes never get one.
 // Threads     the actor's.
 #pragma once
 
@@ -31,33 +31,34 @@ public:
   };
 
   explicit mailbox_repairs(const parts& of) : of_{of} {}
-  // Whoever still waits hears that the mailbox is gone.
+  // Pending commands get the reply that the mailbox no longer exists.
   ~mailbox_repairs();
   mailbox_repairs(const mailbox_repairs&) = delete;
   mailbox_repairs& operator=(const mailbox_repairs&) = delete;
 
   void add(std::shared_ptr<repair_command> order);
-  // Carries out the orders that can be carried out by now.
+  // Executes the commands that no longer have to wait.
   void go_on(effects& fx);
 
-  // The next leader may have what the open orders did, or not.
+  // Leadership was lost. The effects of the pending commands may or may not have reached the next leader.
   void on_lead_lost();
-  // The mailbox is rebuilt after a failure, and the open orders end with an error.
+  // The mailbox is being rebuilt after a failure, and the pending commands fail.
   void on_failure();
   void on_batch_taken();
-  // The journal has answered. `is_whole`: it wrote the batch's erasures, and what went with them.
+  // The journal has replied. `is_whole` is true if it wrote the batch's erasures and the writes that belong
+  // to them.
   void on_batch_answered(bool is_whole);
 
 private:
   struct open_order {
     std::shared_ptr<repair_command> order;
-    sequence last{};                          // the mailbox's last sequence when the order came
-    std::optional<repair_outcome> outcome{};  // nothing: it waits
-    bool is_under_way = false;                // the batch under way has all that it changed
+    sequence last{};                          // the mailbox's last sequence when the command arrived
+    std::optional<repair_outcome> outcome{};  // nullopt while the command waits
+    bool is_under_way = false;                // the batch in flight contains all its changes
   };
 
   [[nodiscard]] message_page look(const look_into& order) const;
-  // Each gives nothing if the order has to wait.
+  // Each returns nullopt if the command has to wait.
   std::optional<repair_outcome> carry_out(const open_order& open, effects& fx);
   std::optional<repair_outcome> restore(const restore_binned& order);
   std::optional<repair_outcome> erase(erase_binned& order, effects& fx);

@@ -22,7 +22,7 @@ struct stored_content {
   std::vector<delayed_id> delayed;  // filled only for an exchange that delays
 };
 
-// Takes the messages that a scan has counted out of their announcements.
+// Removes the messages that a scan has already counted from their `arrived` announcements.
 class counted_arrivals {
 public:
   void filter(queue_port& port, arrived& message);
@@ -39,12 +39,12 @@ private:
 
 class mailbox_scan {
 public:
-  // The mailbox has no batch under way.
+  // The mailbox must have no batch in flight.
   explicit mailbox_scan(queue_port& port);
 
   // Returns true when all is read. Throws `lead_is_over` as the journal does.
   [[nodiscard]] result<bool> read_slice();
-  // Gives the result, and updates the filter, which may still hold what earlier scans have counted.
+  // Returns the result, and updates the filter, which may still hold what earlier scans have counted.
   [[nodiscard]] stored_content finish(counted_arrivals& filter);
 
 private:

@@ -1,8 +1,9 @@
-// The publishes of one connection that a mailbox has taken and not answered. If the mailbox's actor fails, exactly these get a
-// nack: a connection counts the answers of all queues for a publish, so a missing answer and a second one are both wrong.
+// The publishes of one connection that a mailbox has received but not confirmed or rejected. If the mailbox's
+// actor fails, exactly these get a nack. A connection counts the replies of all queues for a publish, so both
+// a missing reply and a second one are errors.
 //
-// Publishes and answers are appended as runs of numbers, and subtracted from each other only now and then. Mostly nothing is
-// open after a commit, and both lists are just cleared.
+// Publishes and replies are appended as ranges of numbers, and subtracted from each other only occasionally.
+// Usually nothing is open after a commit, and both lists are simply cleared.
 //
 // Threads   a plain value.
 #pragma once

@@ -1,4 +1,4 @@
-// The messages that went into a queue and out of it, counted, and how fast they go.
+// Counts and rates of the messages that entered and left a queue.
 //
 // Written by the queue's actor: `add` while it handles a message, `publish` at the end. Read by anyone.
 #pragma once
@@ -17,10 +17,10 @@ namespace posthorn {
 
 class queue_stats {
 public:
-  // There are rates of the events and, behind them, of the messages that are ready and those that are held.
+  // The rates of the events, followed by those of the ready and the unacked message counts.
   using change = recent_change<queue_event_count + 2>;
 
-  // `all`: the queues of this type together, where everything counts as well.
+  // `all` holds the totals for all queues of this type, which are updated as well.
   explicit queue_stats(type_figures& all) : all_{all} {}
 
   void add(queue_event what, std::uint64_t count = 1) noexcept {
@@ -45,8 +45,8 @@ public:
     if (const auto more = consumers_now - std::exchange(consumers_, consumers_now); more != 0)
       all_.consumers.fetch_add(more, std::memory_order_relaxed);
   }
-  // A proxy shows what its queue's home has told, which counts in no sum of this node. One thread calls this, and nobody
-  // calls `publish`.
+  // A proxy mirrors the stats that its queue's owner node has reported; they are not added to this node's
+  // totals. Only one thread may call this, and `publish` must then not be called.
   void mirror(const change::numbers& numbers, const change::rates& rates) {
     if (!told_rates_) told_rates_ = std::make_unique<std::atomic<double>[]>(rates.size());
     for (std::size_t i = 0; i < numbers.size(); ++i) {
@@ -74,7 +74,7 @@ public:
   std::atomic<std::int64_t> head_timestamp{0};
 
 private:
-  // Gives by how much it has changed.
+  // Returns the difference from the previous value.
   std::int64_t set(std::size_t index, std::int64_t value) noexcept {
     const auto before = totals_[index].load(std::memory_order_relaxed);
     totals_[index].store(value, std::memory_order_relaxed);
@@ -82,7 +82,7 @@ private:
   }
 
   type_figures& all_;
-  std::array<std::int64_t, queue_event_count> recent_{};  // the actor's own, as is the next
+  std::array<std::int64_t, queue_event_count> recent_{};  // only the actor uses this and the next field
   std::int64_t consumers_ = 0;
   std::array<std::atomic<std::int64_t>, queue_event_count + 2> totals_{};
   std::atomic<std::int64_t> taken_at_{0};

@@ -1,4 +1,5 @@
-// The account of a virtual host: how much its messages take, and how much they may. broker/quota_registry.hpp keeps all of them.
+// The quota account of a virtual host: its usage and its limits. broker/quota_registry.hpp keeps all
+// accounts.
 //
 // Threads   any; a `stored_share` belongs to the actor of its mailbox.
 #pragma once
@@ -13,17 +14,17 @@
 
 namespace posthorn {
 
-// Those who share a rate take their turns here.
+// Publishers that share a rate reserve their time slots here.
 struct rate_line {
-  std::atomic<std::int64_t> rate{-1};  // publishes a second; negative: any number
+  std::atomic<std::int64_t> rate{-1};  // publishes per second; negative if unlimited
   std::atomic<std::chrono::nanoseconds> next{std::chrono::nanoseconds{0}};
-  std::atomic<std::uint64_t> taken{0};  // turns of this node's clients, since the start
+  std::atomic<std::uint64_t> taken{0};  // slots used by this node's clients since startup
 };
 
 struct quota_account {
-  std::atomic<std::int64_t> size_max{-1};          // negative: it has no such quota
-  std::atomic<std::int64_t> stored{0};             // by the mailboxes that work on this node
-  std::atomic<std::uint64_t> stored_elsewhere{0};  // as the other nodes have said
+  std::atomic<std::int64_t> size_max{-1};          // negative if there is no byte quota
+  std::atomic<std::int64_t> stored{0};             // bytes in the mailboxes that run on this node
+  std::atomic<std::uint64_t> stored_elsewhere{0};  // bytes that the other nodes have reported
   rate_line publishes;
 
   [[nodiscard]] std::uint64_t used() const noexcept {
@@ -32,10 +33,10 @@ struct quota_account {
   }
 };
 
-// The part of one mailbox, which is counted as long as this lives.
+// One mailbox's part of an account, which is counted for the lifetime of this object.
 class stored_share {
 public:
-  // Null: the mailbox counts nowhere.
+  // If `in` is null, the mailbox is charged to no account.
   explicit stored_share(std::shared_ptr<quota_account> in) noexcept : account_{std::move(in)} {}
   ~stored_share() { set(0, 0); }
   stored_share(const stored_share&) = delete;

@@ -1,5 +1,5 @@
-// The orders that an operator gives to the actor of a mailbox. An order that changes something is answered when the change
-// is durable.
+// The commands that an operator sends to the actor of a mailbox. A command that changes something gets its
+// reply when the change is durable.
 #pragma once
 
 #include "broker/queues/queue_port.hpp"
@@ -17,35 +17,36 @@
 
 namespace posthorn {
 
-// Is answered with a page of messages, and changes nothing.
+// Returns a page of messages, and changes nothing.
 struct look_into {
   sequence from{};
   std::size_t count_max = 1;
 };
 
-// Messages leave the mailbox, and their copies reach their targets in the same transaction. A message that does not wait any
-// more is skipped.
+// Removes messages from the mailbox, and adds their copies to the targets in the same transaction. A message
+// that is no longer ready or delayed is skipped.
 struct take_messages {
   struct pick {
     sequence at{};
-    envelope_ptr copy{};  // null: the message goes nowhere
+    envelope_ptr copy{};  // null if the message is not copied
     std::vector<std::shared_ptr<queue_port>> targets{};
   };
   std::vector<pick> picks;            // in order, from one page
-  std::optional<trash_entry> into{};  // nothing: the messages are erased
+  std::optional<trash_entry> into{};  // the trash entry; nullopt erases the messages
 };
 
-// All messages that wait leave the mailbox.
+// Removes all ready and delayed messages from the mailbox.
 struct take_all_messages {
-  std::optional<trash_entry> into{};  // nothing: they are erased
+  std::optional<trash_entry> into{};  // the trash entry; nullopt erases the messages
 };
 
-// Is answered when the store knows all that has happened in the mailbox so far.
+// Replies when all changes to the mailbox so far are in the store.
 struct write_through {
-  bool with_transient = false;  // it gets the ready messages that need not survive, too
+  bool with_transient = false;  // also writes the transient messages that are ready
 };
 
-// The messages of an entry of the bin are ready again. `counted` is what the store had of them after a `write_through`.
+// Makes the messages of a trash entry ready again. `counted` is what the store contained of them after a
+// `write_through`.
 struct restore_binned {
   trash_entry entry;
   recovered_mailbox counted;
@@ -56,7 +57,7 @@ struct erase_binned {
 
 struct repair_outcome {
   message_page page{};
-  // So many messages left the mailbox or came back, with so many bytes of bodies.
+  // The number of messages that were removed or restored, and the bytes of their bodies.
   std::uint64_t count = 0, size = 0;
 };
 

@@ -19,12 +19,13 @@
 namespace posthorn {
 
 struct salvaged_state {
-  bool is_removed = false;  // the mailbox was being removed, or its lead is over
+  bool is_removed = false;  // the mailbox was being removed, or its leader term has ended
   bool is_writing = false;  // the journal has a batch that it will answer
   bool is_open = true;      // false if a replicated mailbox has not had its first `take_over`
 
   std::vector<claims::holder> consumers;  // in the order in which they came
-  // These connections have acknowledged messages, or will, that come back all the same. Their next transaction must not succeed.
+  // These connections have acknowledged, or will acknowledge, messages that are requeued anyway. Their next
+  // transaction must fail.
   std::vector<caf::actor_id> in_doubt;
   // The rebuilt mailbox gets these three in this order, before all that waits in the inbox.
   std::vector<queue_message> accepted;  // handled in part, and safe to handle again
@@ -50,7 +51,8 @@ inline void cancel_reservations(const outgoing& unwritten) {
 // The logic of a mailbox that can be rebuilt.
 class salvageable_logic : public mailbox_logic {
 public:
-  // Fills in the remains, and answers what the rebuilt mailbox cannot. Nothing but the destructor is called afterwards.
+  // Fills in `into`, and replies to the requests that the rebuilt mailbox cannot reply to. Only the
+  // destructor is called afterwards.
   virtual void salvage(salvaged_state& into) = 0;
 };
 

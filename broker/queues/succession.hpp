@@ -1,12 +1,13 @@
-// When a journal group adopts a queue, every node gives the queue a new port, and the old one retires. On the queue's home:
+// When a Raft group adopts a queue, every node gives the queue a new port, and the old one retires. The
+// phases on the queue's owner node are:
 //
-//   none       it works as ever, for the clients that still have it
-//   announced  it hands out nothing more, and takes the last answers and publishes
-//   due        consumers are sent to the successor, and so is all that still comes; the actor writes all that it has
-//   over       the store has everything, and nobody writes there any more
+//   none       it works as usual, for the clients that still refer to it
+//   announced  it stops delivering, and accepts the last acks and publishes
+//   due        consumers and new messages are forwarded to the successor; the actor writes all that it has
+//   over       the store contains everything, and nothing writes to the mailbox any more
 //
-// On other nodes, the old port's outbox takes nothing new once it is due, and is over when it has delivered the rest.
-// cluster/adoption/ decides on the first two steps, and the actor on the last.
+// On other nodes, the old port's outbox accepts nothing new from `due` on, and is `over` when it has
+// delivered the rest. cluster/adoption/ decides on the first two steps, and the actor on the last.
 //
 // Threads   any, unless a function says otherwise.
 #pragma once
@@ -17,13 +18,14 @@
 
 namespace posthorn {
 
-// No snapshot has `next` yet.
+// Makes `next` the successor of `old`. No snapshot may contain `next` yet.
 void succeed(queue_port& old, const std::shared_ptr<queue_port>& next);
-// Moves the retirement on to this phase, unless it is further, and has the actor look at it.
+// Advances the retirement to this phase, unless it is already further, and wakes the actor.
 void urge_retirement(queue_port& old, queue_port::retirement phase);
-// False: the message is for the old actor, or there is no successor; it is left as it was.
+// Returns false, and leaves the message unchanged, if it is for the old actor or there is no successor.
 [[nodiscard]] bool pass_to_successor(queue_port& old, queue_message& message);
-// The actor calls this between two messages, when it has written all. False: something is still on its way to it.
+// The actor calls this between two messages, when it has written everything. Returns false if messages are
+// still in transit to it.
 [[nodiscard]] bool end_retirement(queue_port& old);
 
 }  // namespace posthorn

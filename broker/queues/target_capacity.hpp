@@ -1,5 +1,5 @@
-// Tells an actor that writes messages for other mailboxes whether they have capacity. It reads the figures in
-// their ports and asks no actor.
+// Tells an actor that writes messages for other mailboxes whether they have capacity. It reads the stats in
+// their ports, and sends no message to an actor.
 //
 // Within one journal the answer is exact for all senders that call `outgoing::claim_capacity`. Across
 // journals the sender knows only its outbox, and what the receiver last replied to it.

@@ -1,5 +1,6 @@
-// In a cluster, the requests for a virtual host's topology come here. Those that change nothing are answered from the snapshot,
-// so that a node without a majority goes on serving; the others are proposed to the schema (broker/schema_log.hpp).
+// Handles requests for a virtual host's topology in a cluster. Requests that change nothing are answered from
+// the snapshot, so that a node without a majority keeps serving them. The others are proposed to the cluster
+// metadata (broker/schema_log.hpp).
 //
 // Threads   none: it belongs to the virtual host's actor.
 #pragma once
@@ -34,7 +35,8 @@ public:
   // A handler has thrown. Returns the request that it was answering, which is to be handled anew, if there is one.
   [[nodiscard]] std::optional<vhost_message> take_interrupted();
 
-  // The queue is being removed: gives the entry of the bin with which this node has asked for that, or null.
+  // For a queue that is being removed, returns the trash entry with which this node requested the removal, or
+  // null.
   [[nodiscard]] std::shared_ptr<const trash_entry> take_bin_entry(mailbox_id queue);
 
 private:

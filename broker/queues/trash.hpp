@@ -1,4 +1,5 @@
-// The bin of a node lists what operators have emptied, moved and deleted, until they undo it or its time is over.
+// The trash of a node lists what operators have purged, moved and deleted, until they undo the action or the
+// entry expires.
 //
 // Owns      the list. The messages are in the store, and the actor of their queue changes list and store together.
 // Threads   any.
@@ -27,28 +28,31 @@ class message_trash {
 public:
   static constexpr std::chrono::milliseconds keeping_time = std::chrono::hours{24};
   static constexpr std::size_t entries_max = 10'000;
-  // A filter may leave an entry with a range for each message. One batch erases so many, and the last one the entry.
+  // After a filtered action, an entry may have one range for each message. Each batch erases up to this many
+  // ranges, and the last batch erases the entry.
   static constexpr std::size_t ranges_at_once = 1024;
 
-  // Whoever fills, undoes or erases an entry holds a claim on it, so that nobody else does. It ends with its last copy.
+  // An exclusive lock on an entry, held while filling, undoing or erasing it. It is released with its last
+  // copy.
   using claim = std::shared_ptr<const trash_id>;
 
-  // The id is a date in milliseconds, or a little more: headers of moved messages name it, and outlive a restart.
+  // The id is the time in milliseconds, or slightly more, because headers of moved messages refer to it and
+  // survive a restart.
   [[nodiscard]] claim claim_new(std::int64_t date);
-  // `unreachable`: there is no such entry. `refused`: another has the claim.
+  // Returns `unreachable` if the entry does not exist, and `refused` if it is already claimed.
   [[nodiscard]] result<claim> claim_entry(trash_id id);
 
   void add(const trash_entry& part);
   void remove(trash_id id);
-  // The mailbox is erased, with all that it had in the bin.
+  // Removes the entries of a mailbox that has been erased.
   void remove_all_of(mailbox_id mailbox);
-  // The virtual host is deleted: its entries are due at once.
+  // Makes the entries of a deleted virtual host expire at once.
   void expire_all_of(std::string_view vhost);
 
   [[nodiscard]] std::optional<trash_entry> find(trash_id id) const;
-  // Visits all entries, the oldest first. The visitor must not call the bin.
+  // Visits all entries, the oldest first. The visitor must not call this object.
   void for_each(const std::function<void(const trash_entry&)>& visit) const;
-  // The entries that came before this time, and those that are too many.
+  // Returns the entries created before this time, and those in excess of `entries_max`.
   [[nodiscard]] std::vector<trash_id> due(std::int64_t before) const;
 
 private:
@@ -62,7 +66,7 @@ private:
 
 // Erases an entry and its messages. `done` is called once, on any thread, when that is durable or has failed.
 void erase_bin_entry(broker& node, const message_trash::claim& which, std::function<void(result<void>)> done);
-// Erases the entries whose time is over, and all of them when the disk is low. Called once a second; waits for nothing.
+// Erases the expired entries, or all entries when disk space is low. Called once a second; does not block.
 void sweep_bin(broker& node);
 
 using message_bin [[deprecated("use message_trash")]] = message_trash;

@@ -1,11 +1,12 @@
-// Reads the queues that the start of a large store has left unread, while the node serves its clients. Those that somebody waits
-// for come first, in turns. A queue whose messages are damaged stops, and the node goes on (ADR 20).
+// Reads the queues that were left unread at the start of a large store, while the node serves clients. Queues
+// that clients wait for are read first, interleaved. A queue with damaged messages stops, and the node keeps
+// running (ADR 20).
 //
-//   unread --its last slice is read, and what that clears away is committed--> read
+//   unread --its last slice is read, and the resulting erasures are committed--> read
 //          --a message is damaged--> damaged, until the queue is deleted
 //
 // Owns      a thread, which ends with the last queue, and the progress of each queue.
-// Threads   `add`, `start` and `stop` by whoever starts and stops the node; all else from any.
+// Threads   `add`, `start` and `stop` on the thread that starts and stops the node; all else on any.
 // Limits    messages for an unread queue wait with its actor, within the node's budget for publishes.
 #pragma once
 
@@ -24,7 +25,8 @@
 
 namespace posthorn {
 
-// The reader has this until the port's `content` says otherwise; from then on, the queue's actor has it.
+// The reader thread owns this until the port's `content` state changes; from then on, the queue's actor owns
+// it.
 struct unread_queue {
   std::weak_ptr<queue_port> port;
   unread_mailbox mailbox;
@@ -41,15 +43,15 @@ public:
   unread_queues& operator=(const unread_queues&) = delete;
 
   [[nodiscard]] std::shared_ptr<unread_queue> add(queue_port& port, const recovered_mailbox& known);
-  // The committer and the supervisors of queues run by now.
+  // The committer and the supervisors of queues must already be running.
   void start();
   // Queues that are not read stay as they are in the store.
   void stop();
 
-  // Somebody waits for this queue.
+  // Prioritizes a queue that a client waits for.
   void want(const std::shared_ptr<unread_queue>& queue);
   [[nodiscard]] std::size_t count() const noexcept { return count_; }
-  // Gives one for each damaged queue that is still there.
+  // Returns a problem for each damaged queue that still exists.
   [[nodiscard]] std::vector<problem> problems() const;
 
 private:
@@ -68,7 +70,7 @@ private:
 
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
-  std::deque<queue_ref> wanted_, others_;  // a queue may stand in both; it counts while `is_in_line`
+  std::deque<queue_ref> wanted_, others_;  // a queue may be in both; it counts while `is_in_line`
   std::vector<std::pair<queue_ref, problem>> damaged_;
   bool is_stopping_ = false;
 

@@ -1,5 +1,6 @@
-// The logic of a queue that the start has left unread (unread_queues.hpp). Its messages wait until the queue is read, and then go
-// to the logic that `make` gives. A damaged queue refuses everything but its deletion.
+// The logic of a queue that was left unread at startup (unread_queues.hpp). Messages for it wait until the
+// queue is read, and then go to the logic that `make` returns. A damaged queue rejects everything but its
+// deletion.
 #pragma once
 
 #include "broker/queues/queue_port.hpp"

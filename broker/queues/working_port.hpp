@@ -1,7 +1,8 @@
-// The port that has a queue's figures and takes the orders of operators: its led port while this node leads the queue, and else
-// the one in the topology. If that is a proxy, the queue works on another node.
+// The port that has a queue's stats and accepts operators' commands: the leader-side port while this node
+// leads the queue, and otherwise the port in the topology. If that is a proxy, the queue runs on another
+// node.
 //
-// Ownership   keeps a led port alive; the port of the topology outlives it.
+// Ownership   keeps a leader-side port alive; the port in the topology outlives this object.
 // Threads     any.
 #pragma once
 
