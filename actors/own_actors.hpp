@@ -1,5 +1,5 @@
-// Tells the node's own actors from those that run a program's code, which get other threads: a handler of the program that waits
-// must not keep the broker from its work.
+// Distinguishes the node's own actors from those that run a program's code. The latter run on separate
+// threads, so that a program's handler that blocks cannot stall the broker.
 //
 // Threads   any.
 #pragma once
@@ -8,7 +8,7 @@
 
 namespace posthorn {
 
-// Actors of this class are the node's own. The same one may be named again and again.
+// Registers a class of actors as the node's own. A class may be registered more than once.
 void count_as_own(const std::type_info& actor) noexcept;
 [[nodiscard]] bool is_own(const std::type_info& actor) noexcept;
 

@@ -1,10 +1,10 @@
-// Lets a thread run the actors that it has just woken itself, a moment later, instead of waking another thread for them. While
-// little is to be done, most of what a message costs are threads that wake each other (ADR 11).
+// Lets a thread run the actors that it has just woken inline, a moment later, instead of waking another
+// thread for them. Under light load, thread wake-ups are most of the cost of a message (ADR 11).
 //
-// Only actors whose work is said to be brief are taken, and only a few at a time: whoever has much to do leaves them to the
-// threads of the scheduler.
+// Only actors whose work is marked as brief run inline, and only a few at a time. A busy thread leaves them
+// to the scheduler's threads.
 //
-// Ownership   on the stack of the thread that wakes them; they run when it ends.
+// Ownership   on the stack of the thread that wakes the actors; they run in the destructor.
 #pragma once
 
 #include <caf/resumable.hpp>
@@ -17,13 +17,13 @@ namespace posthorn {
 
 class run_here {
 public:
-  // `takes` is false for a thread that has much to do.
+  // `takes` is false for a busy thread.
   explicit run_here(caf::actor_system& system, bool takes = true) noexcept;
   ~run_here();
   run_here(const run_here&) = delete;
   run_here& operator=(const run_here&) = delete;
 
-  // As long as it lives, whoever this thread wakes is brief, or is not.
+  // While this object exists, the actors that this thread wakes are marked as brief, or as not brief.
   class brief_ones {
   public:
     explicit brief_ones(bool are_brief) noexcept;
@@ -35,7 +35,7 @@ public:
     bool before_;
   };
 
-  // For the scheduler. True: this thread runs it.
+  // Called by the scheduler. Returns true if this thread will run the job.
   static bool take(caf::resumable* job) noexcept;
 
 private:

@@ -9,16 +9,16 @@
 
 namespace posthorn::detail {
 
-// Where one actor of a program stands; its successors come here, too.
+// The stable slot of one actor of a program. After a restart, it holds the new instance.
 struct user_actor {
   explicit user_actor(std::string p) : path{std::move(p)} {}
 
   const std::string path;
   mutable std::mutex mutex;   // guards what follows
-  caf::actor now;             // null: none runs
+  caf::actor now;             // null if no instance is running
   bool unwanted = false;      // it was stopped, and is not to be started again
-  bool has_declined = false;  // and when it was asked to start all the same, it did not
-  bool is_nothing = false;    // its starter gave no actor
+  bool has_declined = false;  // a start was attempted while `unwanted`, and skipped
+  bool is_nothing = false;    // its start function returned no actor
 
   void come(caf::actor who) {
     const std::lock_guard guard{mutex};

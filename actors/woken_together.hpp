@@ -1,5 +1,6 @@
-// While this stands, the actors of queues that its thread wakes go to the scheduler together: one lock and one wake-up of a thread
-// for many of them. Otherwise a worker falls asleep and is woken again for every few queues of a chunk.
+// While this object exists, the queue actors that its thread wakes are passed to the scheduler as a batch,
+// with one lock and one thread wake-up. Otherwise a worker would sleep and be woken again for every few
+// queues of a chunk.
 //
 // Ownership   on the stack of the thread that wakes them, which must not wait for any of them meanwhile.
 #pragma once
@@ -12,7 +13,7 @@
 
 namespace posthorn {
 
-// The scheduler's line of the actors of queues.
+// The scheduler's run queue for queue actors.
 class job_line {
 public:
   virtual void add_all(std::span<caf::resumable* const> jobs) = 0;
@@ -28,11 +29,12 @@ public:
   woken_together(const woken_together&) = delete;
   woken_together& operator=(const woken_together&) = delete;
 
-  // For the scheduler. True: the job comes to `line` a moment later.
+  // Called by the scheduler. Returns true if the job was added to the batch, and will reach `line` a moment
+  // later.
   static bool take(job_line& line, caf::resumable* job);
 
 private:
-  // So many are gathered in about a tenth of a millisecond, for which the first of them waits.
+  // Collecting this many jobs takes about 0.1 ms, which is how long the first of them waits.
   static constexpr std::size_t jobs_max = 128;
 
   void hand_over();
