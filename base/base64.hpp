@@ -19,7 +19,7 @@ enum class base64_form : std::uint8_t {
 };
 
 [[nodiscard]] std::string base64_of(std::string_view bytes, base64_form form = base64_form::strict);
-// Returns nothing if the text is not Base64 of this form.
+// Returns nullopt if the string is not Base64 of this form.
 [[nodiscard]] std::optional<std::string> octets_of_base64(std::string_view text,
                                                           base64_form form = base64_form::multiline);
 

@@ -1,12 +1,13 @@
-// Times that come again by the calendar, in the words of cron:
+// A recurring schedule in cron syntax:
 //
-//   minute hour day-of-month month day-of-week        "30 3 * * 1-5": half past three on work days
+//   minute hour day-of-month month day-of-week        "30 3 * * 1-5": 03:30 from Monday to Friday
 //
-// Each field is `*`, a number, a range `1-5`, a step `*/15` or `8-18/2`, or several of these with commas. Months and days may have
-// their English names, 0 and 7 are both Sunday. As in cron, a time counts if either day matches when both are given.
-// "@hourly", "@daily", "@weekly", "@monthly" and "@yearly" are there, too.
+// Each field is `*`, a number, a range `1-5`, a step `*/15` or `8-18/2`, or a comma-separated list of these.
+// Months and days may be given by their English names; 0 and 7 are both Sunday. As in cron, if both day
+// fields are given, either may match. "@hourly", "@daily", "@weekly", "@monthly" and "@yearly" are also
+// accepted.
 //
-// All times are UTC, so that none is left out or comes twice when clocks change.
+// All times are UTC, so that daylight saving time neither skips nor repeats an occurrence.
 //
 // Threads   a plain value.
 #pragma once
@@ -22,10 +23,11 @@ namespace posthorn {
 
 class cron_schedule {
 public:
-  // `refused`, with the field that is wrong.
+  // Returns `refused`, naming the invalid field, if the expression is malformed.
   [[nodiscard]] static result<cron_schedule> parse(std::string_view text);
 
-  // The first time behind `after`, in milliseconds since 1970. None: it never comes, such as 30 February.
+  // Returns the first occurrence after `after`, in milliseconds since 1970; nullopt if there is none, as for
+  // 30 February.
   [[nodiscard]] std::optional<std::int64_t> next(std::int64_t after) const;
 
 private:

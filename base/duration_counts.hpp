@@ -1,4 +1,4 @@
-// How long things took, counted by classes: a histogram as Prometheus understands it.
+// A histogram of durations, with buckets as in Prometheus.
 //
 // Threads   any.
 #pragma once
@@ -12,7 +12,7 @@ namespace posthorn {
 
 class duration_counts {
 public:
-  // The longest time of each class, in nanoseconds. What took longer stands behind the last.
+  // The upper bound of each bucket, in nanoseconds. One more bucket counts all longer durations.
   static constexpr std::array<std::int64_t, 20> bounds = {
       100'000,        200'000,        500'000,         1'000'000,       2'000'000,
       5'000'000,      10'000'000,     20'000'000,      50'000'000,      100'000'000,
@@ -26,7 +26,7 @@ public:
     sum_.fetch_add(nanoseconds, std::memory_order_relaxed);
   }
 
-  // Those of one class; `bounds.size()` is the class of all that took longer.
+  // Returns the count of one bucket. The index `bounds.size()` is the bucket for all longer durations.
   [[nodiscard]] std::uint64_t count(std::size_t at) const noexcept {
     return counts_[at].load(std::memory_order_relaxed);
   }

@@ -1,4 +1,5 @@
-// Values of headers, read as HTTP has them: ASCII letters are the same in both cases, and blanks around a value do not count.
+// Helpers for HTTP header values: ASCII letters compare case-insensitively, and surrounding blanks are
+// ignored.
 //
 // Threads   pure functions.
 #pragma once

@@ -1,4 +1,4 @@
-// Lets a few lines of one kind into the log each second, and counts the others.
+// Allows a few log lines of one kind per second, and counts the suppressed ones.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,8 @@ class log_rate_limiter {
 public:
   static constexpr unsigned lines_max = 20;
 
-  // None: not this one. Else how many were left out since the last one that went in. `now` in milliseconds.
+  // Returns nullopt if this line must be suppressed, or else the number of lines suppressed since the last
+  // logged one. `now` is in milliseconds.
   std::optional<std::uint64_t> take(std::int64_t now) {
     const std::lock_guard guard{mutex_};
     if (now - since_ >= 1000 || now < since_) {

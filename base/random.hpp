@@ -1,4 +1,4 @@
-// Numbers by chance that are the same everywhere and each time, which the distributions of the standard library are not.
+// Pseudo-random numbers that are reproducible on every platform, unlike the standard library's distributions.
 #pragma once
 
 #include <chrono>
@@ -6,7 +6,7 @@
 
 namespace posthorn {
 
-// SplitMix64: the next of a row of numbers, which begins with any state.
+// Returns the next number of a SplitMix64 sequence. Any state is a valid seed.
 inline std::uint64_t next_random(std::uint64_t& state) noexcept {
   state += 0x9e3779b97f4a7c15ULL;
   auto bits = state;
@@ -15,8 +15,8 @@ inline std::uint64_t next_random(std::uint64_t& state) noexcept {
   return bits ^ (bits >> 31U);
 }
 
-// A pause, longer by a part of up to `jitter`: what failed together does not come again together, nor in step with what it waits
-// for.
+// Lengthens a delay by a random fraction of up to `jitter`, so that things that failed together do not retry
+// together, or in step with what they wait for.
 template <class Duration>
 std::chrono::nanoseconds with_jitter(Duration pause, double jitter, std::uint64_t random) noexcept {
   const double part = jitter * static_cast<double>(random >> 11U) * 0x1p-53;

@@ -1,10 +1,11 @@
-// How fast numbers change: the average per second over the last two to five seconds. The numbers stand elsewhere; whoever
-// changes them leaves a mark now and then, so that nobody has to watch.
+// Computes the rates of counters: the average change per second over the last two to five seconds. The
+// counters are stored elsewhere. Their writer records a sample (a mark) now and then, so no timer has to poll
+// them.
 //
 //   writer  if (change.is_due(now)) change.mark(now, numbers);   before they change
 //   reader  change.per_second(now, numbers)
 //
-// Threads   one writer; readers on any thread, who never hold it up.
+// Threads   one writer; readers on any thread, which never block the writer.
 #pragma once
 
 #include <algorithm>
@@ -24,16 +25,16 @@ public:
   // Times are in milliseconds. After the clock was set back, the rates are wrong for one window.
   static constexpr std::int64_t window = 2500;
 
-  // A mark is worth its while. By the writer.
+  // Returns true if it is time for a new mark. Called by the writer.
   [[nodiscard]] bool is_due(std::int64_t now) const noexcept {
     const auto passed = now - newer_.time();
     return passed >= window || passed <= -window;
   }
-  // The numbers as they were until now.
+  // Records the values that the counters had until now.
   void mark(std::int64_t now, const numbers& before) noexcept {
     const auto version = version_.load(std::memory_order_relaxed);
     version_.store(version + 1, std::memory_order_relaxed);
-    // They stood still since the window after the last mark.
+    // The counters have not changed since the window after the last mark.
     if (now - newer_.time() >= 2 * window || now < newer_.time()) {
       older_.set(now - window, before);
     } else {
@@ -45,7 +46,8 @@ public:
 
   [[nodiscard]] rates per_second(std::int64_t now, const numbers& current) const noexcept {
     for (;;) {
-      // Odd: a mark is being made. Another number at the end: one was made meanwhile.
+      // A seqlock: an odd version means that a mark is being written, and a changed one that a mark was
+      // written during the read.
       const auto version = version_.load(std::memory_order_acquire);
       if (version % 2 != 0) continue;
       const auto out = change_since(now, current);
@@ -54,7 +56,7 @@ public:
   }
 
 private:
-  // Whoever reads a new value reads the version behind it: the stores release, and the loads acquire.
+  // A reader that sees a new value also sees the new version: the stores release, and the loads acquire.
   class point {
   public:
     [[nodiscard]] std::int64_t time() const noexcept { return at_.load(std::memory_order_acquire); }

@@ -32,11 +32,11 @@ enum class url_fault : std::uint8_t {
   port,      // the port is not a number
 };
 
-// What stands before "://"; nothing if the text has no "://".
+// Returns the part before "://", or nullopt if the string does not contain "://".
 [[nodiscard]] std::optional<std::string_view> url_scheme(std::string_view text) noexcept;
 // Any scheme is accepted.
 [[nodiscard]] boost::system::result<url_parts, url_fault> parse_url(std::string_view text);
-// Returns nothing if a '%' is not followed by two hexadecimal digits. A '+' stays as it is.
+// Returns nullopt if a '%' is not followed by two hexadecimal digits. A '+' stays as it is.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view text);
 
 }  // namespace posthorn
