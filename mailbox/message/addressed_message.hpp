@@ -1,5 +1,5 @@
-// A message together with the address of the mailbox that it is for, as one envelope. Actors of a kind share an outbox, and a message
-// that came through an exchange does not name its actor itself.
+// Packs a message and the address of its target mailbox into one envelope. This is needed because the actors
+// of a kind share an outbox, and a message that was routed by an exchange does not name its actor.
 #pragma once
 
 #include "mailbox/message/envelope.hpp"
@@ -14,9 +14,9 @@ struct addressed_message {
   envelope_ptr message;
 };
 
-// The address has at most 65,535 octets.
+// The address may be up to 65,535 bytes long.
 [[nodiscard]] envelope_ptr with_address(std::string_view to, const envelope& message);
-// `corrupted`: it has none.
+// Returns `corrupted` if the envelope contains no address.
 [[nodiscard]] result<addressed_message> take_address(const envelope& addressed);
 
 }  // namespace posthorn

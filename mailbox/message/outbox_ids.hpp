@@ -8,14 +8,14 @@
 
 namespace posthorn {
 
-// This is FNV-1a. Ids that are made of it are stored, so it never changes.
+// FNV-1a. Ids derived from this hash are stored, so it must never change.
 [[nodiscard]] constexpr std::uint64_t lasting_hash(std::string_view text) noexcept {
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
   return hash;
 }
 
-// The value stands in the id's two highest bits.
+// The value is stored in the two highest bits of the id.
 enum class outbox_for : std::uint8_t { actors = 2, queue = 3 };
 
 [[nodiscard]] constexpr mailbox_id outbox_between(std::uint64_t hash, outbox_for what) noexcept {
@@ -28,7 +28,8 @@ enum class outbox_for : std::uint8_t { actors = 2, queue = 3 };
 [[nodiscard]] constexpr bool is_outbox_for_actors(mailbox_id id) noexcept {
   return source_of(id) == id_source::outbox && static_cast<outbox_for>(id.value >> 62U) != outbox_for::queue;
 }
-// A group keeps the receipts for messages to its actors as records of this mailbox, which has nothing else.
+// A Raft group stores the receipts for messages to its actors as records of this mailbox, which contains
+// nothing else.
 [[nodiscard]] constexpr mailbox_id receipts_of(group_id group) noexcept {
   return outbox_between(group.value, outbox_for::actors);
 }

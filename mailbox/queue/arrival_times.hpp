@@ -1,6 +1,6 @@
-// When the messages of a mailbox came, to a quarter of their age. Sequences only grow, so that it is enough to know how far they
-// were at some moments: the moments lie the closer together the younger they are, and a backlog of days has no more of them than
-// one of seconds.
+// The arrival times of a mailbox's messages, accurate to a quarter of their age. Sequences only grow, so it
+// is enough to sample the last sequence at some points in time. Older samples are thinned out, so a backlog
+// of days needs no more of them than one of seconds.
 //
 // Threads   a plain value.
 #pragma once
@@ -17,7 +17,7 @@ namespace posthorn {
 
 class arrival_times {
 public:
-  // The last message until now has this sequence. Times are milliseconds, and do not go back.
+  // Records `last` as the latest sequence at `now`. Times are in milliseconds, and never decrease.
   void note(sequence last, std::int64_t now) {
     if (!marks_.empty() && marks_.back().at >= now) {
       marks_.back().last = last;
@@ -27,19 +27,18 @@ public:
     if (marks_.size() >= marks_max) thin_out(now);
   }
 
-  // Since when the message may have been there: the first moment at which one with its sequence was. 0: it came before the
-  // first moment that is known, or has not come yet.
+  // Returns the time of the first sample that includes the message, or 0 if no sample includes it.
   [[nodiscard]] std::int64_t time_of(sequence message) const noexcept {
     const auto found = std::lower_bound(marks_.begin(), marks_.end(), message,
                                         [](const mark& m, sequence wanted) { return m.last < wanted; });
     return found == marks_.end() ? 0 : found->at;
   }
 
-  // Messages before this one are gone, and nobody will ask for them.
+  // Drops the samples for messages before `first`, which have left the mailbox.
   void forget_before(sequence first) {
     const auto needed = std::lower_bound(marks_.begin(), marks_.end(), first,
                                          [](const mark& m, sequence wanted) { return m.last < wanted; });
-    // One at a time is nothing to move the others for.
+    // Erase in bulk, since each erase moves the remaining samples.
     if (std::distance(marks_.begin(), needed) > static_cast<std::ptrdiff_t>(marks_.size() / 2))
       marks_.erase(marks_.begin(), needed);
   }
@@ -52,7 +51,7 @@ private:
     std::int64_t at = 0;
   };
 
-  // A moment can go when its neighbours are closer together than a quarter of their age.
+  // Drops each sample whose neighbours are closer together than a quarter of their age.
   void thin_out(std::int64_t now) {
     std::vector<mark> kept;
     for (std::size_t i = 0; i < marks_.size(); ++i) {

@@ -10,20 +10,21 @@ namespace posthorn {
 enum class balance_algorithm : std::uint8_t {
   // Members are chosen one after the other, in the order in which they joined. Weights do not count.
   round_robin,
-  // Members are chosen by `choice::random`, as often as the weights say.
+  // Members are chosen by `choice::random`, in proportion to their weights.
   random,
-  // Members are chosen as often as the weights say, exactly so in every cycle of as many choices as the weights' sum, and
-  // spread over the cycle rather than in bursts. Nobody has two turns in a row unless one weighs more than all of the
-  // others together.
+  // Members are chosen in proportion to their weights. The proportion is exact in every cycle, whose length
+  // is the sum of the weights, and choices are spread over the cycle rather than in bursts. No member is
+  // chosen twice in a row unless it weighs more than all others together.
   weighted_round_robin,
-  // Chooses the member that answers soonest, by the moving average of the latencies that were reported, times what is not
-  // answered yet, divided by the weight. It fades with the time since the member was last chosen, so that one that was slow
-  // once is tried again. Newcomers are tried at once; equals take turns.
+  // Chooses the member with the lowest score: the moving average of its reported latencies, times its
+  // outstanding requests, divided by its weight. The score decays with the time since the member was last
+  // chosen, so that a member that was once slow is tried again. New members are tried at once; ties
+  // alternate.
   least_response_time,
-  // `choice::key` chooses the next member on a ring, on which each stands as often as its weight says. One that joins or
-  // leaves moves only the keys that are or were its own.
+  // `choice::key` selects the next member on a hash ring, on which each member has points in proportion to
+  // its weight. When a member joins or leaves, only its own keys move.
   consistent_hash,
-  // Chooses the member with the smallest reported size; equals take turns. Weights do not count.
+  // Chooses the member with the smallest reported size; ties alternate. Weights do not count.
   smallest_mailbox,
   // Chooses all members. Weights do not count.
   broadcast,

@@ -14,10 +14,10 @@ struct delivery {
   envelope_ptr message;
   bool redelivered = false;
   std::uint16_t attempts = 0;  // deliveries that failed before this one
-  // How often it was taken and came back, failed or not; a dead letter that never did here has the count of failures
-  // elsewhere.
+  // How often the message was delivered and requeued, whether or not the delivery failed. For a dead letter
+  // that was never requeued here, this is its failure count from elsewhere.
   std::uint16_t returns = 0;
-  // Its consumer may have it as soon as the next batch is written, or could not be: it tells that this one is handed out.
+  // The delivery waits until the next batch, which records it as delivered, has been written or has failed.
   bool waits_for_note = false;
 };
 

@@ -1,4 +1,4 @@
-// The values that a mailbox gives to an operator who looks into it, or takes messages out of it.
+// The values that a mailbox returns to an operator who browses or removes its messages.
 #pragma once
 
 #include "mailbox/message/envelope.hpp"
@@ -13,9 +13,9 @@ namespace posthorn {
 
 enum class message_state : std::uint8_t {
   ready,
-  held,     // a consumer has it
+  held,     // delivered to a consumer, and unacked
   delayed,  // it failed, and waits for its next try
-  dead,     // it is a dead letter that no queue takes yet
+  dead,     // a dead letter that no queue has accepted yet
 };
 
 struct seen_message {
@@ -25,9 +25,9 @@ struct seen_message {
   consumer_id holder{};
   std::uint16_t failures = 0;  // deliveries that failed in this mailbox
   bool redelivered = false;
-  std::int64_t came_at = 0;  // the mailbox's actor knows this, in milliseconds; 0: nobody does
+  std::int64_t came_at = 0;  // arrival time in milliseconds, set by the mailbox's actor; 0 if unknown
 
-  // An operator may take it out.
+  // Returns true if an operator may remove the message.
   [[nodiscard]] bool waits() const noexcept {
     return state == message_state::ready || state == message_state::delayed;
   }
@@ -35,7 +35,7 @@ struct seen_message {
 
 struct message_page {
   std::vector<seen_message> messages;  // in the order of their sequences; may be empty, although more follow
-  std::optional<sequence> next{};      // the next page begins here; nothing: this was the last
+  std::optional<sequence> next{};      // start of the next page; nullopt on the last page
 };
 
 struct taken_messages {

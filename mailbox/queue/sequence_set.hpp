@@ -1,4 +1,4 @@
-// A set of sequences, kept as ranges: a million neighbours take no more memory than one.
+// A set of sequences, stored as ranges: a million consecutive sequences use no more memory than one.
 //
 // Threads   a plain value.
 #pragma once
@@ -12,7 +12,7 @@
 
 namespace posthorn {
 
-// No message ever has this sequence or a higher one, and one more than it is still a number.
+// An upper bound that no message's sequence reaches. Adding 1 to it does not overflow.
 inline constexpr sequence sequence_end{UINT64_MAX - 1};
 
 class sequence_set {
@@ -24,14 +24,14 @@ public:
   void add(const sequence_set& others);
   void remove(sequence_range range);
   void remove(const sequence_set& others);
-  // Takes the lowest ranges out, up to so many.
+  // Removes and returns the lowest ranges, up to `count_max` of them.
   [[nodiscard]] sequence_set take_ranges(std::size_t count_max);
 
   [[nodiscard]] bool empty() const noexcept { return ranges_.empty(); }
   [[nodiscard]] bool contains(sequence at) const noexcept { return first_outside(at) != at; }
   // The lowest sequence from this one on that the set does not contain.
   [[nodiscard]] sequence first_outside(sequence from) const noexcept;
-  // The highest sequence in the set; 0: it is empty.
+  // The highest sequence in the set, or 0 if the set is empty.
   [[nodiscard]] sequence last() const noexcept { return empty() ? sequence{} : ranges_.rbegin()->second; }
   // The ranges are in order, and no two of them touch.
   [[nodiscard]] std::vector<sequence_range> ranges() const;

@@ -7,7 +7,7 @@
 
 namespace posthorn {
 
-// The arguments of a stream ask for these; see stream_arguments.hpp.
+// These are set by the stream's arguments; see stream_arguments.hpp.
 struct stream_rules {
   static constexpr std::uint64_t segment_size_default = 500'000'000;
   static constexpr std::uint64_t segment_size_most = 3'000'000'000;

@@ -1,5 +1,6 @@
-// An entry of the bin names the messages that one action of an operator took out of a queue. They stay in the store, under
-// their mailbox and their sequences, until the action is undone or the entry is erased (docs/adr/0012-the-bin.md).
+// A trash entry lists the messages that one operator action removed from a queue. They stay in the store,
+// under their mailbox and sequences, until the action is undone or the entry is erased
+// (docs/adr/0012-the-bin.md).
 //
 // Threads   plain values.
 #pragma once
@@ -16,10 +17,10 @@ namespace posthorn {
 
 using trash_id = strong_id<struct bin_tag>;
 
-// The store has these numbers.
+// These values are stored on disk.
 enum class trash_reason : std::uint8_t { emptied = 0, moved = 1, deleted = 2 };
 
-// A deleted queue is declared and bound again from this.
+// What is needed to declare and bind a deleted queue again.
 struct deleted_queue {
   struct binding {
     std::string exchange, routing_key, arguments;
@@ -36,12 +37,12 @@ struct trash_entry {
   trash_reason why = trash_reason::emptied;
   std::int64_t since = 0;             // by the node's clock, in milliseconds
   sequence_set sequences;             // may name messages that are gone
-  std::uint64_t count = 0, size = 0;  // messages, and bytes of their bodies; a start counts them anew
-  // A move sent copies to these queues, where they stand at this sequence or behind it.
+  std::uint64_t count = 0, size = 0;  // messages, and bytes of their bodies; recounted at startup
+  // The queues to which a move sent copies. In each, the copies have this sequence or a later one.
   std::map<std::string, sequence> targets;
   deleted_queue definition;
 
-  // A move comes into the bin in parts, each in a transaction of its own.
+  // A move is added to the trash in parts, each in its own transaction.
   void add(const trash_entry& part) {
     sequences.add(part.sequences);
     count += part.count;

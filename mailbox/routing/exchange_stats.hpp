@@ -1,5 +1,5 @@
-// The messages that were published to an exchange, and the copies that went on from there into queues, counted, and how fast
-// they go. All copies of a topology share those of an exchange.
+// Counts and rates of the messages published to an exchange, and of the copies that it routed to queues. All
+// copies of a topology share one instance per exchange.
 //
 // Threads   any.
 #pragma once
@@ -15,12 +15,12 @@ namespace posthorn {
 
 class exchange_stats {
 public:
-  // Messages that came in, copies that went out, and messages that nobody wanted.
+  // Messages in, copies out, and unroutable messages.
   using change = recent_change<3>;
 
-  // `now` is in milliseconds of a clock that does not go back.
+  // `now` is in milliseconds of a monotonic clock.
   void add(std::int64_t now, std::uint64_t in, std::uint64_t out, std::uint64_t unwanted = 0) noexcept {
-    // Whoever sets the next time leaves the mark, so that there is one writer at a time.
+    // The thread that advances `mark_due_` writes the mark, so there is one writer at a time.
     auto due = mark_due_.load(std::memory_order_relaxed);
     if (now >= due && mark_due_.compare_exchange_strong(due, now + change::window))
       change_.mark(now, numbers());

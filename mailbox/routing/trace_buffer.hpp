@@ -1,7 +1,7 @@
-// One trace: which messages it watches for, the messages that it follows, and the stations that they have passed.
+// One trace: its filter, the messages that it follows, and their trace events (*stations*).
 //
 // Memory    at most `messages_max` messages, and a ring of `stations_max` stations in which the newest replace the oldest.
-// Threads   plain values; whoever owns a book tells it the time.
+// Threads   plain values; the owner of a buffer passes in the time.
 #pragma once
 
 #include "base/result.hpp"
@@ -34,7 +34,7 @@ struct trace_watch {
   std::chrono::seconds duration = duration_max;
 };
 
-// Decides which messages a watch means. It never changes, so many threads may ask it at once.
+// Decides which messages match a watch. It is immutable, so many threads may use it at once.
 class trace_filter {
 public:
   explicit trace_filter(trace_watch watch);
@@ -49,20 +49,20 @@ private:
 enum class station_kind : std::uint8_t {
   published,
   routed,
-  dropped,  // no queue wanted it
+  dropped,  // unroutable
   synced,
   delivered,
   turn,
-  failed,  // its turn did
+  failed,  // its turn failed
   sent_on,
   acknowledged,
-  returned,  // its consumer gave it back
+  returned,  // its consumer requeued it
   rejected,
   dead_lettered,
 };
 [[nodiscard]] std::string_view to_string(station_kind kind) noexcept;
 
-// The messages of a trace are counted from 1; 0 is none.
+// The messages of a trace are numbered from 1; 0 means none.
 using trace_number = std::uint16_t;
 
 struct trace_station {
@@ -76,7 +76,7 @@ struct trace_station {
 
 struct traced_message {
   trace_number number = 0;
-  trace_number cause = 0;  // the turn of this message has sent it
+  trace_number cause = 0;  // the message whose turn sent this one
   std::string exchange, routing_key, message_id, traceparent;
   std::size_t body_size = 0;
   std::chrono::microseconds began{0};
@@ -85,7 +85,7 @@ struct traced_message {
 
 // A trace as it was at one moment.
 struct trace_report {
-  //   watching --it has its count of messages--> following --stop, or its time is over--> ended
+  //   watching --`count` messages matched--> following --stop, or `duration` has passed--> ended
   enum class phase : std::uint8_t { none, watching, following, ended };
 
   phase state = phase::none;
@@ -96,7 +96,7 @@ struct trace_report {
   std::vector<trace_station> stations;  // only those that were asked for, the oldest first
 };
 
-// Says whose stations a report has.
+// Selects the messages whose trace events a report includes.
 struct wanted_stations {
   bool of_all = false;
   trace_number of_one = 0;
@@ -109,9 +109,10 @@ public:
 
   explicit trace_buffer(std::size_t count = trace_watch::messages_max) : wanted_{count} {}
 
-  // Gives the message its number, or 0 if there is no room. A message with a cause does not use up the count of the watch.
+  // Adds a message and returns its number, or 0 if the trace is full. A message with a cause does not count
+  // toward the watch's `count`.
   trace_number enter(const envelope& message, trace_number cause, std::chrono::microseconds at);
-  // The station belongs to a message that was entered.
+  // Records a trace event for a message that was added with `enter`.
   void note(trace_station station);
 
   [[nodiscard]] bool wants_more() const noexcept {

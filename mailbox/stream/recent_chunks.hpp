@@ -1,5 +1,6 @@
-// The chunks that a stream has read from the store last. Readers that replay it at the same time share them: whoever is ahead pays
-// for the read, so the others keep up, and stay near. A stored message of a stream never changes.
+// A cache of the chunks that a stream has most recently read from the store. Readers that replay the stream
+// at the same time share them: the reader in front pays for the read, so the others catch up and stay close.
+// A stored message of a stream never changes.
 //
 // Threads   a plain value.
 #pragma once
@@ -16,7 +17,7 @@ namespace posthorn {
 
 class recent_chunks {
 public:
-  // Gives the first messages of the request. Empty: they have to be read.
+  // Returns the first messages of the request, or an empty vector if they must be read from the store.
   [[nodiscard]] std::vector<loaded_message> find(const load_request& request) const {
     const auto wanted = request.where;
     for (const auto& [from, messages, size] : chunks_) {
@@ -30,7 +31,8 @@ public:
     return {};
   }
 
-  // The store has given these for a request that began at `from`. The oldest chunks go, until `size_max` bytes are left.
+  // Caches the messages that the store returned for a request starting at `from`. Evicts the oldest chunks
+  // until at most `size_max` bytes remain.
   void add(sequence from, std::vector<loaded_message> messages, std::size_t size_max) {
     if (messages.empty()) return;
     std::size_t size = 0;
