@@ -1,5 +1,6 @@
-// The administrator as whom a program acts that can read the node's data directory (docs/access.md). It is not
-// stored, is not listed, and has no password, so no login accepts its name. It has all permissions everywhere.
+// The built-in administrator for programs that can read the node's data directory (docs/access.md). It is not
+// stored, is not listed, and has no password, so no login accepts its name. It has all permissions
+// everywhere.
 //
 // Threads   any.
 #pragma once

@@ -1,4 +1,5 @@
-// A journal group of a cluster, as a record of the access registry: so every node has it in its own store.
+// A Raft group of a cluster. It is a record of the access registry, so that every node has it in its own
+// store.
 //
 // Threads   a plain value.
 #pragma once
@@ -25,11 +26,11 @@ struct group_record {
 
   bool is_only_at_home = false;       // no other node can ever have voted in it
   std::vector<std::string> kinds{};   // a group has kinds of durable actors or queues, never both
-  std::vector<std::string> chosen{};  // an operator wants the replicas on the nodes with these names
+  std::vector<std::string> chosen{};  // the nodes on which an operator wants the replicas
 
-  // Both go by the ids of the mailboxes that recovered queues had before.
-  std::map<mailbox_id, open_recovery> recoveries{};  // these are this group's
-  std::map<mailbox_id, filled_mailbox> fills{};      // these are of the group `filled_from`, and never change
+  // Both maps are keyed by the ids that the mailboxes of recovered queues had before the recovery.
+  std::map<mailbox_id, open_recovery> recoveries{};  // former mailboxes of this group
+  std::map<mailbox_id, filled_mailbox> fills{};      // former mailboxes of `filled_from`; immutable
   group_id filled_from{};
 
   [[nodiscard]] std::string name() const;
@@ -39,9 +40,10 @@ struct group_record {
 
 class access_registry;
 
-// Follows a queue's mailbox through its recoveries. It gives `id` itself for one that never had any.
+// Follows a queue's mailbox through its recoveries to its current id. Returns `id` if it was never recovered.
 [[nodiscard]] mailbox_id latest_mailbox(const access_registry& access, mailbox_id id);
-// The queue that had this mailbox has another one now. It is not deleted, so nothing of it may be taken for gone.
+// Returns true if the queue that had this mailbox now has another one. The queue still exists, so callers
+// must not treat it as deleted.
 [[nodiscard]] bool is_replaced(const access_registry& access, mailbox_id id);
 
 }  // namespace posthorn

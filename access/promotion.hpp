@@ -1,4 +1,5 @@
-// Says whether a replicated queue chooses to go on from one replica when the majority of its replicas is away (ADR 22).
+// Decides whether a replicated queue continues from one replica when a majority of its replicas is
+// unavailable (ADR 22).
 //
 // Threads   plain functions.
 #pragma once
@@ -11,10 +12,10 @@
 
 namespace posthorn {
 
-// The definition of a policy has `ha-promote-on` or `ha-promote-on-failure` set to "always".
+// Returns true if a policy definition has `ha-promote-on` or `ha-promote-on-failure` set to "always".
 [[nodiscard]] bool promotes_always(const field_table& definition);
 
-// The queue waits so long for its majority. Nothing: it waits for ever.
+// How long the queue waits for its majority; nullopt if it waits forever.
 [[nodiscard]] std::optional<std::chrono::milliseconds> promotion_delay(const queue_definition& queue,
                                                                        const vhost_policies& policies);
 

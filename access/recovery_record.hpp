@@ -1,4 +1,4 @@
-// A queue that was recovered from one replica, as the records of its old and its new journal group have it (ADR 22).
+// A queue that was recovered from one replica, as recorded for its old and its new Raft group (ADR 22).
 //
 // Threads   plain values.
 #pragma once
@@ -14,27 +14,31 @@
 
 namespace posthorn {
 
-// The old group keeps the queue's former mailbox, which no topology has, until every member has looked at its replica of it.
+// The old group keeps the queue's former mailbox, which is in no topology, until every member has inspected
+// its replica of it.
 struct open_recovery {
   std::string vhost{}, name{};
   std::set<node_number> awaited{};  // these have not reported yet
-  group_id filling{};               // this new group is being filled from the mailbox; 0: none is
-  // Another queue has, or has had, the committed messages of these sequences, and all that is left of the entries up to this index.
+  group_id filling{};               // the new group that is being filled from the mailbox; 0 if none
+  // What another queue has already taken over: the committed messages with these sequences, and all that
+  // remains of the log entries up to this index.
   sequence_set taken{};
   std::uint64_t taken_index = 0;
 
   [[nodiscard]] boost::json::value as_json() const;
-  // It throws as Boost.JSON does.
+  // Throws Boost.JSON's exceptions.
   [[nodiscard]] static open_recovery of_json(const boost::json::value& from);
 };
 
-// The queue that keeps what a recovered one lacks is called so. The number counts from 1, for names that are in use.
+// Returns the name of the queue that keeps the messages that a recovered queue lacks. `number` counts from 1,
+// to avoid names that are in use.
 [[nodiscard]] std::string keeping_name(const std::string& queue, unsigned number);
 
-// A mailbox of a new group begins with the messages that its founder has of a former mailbox.
+// A mailbox of a new group, which starts with the messages in the founder's replica of a former mailbox.
 struct filled_mailbox {
   mailbox_id id{};
-  // A successor has the former one's name and bindings. Any other keeps what that successor lacked.
+  // A successor takes over the former mailbox's name and bindings. Any other mailbox keeps the messages that
+  // the successor lacked.
   bool is_successor = false;
 };
 

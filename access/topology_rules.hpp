@@ -1,5 +1,5 @@
-// Decides on a command for a topology by the rules of its virtual host. A node alone and the schema of a cluster both decide
-// here, so that clients get the same answers from both.
+// Applies the rules of a virtual host to a topology command. A standalone node and the cluster metadata both
+// use these functions, so that clients get the same replies from both.
 //
 // Threads   plain functions.
 #pragma once
@@ -14,29 +14,30 @@
 
 namespace posthorn {
 
-// Applies the command with the virtual host's default type of queues and within its limit, or refuses and changes nothing.
+// Applies the command with the virtual host's default queue type and within its limit, or rejects it and
+// changes nothing.
 // `rules` may be null.
 [[nodiscard]] std::optional<refusal> decide(topology& next, const vhost_entry* rules,
                                             const topology_command& command, topology::changes& changes);
 
-// A declaration that names no type asks for the virtual host's, as if it had named it; unless that type cannot be what was
-// asked for.
+// Adds the virtual host's default queue type to a declaration that names no type, unless that type cannot
+// support the requested flags.
 [[nodiscard]] declare_queue with_default_type(declare_queue command, const vhost_entry* rules);
 
-// Says whether an import passes over the command, because what it makes is there already.
+// Returns true if an import skips the command, because the object that it creates already exists.
 [[nodiscard]] bool is_there(const topology& where, const topology_command& command);
 
-// Every command for a virtual host that is being deleted gets this answer.
+// The error for every command on a virtual host that is being deleted.
 [[nodiscard]] refusal being_deleted(const std::string& vhost);
 
-// A node asks the schema of its cluster for these changes of one virtual host. The schema gives the ids, and of a durable actor
-// it only learns that there is one.
+// Changes to one virtual host that a node proposes to the cluster metadata. The metadata assigns the ids. For
+// a durable actor, it records only that the actor exists.
 struct topology_proposal {
   std::string vhost{};
   std::vector<topology_command> commands{};
   bool is_import = false;
   std::vector<remove_queue> removals{};
-  std::vector<connection_id> released{};  // their exclusive queues go
+  std::vector<connection_id> released{};  // their exclusive queues are deleted
 };
 
 }  // namespace posthorn
