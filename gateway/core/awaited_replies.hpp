@@ -1,5 +1,5 @@
-// Waits for the answers of durable actors to questions that came over HTTP. Each question has a mailbox of its own among those
-// of the clients, which goes with the answer or at the deadline.
+// Waits for the replies of durable actors to requests that arrived over HTTP. Each request has its own client
+// mailbox, which is removed when the reply arrives or the deadline passes.
 //
 // Ownership   shared; mailboxes and deadlines refer to it weakly.
 // Threads     any.
@@ -20,14 +20,14 @@ namespace posthorn {
 class awaited_replies : public std::enable_shared_from_this<awaited_replies> {
 public:
   static constexpr std::size_t count_max = 256;
-  // It gets null if no answer has come in time.
+  // Receives the reply, or null if none arrived in time.
   using taker = std::function<void(const envelope_ptr&)>;
 
-  // Gives the name to which the answer is to be sent. `overloaded`: too many wait.
+  // Returns the reply address. Returns `overloaded` if too many requests are waiting.
   result<std::string> add(node_context& node, std::chrono::milliseconds within, taker take);
-  // False: nobody waits there any more.
+  // Stops waiting at this address. Returns false if no request waits there any more.
   bool give_up(const std::string& name);
-  // No taker is called after this has returned. The node still runs.
+  // No callback is called after this returns. The node must still be running.
   void close();
 
 private:

@@ -1,4 +1,4 @@
-// A door tells this about its clients: their connections, the channels, and the consumers on them.
+// What a gateway reports about its clients: connections, channels and consumers.
 //
 // Threads   plain values.
 #pragma once
@@ -16,28 +16,29 @@ struct consumer_report {
   std::string tag, queue;
   std::string arguments;  // a field table, encoded without its length
   bool acknowledges = true, exclusive = false;
-  bool is_active = true;  // it gets messages: of a queue with a single active consumer, one does
+  bool is_active = true;  // receives messages; false while it waits behind a single active consumer
   std::uint16_t prefetch = 0;
-  std::int64_t timeout = 0;  // milliseconds that it may take for a message; 0: any time
+  std::int64_t timeout = 0;  // the consumer timeout in milliseconds; 0 if none
   std::uint64_t id = 0;
-  std::uint64_t held = 0;  // messages that it has not answered
+  std::uint64_t held = 0;  // unacked messages
   bool has_more = false;   // further messages wait in its queue
 };
 
 struct channel_report {
   std::uint16_t number = 0;
-  std::uint16_t prefetch = 0, prefetch_of_all = 0;  // of each consumer; of the channel
+  std::uint16_t prefetch = 0, prefetch_of_all = 0;  // per consumer; for the whole channel
   bool confirms = false, is_transactional = false, is_closing = false;
   std::uint64_t unacknowledged = 0, unconfirmed = 0;
   std::uint64_t uncommitted = 0, uncommitted_answers = 0;  // in its transaction
-  // Messages since it was opened, and per second since the last look, in the order of `node_total`.
+  // Message counts since the channel was opened, and rates per second since the last sample, indexed by
+  // `node_total`.
   std::array<std::uint64_t, channel_number_count> passed{};
   std::array<double, channel_number_count> rates{};
   std::vector<consumer_report> consumers;
 };
 
 struct client_report {
-  std::uint64_t id = 0;  // of this connection, as long as the node runs
+  std::uint64_t id = 0;  // identifies the connection until the node stops
   std::string peer_host, host;
   std::uint16_t peer_port = 0, port = 0;
   std::string user, vhost, mechanism;
@@ -50,9 +51,9 @@ struct client_report {
   std::uint64_t bytes_received = 0, bytes_sent = 0, reads = 0, writes = 0;
   double receive_rate = 0, send_rate = 0;  // bytes per second
   std::vector<channel_report> channels;
-  std::string alarm;          // why publishers have to wait; empty: they do not
-  bool reads_slowly = false;  // output waits because its socket takes no more
-  std::string node{};         // names its node if that is another one
+  std::string alarm;          // why publishers are blocked; empty if they are not
+  bool reads_slowly = false;  // output is waiting because the socket's buffer is full
+  std::string node{};         // set if the connection is on another node
 };
 
 }  // namespace posthorn

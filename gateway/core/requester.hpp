@@ -1,7 +1,7 @@
-// Speaks to queues and virtual hosts for somebody who has no connection: hears what they answer, as a connection does, and ends.
-// Messages that it holds go back to their queue when it ends.
+// A short-lived actor that sends requests to queues and virtual hosts for a caller without a connection. It
+// receives their replies as a connection does, and then ends. Its unacked messages are requeued when it ends.
 //
-// Threads   made on any; what hears the answers is called in its actor, never twice at the same time.
+// Threads   created on any thread; the callbacks run in its actor, one at a time.
 #pragma once
 
 #include "broker/messages.hpp"
@@ -12,13 +12,14 @@ namespace posthorn {
 
 struct node_context;
 
-// Each says whether that was all; without one, nothing of that kind is awaited.
+// Each callback returns true if it expects nothing more. If a callback is unset, no reply of that kind is
+// awaited.
 struct requester_callbacks {
   std::function<bool(reply&)> on_reply{};
   std::function<bool(const settled&)> on_settled{};
 };
 
-// Hidden: a node that stops does not wait for it.
+// The actor is hidden: a node that stops does not wait for it.
 [[nodiscard]] connection_actor make_requester(node_context& node, requester_callbacks ears);
 
 }  // namespace posthorn

@@ -1,5 +1,6 @@
-// Deliveries of replicated queues that reached their connection after their permit had expired. They wait here, and later ones
-// of the same permit wait behind them, so a connection that was merely slow changes no order.
+// Deliveries of replicated queues that reached their connection after their delivery lease had expired. They
+// wait here, as do later deliveries under the same lease, so that a connection that was merely slow keeps the
+// order.
 //
 // Limits    the credit of their consumers.
 // Threads   a plain value, of one connection's thread.
@@ -29,7 +30,7 @@ public:
     append(same->deliveries, some.deliveries);
   }
 
-  // Takes out all that need not wait any more. `self` is woken for the others.
+  // Removes and returns the deliveries whose lease is valid or revoked. `self` is woken later for the others.
   [[nodiscard]] decided take_decided(std::int64_t now, const connection_actor& self) {
     decided out;
     for (auto& some : all_) {
@@ -43,7 +44,7 @@ public:
     return out;
   }
 
-  // Takes out those for which `is_meant(delivery)` is true, whatever their permits say.
+  // Removes and returns the deliveries for which `is_meant(delivery)` is true, regardless of their leases.
   template <class Predicate>
   [[nodiscard]] std::vector<delivery> take_if(Predicate is_meant) {
     std::vector<delivery> out;
@@ -60,7 +61,7 @@ private:
     from.clear();
   }
 
-  std::vector<deliver> all_;  // has one entry for each permit
+  std::vector<deliver> all_;  // one entry for each lease
 };
 
 }  // namespace posthorn::amqp091
