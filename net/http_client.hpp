@@ -1,7 +1,7 @@
 // A blocking HTTP/1.1 client for one request: connect, start TLS if wanted, send.
 //
 // Owns      its socket.
-// Threads   belongs to one thread, which may wait. Never use it on an actor's or I/O thread.
+// Threads   belongs to one thread, which may block. Never use it on an actor's or I/O thread.
 // Limits    one deadline covers all steps, and the response has a maximum size.
 // Errors    are returned as values, so that each caller can word its own advice. Only the constructor throws (system_error),
 //           when the process has no file descriptors left.
@@ -34,7 +34,7 @@ struct http_request {
   std::string body{};
   std::string preface{};  // is sent before the request line
   std::size_t response_size_max = std::size_t{4} << 20U;
-  // A response that never ends is read until this says that its body so far is enough.
+  // For a response that never ends: reading stops when this returns true for the body so far.
   std::function<bool(std::string_view)> is_enough{};
   // If true, a server that closes the socket without closing TLS has ended its response. If false, that is an error.
   bool allows_truncated_tls = false;

@@ -1,4 +1,5 @@
-// Pages of other sites: which of them may use the management API, and what a browser is told of it (CORS).
+// Cross-origin requests (CORS): which sites may use the management API, and the headers that tell a browser
+// so.
 //
 // Threads   plain values and pure functions.
 #pragma once
@@ -11,22 +12,23 @@
 
 namespace posthorn::http {
 
-// The sites whose pages may ask for everything, and give orders: "https://ops.example.org". "*" stands for all; their pages
-// do not get at the password that the browser knows.
+// The origins whose pages may read and change everything, such as "https://ops.example.org". "*" allows all
+// origins, but their pages cannot use the credentials that the browser has stored.
 struct allowed_origins {
   std::vector<std::string> sites{};
 
   [[nodiscard]] bool allow(std::string_view origin) const;
-  // It was named, and is not only one of all.
+  // Returns true if the origin is listed explicitly, and not only covered by "*".
   [[nodiscard]] bool name(std::string_view origin) const;
 };
 
-// A page of somebody else has made a browser send this. The browser adds the password that it knows, so that such a request may
-// change nothing, unless the page's site was named.
+// Returns true if a page of another origin, which is not listed explicitly, made a browser send this request.
+// The browser adds its stored credentials, so such a request must not change anything.
 [[nodiscard]] bool is_from_elsewhere(const request& asked, const allowed_origins& allowed = {});
 [[nodiscard]] response refusal_from_elsewhere(const request& asked);
 
-// Tells the browser whether its page may read the answer; and, when it asks for that before a request, what that may be.
+// Adds the headers that tell the browser whether its page may read the response and, for a preflight request,
+// which requests are allowed.
 void add_cors_headers(response& answer, const request& asked, const allowed_origins& allowed);
 
 }  // namespace posthorn::http
