@@ -19,7 +19,7 @@ struct routing_plan {
   std::vector<queue_ptr> queues;        // empty if the message is unroutable
   std::vector<binding_ptr> bindings;    // the bindings that it follows, in the order of traversal
   std::vector<std::string> alternates;  // alternate exchanges that it reaches because no binding matched
-  std::vector<std::string> by_chance;   // queues among which an exchange picks anew for each message
+  std::vector<std::string> by_chance;   // destinations among which an exchange picks randomly per message
 };
 
 [[nodiscard]] routing_plan plan_of(const topology& where, const exchange_state& exchange,

@@ -4,7 +4,7 @@
 //   {"op":"drop","id":1}
 //   {"op":"got","id":1,"seq":2}                                    acknowledge this update
 //   {"op":"pause"}                                                 the page is hidden: only occasional
-//                                                                 `health` until the next "want"
+//                                                                  `health` until the next "want"
 //
 // Threads   plain values.
 #pragma once

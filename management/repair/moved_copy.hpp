@@ -1,4 +1,4 @@
-// A message that an operator moves is a copy of the original, with the operator's changes and two more headers:
+// A moved message is a copy of the original, with the operator's changes and two more headers:
 //
 //   x-posthorn-moves   l   how often it was moved
 //   x-posthorn-move    S   "MOVE:PLACE", the id of its last move and its position before that move
