@@ -4,7 +4,7 @@
 //   next-store/            holds the new store. The change is committed when the folder gets this name.
 //   next-store/former/     receives the old store, file by file, and is then renamed:
 //   former-store-N/        is a data directory as the node left it.
-//   cluster-choice         says "alone" or "join HOST:PORT", and overrides cluster.nodes. "empty" after the address
+//   cluster-choice         says "alone" or "join HOST:PORT", and overrides cluster.nodes. "empty" after it
 //                          says that the node was reset before, and has no store to go back to. "serve HOST:PORT" joins
 //                          whatever cluster.standby says. "forgotten" is "alone" for a node that must serve no client.
 //
