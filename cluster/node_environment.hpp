@@ -1,5 +1,6 @@
-// All that a member of a cluster takes from its machine: the network, the log's disk, chance, and a way to wait. This class is
-// the real machine. The simulator of whole nodes derives its own, which runs in one thread on virtual time.
+// Everything that a cluster member needs from its machine: the network, the disk for the log, randomness, and
+// a way to wait. This class is the real machine. The simulator of whole nodes derives its own, which runs in
+// one thread on virtual time.
 //
 // Threads   the one that starts the broker.
 #pragma once
@@ -24,14 +25,14 @@ public:
       const std::filesystem::path& data_directory, const std::string& node_name);
   [[nodiscard]] virtual result<std::unique_ptr<tcp_links>> open_links(const cluster_settings& settings,
                                                                       node_identity self, logger log);
-  // Copies of the writer share their syncs. The last one has to go before the links do.
+  // Copies of the writer share their syncs. The last copy must be destroyed before the links.
   [[nodiscard]] virtual directory_writer start_writer(std::shared_ptr<cluster_directory> directory,
                                                       links& network, logger log,
                                                       std::function<void(const std::string&)> on_fatal);
   [[nodiscard]] virtual std::uint64_t draw_seed() { return draw_id(); }
   [[nodiscard]] virtual group_settings limits() { return {}; }
   [[nodiscard]] virtual replica_store_limits store_limits() { return {}; }
-  // Returns when the cluster's thread has given the answer.
+  // Blocks until the cluster thread has set the result.
   [[nodiscard]] virtual result<void> await(std::future<result<void>> answer) { return answer.get(); }
 };
 
