@@ -1,6 +1,8 @@
-// The parts of cluster/actors share this: the way to the cluster's thread, the sessions, and the program's own actors.
+// State shared by the parts of cluster/actors: access to the cluster thread, the sessions with other nodes,
+// and the program's own actors.
 //
-// Ownership   shared with handles and references, which may outlive the node. They then use `post` only, which refuses.
+// Ownership   shared with handles and references, which may outlive the node. After that they call only
+//             `post`, which returns false.
 // Threads     any, unless a member says otherwise.
 #pragma once
 
@@ -32,7 +34,7 @@ public:
                                                   "be serialized, buffered or deserialized.",
                                                   "1", true)} {}
 
-  // False: the work is dropped, because the last one has been posted.
+  // Posts work to the cluster thread. Returns false and drops it if work with `is_last` was already posted.
   bool post(std::function<void()> work, bool is_last = false) {
     const std::lock_guard guard{post_mutex_};
     if (is_closed_) return false;
@@ -51,7 +53,7 @@ public:
     return own_->find(path);
   }
 
-  // Null: the node of this name is not up. On the cluster's thread.
+  // Returns null if the named node is not up. Call it on the cluster thread.
   [[nodiscard]] actor_session* session_with(std::string_view name) const {
     const auto found = sessions.find(name);
     return found == sessions.end() ? nullptr : found->second.get();

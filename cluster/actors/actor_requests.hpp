@@ -1,8 +1,8 @@
-// A program's thread asks another node about its actors, and waits; both ends are here.
+// Both ends of the blocking requests in which a program's thread asks another node about its actors.
 //
-// Threads   questions are asked on any but the cluster's, where the functions named `on_…` run. A thread of its own reads the
-//           store for other nodes, from their first question on.
-// Errors    `unreachable`: the node is down. `overloaded`: it has not answered in time.
+// Threads   requests are made on any thread except the cluster thread, which runs the `on_…` functions. A
+//           dedicated thread, started at their first request, reads the store for other nodes.
+// Errors    `unreachable` if the node is down, `overloaded` if it has not responded in time.
 #pragma once
 
 #include "cluster/actors/actor_session.hpp"
@@ -14,7 +14,8 @@
 
 namespace posthorn::cluster {
 
-// These read this node's store. `unreachable`: it does not lead the kind's group, so the store may lag behind.
+// Both functions read this node's store. They return `unreachable` if this node is not the leader of the
+// kind's group, because its store may then be stale.
 [[nodiscard]] result<actor_state> led_state(const node_context& node, std::string_view name);
 [[nodiscard]] result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
                                                          std::string_view after, std::size_t count_max);
@@ -34,13 +35,13 @@ public:
   void on_ask_names(actor_session& from, std::uint64_t id, wire::PlainFrame::AskNames::Reader question);
   void on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reader given);
   void on_down(const actor_session& with);
-  // Waits for the thread that reads, when the cluster's calls nothing here any more.
+  // Joins the reader thread. Call it once the cluster thread no longer calls this object.
   void shut_down() { reader_.reset(); }
 
 private:
   static constexpr std::chrono::seconds wait_max{30};
-  static constexpr std::size_t names_max = 256;   // in one answer
-  static constexpr std::size_t reads_max = 1000;  // that wait for the reader
+  static constexpr std::size_t names_max = 256;   // per response
+  static constexpr std::size_t reads_max = 1000;  // reads queued for the reader thread
 
   struct answer {
     bool found = false;

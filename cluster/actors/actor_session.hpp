@@ -1,11 +1,13 @@
 // Carries the messages between the plain actors of two nodes, for as long as the other node is up.
 //
-// An actor that a frame names is *lent* to the other node, which makes a stand-in for it. The sender of each message is lent, so
-// that an answer is a message like any other. All frames keep their order: an actor's last message arrives before its end does.
+// An actor that a frame names is *lent* to the other node, which creates a proxy for it. The sender of each
+// message is lent, so a reply is an ordinary message. Frames keep their order: an actor's last message
+// arrives before the news of its termination.
 //
-// Owns      the actors that it has lent, until their stand-ins are unused; and the frames that wait for room in the link.
-// Threads   the cluster's, unless a function says otherwise.
-// Errors    a request that cannot be carried is answered with an error. Any other such message is dropped, logged and counted.
+// Owns      the lent actors, until their proxies are unused; and the frames that wait while the link is full.
+// Threads   the cluster thread, unless a function says otherwise.
+// Errors    a request that cannot be transmitted gets an error response. Any other message that cannot be
+//           transmitted is dropped, logged and counted.
 #pragma once
 
 #include "cluster/actors/actor_network.hpp"
@@ -19,9 +21,9 @@ namespace posthorn::cluster {
 
 class actor_session : public std::enable_shared_from_this<actor_session> {
 public:
-  // Messages and events are refused while so many bytes wait for the link.
+  // Messages and events are rejected while this many bytes wait for the link.
   static constexpr std::size_t waiting_max = std::size_t{16} << 20U;
-  // One actor may wait for so many answers of the other node.
+  // Maximum number of responses that one actor may await from the other node.
   static constexpr std::size_t requests_max = 100'000;
   using filler = std::function<void(wire::PlainFrame::Builder)>;
 
@@ -31,12 +33,12 @@ public:
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
   [[nodiscard]] std::string is_down_text() const { return "node '" + name_ + "' is down"; }
 
-  // The frame is always taken, and dropped after `end`.
+  // Always accepts the frame, even if the link is full. After `end`, drops it.
   void send(std::uint64_t id, const filler& fill);
-  // Posts work that will send about `size` bytes. False: there is no room. Any thread.
+  // Posts work that will send about `size` bytes. Returns false if the send buffer is full. Thread-safe.
   [[nodiscard]] bool post_if_room(std::size_t size, std::function<void(actor_session&)> work);
 
-  // The result has to go into a frame, whose receiver has to borrow it.
+  // Returns an id that the caller must send in a frame, and that the receiving node must pass to `borrow`.
   [[nodiscard]] std::uint64_t lend(const caf::actor& own);
   [[nodiscard]] caf::actor borrow(std::uint64_t id);
 
@@ -45,7 +47,7 @@ public:
   void on_ended(std::uint64_t id, const caf::error& reason);
   void on_release(std::uint64_t id, std::uint64_t count);
   void on_room();
-  // Open requests fail, and all stand-ins end.
+  // Fails all pending requests and terminates all proxies.
   void end();
 
 private:
@@ -53,7 +55,7 @@ private:
   struct lent_actor {
     caf::actor handle;
     std::uint64_t count = 0;          // loans that were not released
-    std::set<std::uint64_t> awaited;  // the message ids of the answers that it waits for
+    std::set<std::uint64_t> awaited;  // message ids of the responses that it awaits
   };
   struct borrowed_actor {
     caf::actor_addr stand_in;

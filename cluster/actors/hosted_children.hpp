@@ -1,5 +1,5 @@
-// The actors that this node runs for supervisors of other nodes, at /guests in its tree. They are never restarted here: their
-// own supervisors order another. remote_children.hpp is the other end.
+// The actors that this node runs for supervisors on other nodes, under /guests in its actor tree. This node
+// never restarts them: their own supervisors request a replacement. remote_children.hpp is the other end.
 //
 // Threads   the cluster's, unless a function says otherwise. Starters run in the actor of /guests.
 #pragma once
@@ -13,10 +13,11 @@ public:
   hosted_children(std::shared_ptr<actor_network> network, supervisor& root)
       : network_{std::move(network)}, root_{root} {}
 
-  // These two may be called on any thread. A starter that is not offered is empty.
+  // These two may be called on any thread. `starter` returns an empty function if the name was not offered.
   [[nodiscard]] result<void> offer(const std::string& name, actor_starter start);
   [[nodiscard]] actor_starter starter(const std::string& name) const;
-  // Waits for the end of all guests, on the thread that stops the node, when the cluster's calls nothing here any more.
+  // Waits until all hosted children have terminated. Call it on the thread that stops the node, once the
+  // cluster thread no longer calls this object.
   void shut_down();
 
   void on_start(actor_session& from, std::uint64_t id, wire::PlainFrame::StartChild::Reader order);
@@ -24,11 +25,11 @@ public:
   void on_down(const actor_session& with);
 
 private:
-  // A node that starts anew counts its ids anew, so that they belong to a session.
+  // A restarted node reuses its ids, so an id is unique only within a session.
   using key = std::pair<std::shared_ptr<actor_session>, std::uint64_t>;
   struct guest {
     std::string name;     // in /guests
-    std::string awaited;  // the starter, until it is offered
+    std::string awaited;  // name of the starter, until it is offered
     caf::actor running{};
   };
 
@@ -41,7 +42,7 @@ private:
 
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, actor_starter> starters_;
-  std::shared_ptr<supervisor> host_;  // fixed from the first starter on
+  std::shared_ptr<supervisor> host_;  // set with the first starter, then constant
 };
 
 }  // namespace posthorn::cluster

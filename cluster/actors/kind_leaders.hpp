@@ -1,7 +1,8 @@
-// Brings the lead of a journal group to a node whose program can run the group's durable actors.
+// Moves the leadership of a journal group to a node whose program can run the group's durable actors.
 //
-// Each node tells the others which kinds it has. A leader hands over only to a voter that has more of the group's kinds than it
-// has itself, so the lead never goes round. Every node that has some of them is given a vote.
+// Each node announces its actor kinds to the others. A leader transfers leadership only to a voter that has
+// more of the group's kinds than the leader, so leadership never moves in a cycle. Every node that has any of
+// these kinds is made a voter.
 //
 // Threads   the cluster's.
 #pragma once
@@ -27,19 +28,19 @@ public:
   void on_kinds(const actor_session& from, capnp::List<capnp::Data>::Reader names);
   void on_up(actor_session& with) const { tell(with); }
   void on_down(const actor_session& with) { others_.erase(with.peer()); }
-  // The program ends, and is not to be given a lead any more.
+  // The program is stopping, so this node must not be given leadership any more.
   void close();
 
 private:
   using kind_names = std::vector<std::string>;
   struct lead {
     std::optional<std::chrono::milliseconds> lacks_since{};
-    bool is_handed_over = false;  // the answer has not come yet
+    bool is_handed_over = false;  // a leadership transfer is pending
   };
 
   void tell(actor_session& whom) const;
   void look();
-  // True: a node has more of the group's kinds than this one.
+  // Returns true if another node has more of the group's kinds than this one.
   bool look_at(group_id group, lead& own);
   [[nodiscard]] std::size_t count_in(group_id group, const kind_names& kinds) const;
   [[nodiscard]] bool can_lead(group_id group, node_number node) const;

@@ -1,4 +1,4 @@
-// CAF's messages and errors as they travel between nodes.
+// CAF messages and errors, serialized for transfer between nodes.
 //
 // Threads   any.
 #pragma once
@@ -18,9 +18,10 @@ namespace posthorn::cluster {
 struct packed_message {
   static constexpr std::size_t size_max = std::size_t{8} << 20U;
 
-  // `refused` says why it cannot travel, and what to do.
+  // Returns `refused` if the message cannot be sent to another node. The error says why, and what to do.
   [[nodiscard]] static result<packed_message> of(const caf::message& message);
-  // `refused`: this program does not know its types as the sender does.
+  // Returns `refused` if this program does not know the message's types, or knows them differently from the
+  // sender.
   [[nodiscard]] static result<caf::message> read(wire::PlainContent::Reader from);
   void write(wire::PlainContent::Builder to) const;
 
@@ -28,7 +29,7 @@ struct packed_message {
   caf::byte_buffer octets;
 };
 
-// A reason always arrives: as its text, if it cannot otherwise.
+// Never fails: a reason that cannot be serialized is sent as a string.
 void write_exit_reason(const caf::error& reason, wire::PlainReason::Builder to);
 [[nodiscard]] caf::error read_exit_reason(wire::PlainReason::Reader from);
 

@@ -1,7 +1,7 @@
-// A handle of CAF's for an actor that runs elsewhere. It has no mailbox and no thread: a function takes what is sent to it.
-// Actors monitor it and link to it as they do with any other.
+// A CAF handle for an actor that runs on another node. It has no mailbox and no thread: a callback receives
+// the messages sent to it. Actors can monitor it and link to it like any other actor.
 //
-// Ownership   it lives while somebody has its handle, or watches it and it has not ended.
+// Ownership   it lives while a handle to it exists, or while it is watched and has not terminated.
 // Threads     any.
 #pragma once
 
@@ -15,13 +15,13 @@ namespace posthorn::cluster {
 
 class remote_actor_proxy : public caf::actor_proxy {
 public:
-  // Runs on the sender's thread. False: the message was not taken.
+  // Runs on the sender's thread. Returns false if it rejects the message.
   using taker = std::function<bool(caf::mailbox_element&)>;
 
-  // `on_unused` is called with its id when the last handle goes before the stand-in has ended.
+  // `on_unused` is called with the proxy's id if its last handle is released before it has terminated.
   [[nodiscard]] static caf::actor make(caf::actor_system& system, taker take,
                                        std::function<void(caf::actor_id)> on_unused = {});
-  // Tells all who watch `which`, a result of `make`, that it has ended.
+  // Notifies all watchers of `which`, a proxy returned by `make`, that it has terminated.
   static void end(const caf::actor& which, caf::error reason);
 
   remote_actor_proxy(caf::actor_config& config, taker take, std::function<void(caf::actor_id)> on_unused);

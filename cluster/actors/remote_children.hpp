@@ -1,6 +1,6 @@
 // The children of this node's supervisors that run on other nodes; hosted_children.hpp is the other end.
 //
-//   waiting --on_up--> ordered --on_started--> running --its stand-in ends--> gone
+//   waiting --on_up--> ordered --on_started--> running --its proxy terminates--> gone
 //   waiting <--on_down-- ordered --on_ended--> gone
 //
 // Threads   `start` on any, the rest on the cluster's.
@@ -18,7 +18,7 @@ public:
   [[nodiscard]] caf::actor start(child_order order);
 
   void on_up(actor_session& with);
-  // The session's stand-ins have ended before, and the running children with them.
+  // The session's proxies, and with them the running children, have already terminated when this is called.
   void on_down(const actor_session& with);
   void on_started(actor_session& from, std::uint64_t id, std::uint64_t actor);
   void on_ended(std::uint64_t id, const caf::error& reason);
@@ -26,9 +26,9 @@ public:
 private:
   struct ordered_child {
     child_order order;
-    caf::actor handle;         // its supervisor has this one
-    caf::actor running{};      // null: it has not started
-    caf::error stopped_for{};  // none: it is still wanted
+    caf::actor handle;         // the handle that its supervisor holds
+    caf::actor running{};      // null until the child has started
+    caf::error stopped_for{};  // empty until the child is asked to stop
   };
 
   static void send_order(actor_session& to, std::uint64_t id, const child_order& order);

@@ -1,5 +1,6 @@
-// Keeps references and subscribers of one node told of what happens in the trees of others; both ends are here. They are
-// announced anew in each session, so that they outlast the other node's restart.
+// Notifies the references and subscribers on one node of changes in the actor trees of other nodes. This
+// class implements both ends. They are registered again in each session, so they survive a restart of the
+// other node.
 //
 // Threads   `follow` and `watch` on any, the rest on the cluster's.
 #pragma once
@@ -14,7 +15,8 @@ class remote_watches {
 public:
   remote_watches(std::shared_ptr<actor_network> network, event_bus& bus);
 
-  // The result leads to the actor that has the path on that node, as long as anybody keeps it.
+  // Returns an entry that tracks the actor currently at `path` on that node, for as long as the entry is
+  // kept.
   [[nodiscard]] std::shared_ptr<detail::user_actor> follow(const std::string& node, const std::string& path);
   // An empty `node` means all nodes, this one too.
   subscription watch(const std::string& node, const event_filter& filter, event_bus::callback tell);
@@ -29,7 +31,7 @@ public:
   void on_watch(actor_session& from, std::uint64_t id, wire::PlainFrame::Watch::Reader wanted);
   void on_unwatch(const actor_session& from, std::uint64_t id);
 
-  // Nobody is told anything any more.
+  // Stops all notifications.
   void close();
 
 private:
@@ -44,14 +46,14 @@ private:
 
     [[nodiscard]] bool is_of(const actor_session& with) const { return node.empty() || node == with.name(); }
   };
-  // Another node wants to be told of these.
+  // The paths and events to which another node has subscribed.
   struct interests {
     std::set<std::pair<std::string, std::uint64_t>> paths;
     std::map<std::uint64_t, subscription> events;
   };
 
   static void announce(actor_session& to, std::uint64_t id, const own_watch& which);
-  // The reference or watch of this id ends with the last copy of the result.
+  // The reference or watch with this id ends when the last copy of the returned pointer is destroyed.
   [[nodiscard]] std::shared_ptr<void> lifetime_of(std::uint64_t id, std::shared_ptr<void> kept = {});
   void forget(std::uint64_t id);
   void on_started(const std::string& path);
@@ -62,7 +64,8 @@ private:
   std::map<std::uint64_t, own_reference> references_;
   std::map<std::uint64_t, own_watch> watches_;
   std::map<std::string, interests> interests_;  // by the node's name
-  // This is the bus's subscriber before any of `interests_`, so that a reference is right when its actor's start is told.
+  // Subscribes to the bus before any of `interests_`, so that a reference is already up to date when the
+  // start of its actor is reported.
   subscription starts_;
 };
 
