@@ -1,12 +1,13 @@
-// Does a node's part when a new journal group adopts mailboxes that had one replica. The node hears of such a group only when
-// all of its queues have their new ports, durably. On the group's home:
+// Runs this node's steps when a new journal group adopts mailboxes that had a single replica. The node learns
+// of such a group only after all of its queues have durably received their new ports (actor cells). The owner
+// node of the group goes through these phases:
 //
-//   waiting    until the other nodes have followed, so that their clients publish to the new ports
-//   calming    until the old ports have the last publishes and acknowledgements, for a short time at most
-//   retiring   until the old actors have written all (broker/queues/succession.hpp)
+//   waiting    until the other nodes have applied the change, so that their clients publish to the new ports
+//   calming    until the old ports have received the last publishes and acks, or a short timeout expires
+//   retiring   until the old actors have written everything (broker/queues/succession.hpp)
 //
-// Then the store adopts the queues or the actors of the group's kinds, and the group starts. A home that starts again has no old
-// ports, and does that at once. Other nodes only retire their outboxes.
+// Then the store adopts the queues, or the actors of the group's kinds, and the group starts. After a restart
+// the owner node has no old ports, so it adopts them at once. Other nodes only retire their outboxes.
 //
 // Threads   the cluster's.
 #pragma once
@@ -37,12 +38,13 @@ public:
   adoptions(const adoptions&) = delete;
   adoptions& operator=(const adoptions&) = delete;
 
-  // The broker runs, and the schema is not attached yet.
+  // Call it when the broker is running, before the schema is attached.
   void attach(broker& running) noexcept { broker_ = &running; }
-  // The cluster's thread has stopped.
+  // Call it after the cluster thread has stopped.
   void detach() { open_.clear(); }
 
-  // An old outbox is stored under the id of its queue, so a copy of the group has to wait until it is empty.
+  // An old outbox is stored under the id of its queue, so the node can receive a copy of the group only once
+  // that outbox is empty.
   [[nodiscard]] bool may_take_copy(group_id group) const { return !open_.contains(group); }
 
 private:
@@ -50,13 +52,13 @@ private:
   struct adoption {
     bool is_home = false;
     phase at = phase::waiting;
-    std::chrono::milliseconds since{0};  // the phase began then
-    std::uint64_t schema_index = 0;      // the schema had the group by then
-    std::uint64_t sequences = 0;         // the old ports had given so many at the last look
+    std::chrono::milliseconds since{0};  // when the phase began
+    std::uint64_t schema_index = 0;      // a metadata log index at which the group exists
+    std::uint64_t sequences = 0;         // sequence numbers issued by the old ports at the last check
     std::vector<std::shared_ptr<queue_port>> old_ports{};
     std::vector<mailbox_id> mailboxes{};
-    std::vector<std::string> kinds{};  // these are still to be listed,
-    std::string listed{};              // and the last of them behind this path
+    std::vector<std::string> kinds{};  // kinds whose actors are still to be listed
+    std::string listed{};              // listing of the last kind resumes after this path
   };
 
   void on_groups(const std::vector<group_definition>& all);
