@@ -1,4 +1,5 @@
-// Keeps this member's cluster time equal to that of the others, and measures how far their wall clocks differ.
+// Keeps this member's cluster time equal to that of the others, and measures how far their wall clocks
+// differ.
 //
 // A member sends a request to every other one when that comes up, and then once a second. The frames use the
 // same connection as votes, so a member has corrected its time before it can win an election.
