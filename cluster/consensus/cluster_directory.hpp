@@ -1,7 +1,8 @@
-// The folder `cluster` of a data directory: who the store is, and the log of its groups (docs/store.md).
+// The folder `cluster` of a data directory: the store's identity, and the Raft log of its groups
+// (docs/store.md).
 //
-// Threads   `as_opened`, `is_short`, `is_waiting`, `announce`, `reload` and `take_reloaded` from any; all else on one at a time,
-//           and it waits for the disk.
+// Threads   `as_opened`, `is_short`, `is_waiting`, `announce`, `reload` and `take_reloaded` on any thread.
+//           All other functions on one thread at a time; they block on the disk.
 #pragma once
 
 #include "cluster/consensus/flat_log.hpp"
@@ -23,10 +24,10 @@ struct store_standing {
   std::uint64_t promised_round = 0;
   bool is_founder = false;
   bool is_removed = false;
-  bool is_outdated = false;  // it has less than it once acknowledged, and never votes again
+  bool is_outdated = false;  // it lost entries that it had acknowledged, and never votes again
 };
 
-// One turn of the disk. The standing is written first.
+// One batch of disk writes. `standing` is written first.
 struct directory_write {
   std::optional<store_standing> standing{};
   std::vector<group_write> groups{};
@@ -45,7 +46,8 @@ inline constexpr const char* start_empty_advice =
 
 class cluster_directory {
 public:
-  // Counts a start durably. An empty folder gets `fresh`, which has a name, an id and a salt.
+  // Durably increments the start count. An empty folder is initialized from `fresh`, which must have a name,
+  // an id and a salt.
   static result<std::shared_ptr<cluster_directory>> open(std::shared_ptr<log_folder> folder,
                                                          const store_standing& fresh, std::size_t file_size);
   cluster_directory(std::shared_ptr<log_folder> folder, store_standing standing, std::size_t file_size)
@@ -54,20 +56,21 @@ public:
         log_(*folder_, standing_.salt, file_size) {}
 
   [[nodiscard]] const store_standing& as_opened() const noexcept { return standing_; }
-  // The log had the group at the start, or it was taken since.
+  // Returns true if the log contained the group at startup, or if `take` was called for it since.
   [[nodiscard]] bool knows(group_id group) const { return recovered_.contains(group); }
-  // Gives away what the log had of a group at the start.
+  // Moves out the group's state as it was recovered from the log at startup.
   [[nodiscard]] group_state take(group_id group) { return std::exchange(recovered_[group], {}); }
-  // An empty write only looks for room. After `overloaded`, the next call brings the same.
+  // An empty write only tries to get free space. After `overloaded`, the next call must retry the same write.
   [[nodiscard]] result<void> write(const directory_write& what);
-  // The log writes its last file, and the disk has no room for another.
+  // Returns true if the log is writing its last file and the disk has no space for another.
   [[nodiscard]] bool is_short() const noexcept { return is_short_; }
   // The last write has failed, and waits for free space.
   [[nodiscard]] bool is_waiting() const noexcept { return is_waiting_; }
-  // A write with this compaction of a journal group will come. A log without room uses it at once, to free a file.
+  // Announces that a later write will contain this compaction of a journal group. A log that is out of space
+  // applies it at once, to free a file.
   void announce(group_id group, group_snapshot_ptr compaction);
-  // A replica restarts in a running process by these two. It stops writing, calls `reload`, and starts a write, which may
-  // be empty. When that write is done, `take_reloaded` returns the group's durable state.
+  // These two restart a replica in a running process. The replica stops writing, calls `reload`, and starts a
+  // write, which may be empty. When that write is done, `take_reloaded` returns the group's durable state.
   void reload(group_id group);
   [[nodiscard]] group_state take_reloaded(group_id group);
 
@@ -81,10 +84,10 @@ private:
   store_standing standing_;
   flat_log log_;
   group_states recovered_;
-  std::size_t appended_count_ = 0;  // so much of a write was durable when the disk refused the rest
+  std::size_t appended_count_ = 0;  // how much of a write was durable when the rest failed
   std::map<group_id, std::pair<std::uint64_t, store_id>>
       votes_;                     // the term and the vote that were written last
-  bool has_vote_at_end_ = false;  // the last write has changed one of them
+  bool has_vote_at_end_ = false;  // the last write changed a term or a vote
   std::atomic<bool> is_short_{false}, is_waiting_{false};
   std::mutex announced_mutex_;
   std::map<group_id, group_snapshot_ptr> announced_;
@@ -92,10 +95,10 @@ private:
   std::map<group_id, std::optional<group_state>> reloaded_;  // nullopt until a write has succeeded
 };
 
-// Reads who the store in a data directory is, and changes nothing.
+// Reads the identity of the store in a data directory, without changing anything.
 [[nodiscard]] result<store_standing> read_standing(const std::filesystem::path& data_directory);
 
-// The system draws it, and it is never 0.
+// Returns a random id from the operating system, never 0.
 [[nodiscard]] std::uint64_t draw_id();
 
 }  // namespace posthorn::cluster

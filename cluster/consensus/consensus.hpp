@@ -1,8 +1,10 @@
-// One replica of one Raft group, as a value: events go in with the time, writes and notes come out. It has no thread, no clock
-// and no I/O. Notes may be lost, late, repeated or out of order.
+// One replica of one Raft group, as a pure state machine: events go in with the current time, and disk writes
+// and Raft messages (*notes*) come out. It has no thread, no clock and no I/O. Notes may be lost, delayed,
+// duplicated or reordered.
 //
-// After any events its owner calls `take_effects`, carries out the entries up to `commit_index`, and calls `on_time` at
-// `deadline`. If the snapshot is ahead of what the owner has carried out, the owner begins again from that.
+// After any events, the owner calls `take_effects`, applies the entries up to `commit_index`, and calls
+// `on_time` at `deadline`. If the snapshot is ahead of what the owner has applied, the owner restores its
+// state from the snapshot.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"
@@ -19,15 +21,16 @@ namespace posthorn::cluster {
 
 struct consensus_settings {
   std::chrono::milliseconds heartbeat{100};
-  std::chrono::milliseconds election_timeout{1000};  // a follower waits up to half as long again
-  unsigned in_flight_max = 16;                       // entries on their way to one replica
-  unsigned unwritten_max = 512;                      // entries that wait for the own disk
-  unsigned trailing_max = 64;                        // entries that stay in memory behind a snapshot
-  std::size_t piece_size = 128 * 1024;               // a snapshot travels in such pieces
-  // Guard 1. Only the test that shows what it prevents turns it off.
+  std::chrono::milliseconds election_timeout{1000};  // a follower waits up to 1.5 times this
+  unsigned in_flight_max = 16;                       // entries in flight to one replica
+  unsigned unwritten_max = 512;                      // entries that wait for the local disk
+  unsigned trailing_max = 64;                        // entries kept in memory although a snapshot covers them
+  std::size_t piece_size = 128 * 1024;               // chunk size for sending a snapshot
+  // Guard 1 of docs/adr/0013-consensus.md. It is turned off only by the test that shows what it prevents.
   bool changes_replicas_in_own_term = true;
-  // The group's value lies in a store, so snapshots have no data. The owner then sends entries by `feed`, forgets them by
-  // `trim`, and makes the copies. The commit index waits for the next append or heartbeat.
+  // The group's state is kept in a store, so snapshots have no data. The owner then sends entries with
+  // `feed`, discards them with `trim`, and copies the store itself. A new commit index is sent only with the
+  // next append or heartbeat.
   bool has_store = false;
 };
 
@@ -35,25 +38,26 @@ class consensus {
 public:
   using time = std::chrono::milliseconds;
   struct effects {
-    std::vector<group_write> writes;  // each is answered by `on_written`, in order
+    std::vector<group_write> writes;  // the owner calls `on_written` for each, in order
     std::vector<raft_note> notes;     // may be sent at once
     bool needs_copy = false;          // the leader no longer has the entries that this replica's store lacks
   };
-  // After a fault the replica takes no part any more.
+  // After one of these errors the replica no longer takes part in the group.
   enum class fault : std::uint8_t {
     none,
-    has_lost_entries,  // it has less than it once acknowledged
-    is_contradicted,   // a leader has other entries than those that are committed here
+    has_lost_entries,  // it lacks entries that it once acknowledged
+    is_contradicted,   // a leader's entries conflict with those committed here
   };
 
-  // The founder of a group starts with one durable entry of term 1 that names the replicas; all others start empty.
+  // The founder of a group starts with one durable entry of term 1 that names the replicas; all others start
+  // empty.
   consensus(group_id group, store_id self, group_state from, time now, std::uint64_t seed,
             consensus_settings settings = {});
 
   void on_note(raft_note note, time now);
   void on_written(time now);
   void on_time(time now);
-  // A way to the other replica has opened or closed: an election need not wait for the timeout.
+  // A connection to another replica has opened or closed, so an election need not wait for the timeout.
   void on_reached(time now);
   void on_lost(store_id other, time now);
 
@@ -62,29 +66,30 @@ public:
   // The entry gets the leader's term.
   void submit_entry(group_entry entry, time now);
   [[nodiscard]] bool can_change_replicas() const noexcept;
-  // At most one voter comes or goes, and never the leader, which has to hand over first.
+  // Adds or removes at most one voter. The leader cannot be removed: it must transfer leadership first.
   void change_replicas(replica_set next, std::string data, time now);
-  // Offers the lead to the voter that has most, among those that answer.
+  // Offers leadership to the responsive voter with the most complete log.
   void hand_over(time now);
   [[nodiscard]] bool can_compact(std::uint64_t index) const noexcept;
   void compact(std::uint64_t index, std::string data);
-  // Writes the commit index, unless the disk has it or is busy.
+  // Writes the commit index, unless it is already on disk or a write is in progress.
   void keep_commit();
 
-  // These are for a group that has a store, and are in consensus_store.cpp.
-  // A leader sends its heartbeats now, so that many groups share a frame.
+  // The following functions are for a group that has a store, and are defined in consensus_store.cpp. `beat`
+  // makes a leader send its heartbeats now, so that many groups share one frame.
   void beat(time now);
-  // Sends entries while less than `window` octets are on their way to that replica. One that is far away may have more
-  // entries on their way than `in_flight_max`.
+  // Sends entries while fewer than `window` bytes are in flight to that replica. With `is_far` (a distant
+  // replica), more than `in_flight_max` entries may be in flight.
   void feed(store_id to, std::size_t window, bool is_far = false);
-  // Forgets the entries before this one, as far as the snapshot covers them.
+  // Discards the entries before `index`, as far as the snapshot covers them.
   void trim(std::uint64_t index);
   void hand_over_to(store_id voter, time now);
   void cancel_hand_over() noexcept { core_.cancel_hand_over(); }
   void learn_commit(std::uint64_t index) noexcept { core_.learn_commit(std::min(index, last_index())); }
   void stand_at(time at) noexcept { deadline_ = at; }
   void stand_no_more() noexcept { is_retired_ = true; }
-  // Between these two, the replica votes by the log that it had, takes no entries, and never stands for election.
+  // Between `lose_store` and `gain_store`, the replica votes according to the log that it had, accepts no
+  // entries, and never stands for election.
   void lose_store();
   void gain_store(group_snapshot copied, store_id source, time now);
   [[nodiscard]] bool lacks_store() const noexcept { return lacks_store_; }
@@ -93,14 +98,15 @@ public:
   [[nodiscard]] std::uint64_t written_index() const noexcept { return core_.stored_index(); }
   [[nodiscard]] std::uint64_t first_index() const noexcept { return offset_ + 1; }
   [[nodiscard]] std::uint64_t match_of(store_id other) const noexcept { return core_.match_of(other); }
-  // The entries behind `after` and up to `last` take so much memory.
+  // Returns the memory used by the entries after `after`, up to and including `last`.
   [[nodiscard]] std::size_t size_between(std::uint64_t after, std::uint64_t last) const noexcept;
   [[nodiscard]] bool are_replicas_committed() const noexcept {
     return replicas_.rbegin()->first <= commit_index();
   }
 
-  // These are for a replica whose last write was damaged, and are in consensus_doubt.cpp. Until it has caught up, it helps
-  // to elect only a candidate that is certain to have all that it may have lost.
+  // The following functions are for a replica whose last write was damaged, and are defined in
+  // consensus_doubt.cpp. Until it has caught up, it votes only for a candidate that certainly has everything
+  // it may have lost.
   [[nodiscard]] bool is_in_doubt() const noexcept { return doubted_term_ != 0; }
   // The log of this voter is lost for good, so its answer is not awaited.
   void on_gone(store_id voter);
@@ -110,19 +116,19 @@ public:
   [[nodiscard]] time deadline() const noexcept { return deadline_; }
   [[nodiscard]] fault failure() const noexcept { return fault_; }
   [[nodiscard]] bool leads() const noexcept { return core_.leads(); }
-  // It is 0 while none is known.
+  // Returns 0 while no leader is known.
   [[nodiscard]] store_id leader() const noexcept { return core_.leader(); }
   [[nodiscard]] std::uint64_t term() const noexcept { return core_.marks().term; }
   [[nodiscard]] std::uint64_t commit_index() const noexcept { return core_.marks().commit; }
   [[nodiscard]] std::uint64_t last_index() const noexcept { return offset_ + entries_.size(); }
-  // It is null outside of the log.
+  // Returns null if the index is outside the log.
   [[nodiscard]] group_entry_ptr entry(std::uint64_t index) const;
-  // Its index is 0 until there is one.
+  // The snapshot's index is 0 until there is a snapshot.
   [[nodiscard]] const group_snapshot& snapshot() const noexcept { return *snapshot_; }
-  // These are the newest in the log, committed or not.
+  // Returns the newest replica set in the log, committed or not.
   [[nodiscard]] const replica_set& replicas() const noexcept { return replicas_.rbegin()->second; }
-  // Only a leader knows these: when the other has last answered in this term, whether that was lately, and whether it could
-  // vote without holding up the group.
+  // Valid only on a leader: when the other replica last responded in this term, whether that was recent, and
+  // whether it could become a voter without slowing down the group.
   [[nodiscard]] std::optional<time> heard_at(store_id other) const;
   [[nodiscard]] bool answers(store_id other, time now) const;
   [[nodiscard]] bool has_caught_up(store_id other, time now) const;
@@ -133,8 +139,8 @@ private:
     std::uint64_t commit_told = 0;
   };
   struct pending_write {
-    std::uint64_t last_index = 0;  // the log is durable up to here with it
-    bool holds_notes = false;      // it has a term, a vote or a leader's snapshot
+    std::uint64_t last_index = 0;  // the write makes the log durable up to this index
+    bool holds_notes = false;      // it contains a term, a vote or a leader's snapshot
     std::vector<raft_note> held{};
   };
   struct download {
@@ -186,17 +192,17 @@ private:
   group_snapshot_ptr snapshot_;
   std::uint64_t offset_;  // the index before the first of `entries_`
   std::deque<group_entry_ptr> entries_;
-  std::deque<std::size_t> size_sums_{0};           // has one for `offset_`, and one for each entry
-  std::map<std::uint64_t, replica_set> replicas_;  // by the index from which they hold; never empty
+  std::deque<std::size_t> size_sums_{0};           // one element for `offset_`, and one per entry
+  std::map<std::uint64_t, replica_set> replicas_;  // by the index at which they take effect; never empty
 
   group_marks marks_written_;
   std::deque<pending_write> pending_;
-  std::size_t holding_count_ = 0;  // so many of `pending_` hold notes back
+  std::size_t holding_count_ = 0;  // number of writes in `pending_` that hold notes back
   effects effects_;
 
   std::uint64_t random_;
   time now_, deadline_{0}, leader_heard_at_{0};
-  unsigned election_count_ = 0;  // votes that it gave, also to itself, since it last knew a leader
+  unsigned election_count_ = 0;  // votes cast, also for itself, since it last knew a leader
   std::map<store_id, follower> followers_;
   std::optional<download> download_;
   bool lacks_store_ = false, is_retired_ = false;

@@ -1,4 +1,5 @@
-// The log that all Raft groups of a node share: files that are filled with zeros beforehand and used again (docs/store.md).
+// The log that all Raft groups of a node share. Its files are pre-filled with zeros and recycled
+// (docs/store.md).
 //
 // Threads   one at a time; every call waits for the disk.
 #pragma once
@@ -24,20 +25,23 @@ public:
   flat_log(flat_log&&) = default;
   flat_log& operator=(flat_log&&) = default;
 
-  // One of these two is called first. `corrupted`: more is damaged than the last write. If that one is damaged or torn,
-  // every group gets a `doubted_term`.
+  // Call either `create` or `recover` first. `recover` returns `corrupted` if anything but the last write is
+  // damaged. If the last write is damaged or torn, every group gets a `doubted_term`.
   [[nodiscard]] result<void> create();
   [[nodiscard]] result<group_states> recover();
 
   // Returns what `recover` would find of the group after the last successful write.
   [[nodiscard]] result<group_state> state_of(group_id group);
 
-  // All become durable with one sync, or none does. After `overloaded`, the next call brings the same writes.
+  // All writes become durable with one sync, or none does. After `overloaded`, the next call must retry the
+  // same writes.
   [[nodiscard]] result<void> append(const std::vector<group_write>& writes);
-  // The disk had no room for the next file. `make_room` tries again, also by emptying the oldest file.
+  // Returns true if the disk had no space for the next file. `make_room` retries, and may empty the oldest
+  // file to do so.
   [[nodiscard]] bool is_short() const noexcept { return has_tried_spare_ && spares_.empty(); }
   [[nodiscard]] result<void> make_room();
-  // These snapshots without data overtake a write that has found no room. The end of each file is kept for them.
+  // Writes these snapshots, which have no data, ahead of a write that failed for lack of space. The end of
+  // each file is reserved for them.
   [[nodiscard]] result<void> compact_ahead(const std::map<group_id, group_snapshot_ptr>& snapshots);
   [[nodiscard]] std::size_t file_size() const noexcept { return file_size_; }
 
@@ -56,7 +60,8 @@ private:
     std::size_t size = 0;
     std::uint64_t first_write = 0;
     std::size_t needed_size = 0;  // is 0 when no entry needs the file
-    // For each sector: it is known to contain zeros, or to begin with a header. Empty: nothing is known.
+    // For each sector, whether it is known to contain zeros or to begin with a header. Empty if nothing is
+    // known.
     std::vector<bool> is_recognizable{};
   };
   struct needed_entry {
@@ -88,18 +93,18 @@ private:
   std::uint64_t salt_;
   std::size_t file_size_;
 
-  // Each file begins with these: the marks and the snapshot of every group.
+  // The marks and the snapshot of every group. Each file begins with them.
   std::map<group_id, record> heads_;
-  std::deque<file> files_;  // the last one is written
+  std::deque<file> files_;  // writes go to the last one
   std::vector<file> spares_;
-  std::map<group_id, entries_by_index> needed_;  // no snapshot covers these
+  std::map<group_id, entries_by_index> needed_;  // entries that no snapshot covers
   std::vector<log_page> pages_;
   std::size_t offset_ = 0;
   std::uint64_t write_count_ = 0;
   bool has_tried_spare_ = false;
   bool is_prepared_ahead_ = false;            // `prepared_` is a block of `compact_ahead`
   std::optional<std::string_view> prepared_;  // this block is accounted for, and not durable yet
-  std::vector<std::string> old_snapshots_;    // they go when it is
+  std::vector<std::string> old_snapshots_;    // removed once `prepared_` is durable
   std::size_t prepared_size_ =
       0;                        // of the block in `prepared_`, without a sector of zeros that may follow it
   bool repeats_heads_ = false;  // the doubts of `recover` are not durable yet

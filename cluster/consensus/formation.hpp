@@ -1,11 +1,13 @@
-// How nodes with the same list come to exactly one cluster, as a value.
+// A pure state machine that makes nodes with the same node list form exactly one cluster.
 //
-// A node founds the cluster when a majority of the list, itself included, has promised it so for its current round. A node
-// has one promise, keeps it on disk, and neither stands nor promises again until the candidate has gone on to a later round. A
-// candidate does that when it sees a better one, so split promises come free; a founder never does.
+// A node founds the cluster when a majority of the list, including itself, has given it a promise for its
+// current round. A node has one promise and keeps it on disk. After promising, it neither becomes a candidate
+// nor promises again until its candidate has moved to a later round. A candidate moves on when it sees a
+// better candidate, which releases split promises; a founder never moves on.
 //
-// With discovery, lists change and differ. Then a node's list is made of what was found and of all nodes that have come to it,
-// each store once, and is taken to be at least as long as the expected number. Any two majorities of that number share a store.
+// With discovery, lists change and differ between nodes. A node's list then consists of the discovered nodes
+// and all nodes that have connected to it, each store counted once, and its length is taken to be at least
+// the expected number of nodes. Any two majorities of that number have a store in common.
 #pragma once
 
 #include "cluster/consensus/cluster_directory.hpp"
@@ -20,9 +22,10 @@ namespace posthorn::cluster {
 
 class formation {
 public:
-  // A majority waits so long for the rest of the list, since a store with content may be among it.
+  // How long a majority waits for the rest of the list, which may include a store that has data.
   static constexpr std::chrono::milliseconds grace{2000};
-  // Members of a cluster that stands have time to list themselves again in a source that has lost all.
+  // Gives the members of an existing cluster time to register again with a discovery source that has lost its
+  // data.
   static constexpr std::chrono::milliseconds grace_of_discovery{4000};
 
   struct decision {
@@ -31,7 +34,8 @@ public:
     std::optional<error> failure{};
   };
 
-  // A standby only joins: it neither stands nor promises. With an `expected_count`, the list comes by `on_discovered`.
+  // A standby only joins: it is never a candidate and never promises. With an `expected_count`, the list is
+  // supplied by `on_discovered`.
   formation(const store_standing& self, const std::vector<std::string>& list, bool has_content,
             bool is_standby = false, std::size_t expected_count = 0);
 
@@ -41,10 +45,10 @@ public:
   void on_cluster(const node_identity& from, cluster_id cluster);
   void on_down(store_id store) { peers_.erase(store); }
 
-  // This may change the status, whose promise has to be durable before anybody hears of it.
+  // May change `status()`. The promise in it must be durable before the status is sent to another node.
   [[nodiscard]] decision decide(std::chrono::milliseconds now);
   [[nodiscard]] const formation_status& status() const noexcept { return status_; }
-  // It says to an operator what the node waits for.
+  // Explains to an operator what the node is waiting for.
   [[nodiscard]] std::string obstacle() const;
 
 private:
@@ -68,9 +72,9 @@ private:
   store_id self_;
   std::string name_;
   bool is_standby_;
-  std::map<std::string, store_id> list_;  // each address has the store to which it has last led, or 0
+  std::map<std::string, store_id> list_;  // the store last reached at each address, or 0
   std::size_t expected_count_;
-  std::map<std::string, store_id> found_;  // is the same for what discovery has found
+  std::map<std::string, store_id> found_;  // like `list_`, for the discovered addresses
   std::map<store_id, peer> peers_;
   formation_status status_;
   cluster_id joins_{};

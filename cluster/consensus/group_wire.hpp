@@ -1,5 +1,5 @@
-// Turns the values that stand both in frames and on disk into Cap'n Proto, and back. The readers throw as Cap'n Proto does, so
-// they are called within `read_frame` or `read_flat`.
+// Converts the values that appear both in frames and on disk to and from Cap'n Proto. The readers throw Cap'n
+// Proto's exceptions, so call them within `read_frame` or `read_flat`.
 #pragma once
 
 #include "cluster/consensus/consensus.capnp.h"
@@ -38,7 +38,7 @@ void to_wire(const proposal_batch& batch, wire::ProposalBatch::Builder to);
 [[nodiscard]] member_start from_wire(wire::MemberStart::Reader from);
 [[nodiscard]] proposal_batch from_wire(wire::ProposalBatch::Reader from);
 
-// This copies in one piece, also in a build that is not optimized.
+// Copies the bytes as one block, even in an unoptimized build.
 [[nodiscard]] inline std::string octets_from(capnp::Data::Reader data) {
   return data.size() == 0 ? std::string{} : std::string{data.asChars().begin(), data.size()};
 }
@@ -56,7 +56,8 @@ template <class Root, class Fill>
   return made;
 }
 
-// The octets begin at a multiple of eight, as those of a string do. It returns what `read` has left of the tail.
+// The input must be aligned to eight bytes, as the buffer of a string is. Returns the part of the tail that
+// `read` has not consumed.
 template <class Root, class Read>
 [[nodiscard]] result<std::string_view> read_tailed(std::string_view octets, Read&& read) {
   try {
@@ -77,7 +78,7 @@ template <class Root, class Read>
   return read_tailed<Root>(octets, [&read](typename Root::Reader root, std::string_view*) { read(root); });
 }
 
-// Throws as Cap'n Proto does for a message that it cannot read.
+// If `condition` is false, throws the same exception as Cap'n Proto does for an unreadable message.
 void require_on_wire(bool condition, const char* otherwise);
 
 }  // namespace posthorn::cluster

@@ -1,5 +1,6 @@
-// The leader of the schema's group decides here which requests become entries: starts, new members, votes for those that have
-// caught up, removals and batches. Every node has a desk, so that a new leader knows at once who waits.
+// Decides, on the leader of the metadata group, which requests become log entries: node starts, new members,
+// promotion to voter of members that have caught up, removals and batches. Every node has an instance, so
+// that a new leader knows at once which nodes are waiting.
 #pragma once
 
 #include "cluster/consensus/consensus.hpp"
@@ -12,7 +13,7 @@ namespace posthorn::cluster {
 class leader_admission {
 public:
   using time = std::chrono::milliseconds;
-  // The table has all that the group has committed.
+  // `table` reflects everything that the group has committed.
   struct view {
     consensus& group;
     const member_table& table;
@@ -30,16 +31,17 @@ public:
   void on_start(member_start start, time now);
   void on_down(store_id store) { starts_.erase(store); }
   void on_batch(const proposal_batch& batch, const view& at);
-  // It returns why the member cannot go. Otherwise the asker repeats its request until it is gone.
+  // Returns the reason if the member cannot be removed. Otherwise the requester repeats its request until the
+  // member is gone.
   [[nodiscard]] std::optional<std::string> on_remove(node_number who, const view& at);
-  // Does what can be done now for those that wait to start, to join or to vote.
+  // Does whatever is possible now for the nodes that wait to start, to join or to become voters.
   [[nodiscard]] std::vector<refusal> work(const view& at);
 
 private:
   struct request {
     member_start start;
     time since{0};
-    std::uint64_t submitted_in = 0;  // the log has it in this term
+    std::uint64_t submitted_in = 0;  // the term in which it was appended to the log
   };
 
   [[nodiscard]] bool is_open(const view& at);
@@ -47,10 +49,10 @@ private:
 
   time down_after_;
   std::map<store_id, request> starts_;
-  // These hold for one term as the leader.
+  // The following fields are valid for one term as leader.
   std::uint64_t term_ = 0;
   time leads_since_{0};
-  std::map<store_id, std::pair<std::uint64_t, std::uint64_t>> batches_;  // the run and number of the last one
+  std::map<store_id, std::pair<std::uint64_t, std::uint64_t>> batches_;  // run and number of the last batch
 };
 
 }  // namespace posthorn::cluster

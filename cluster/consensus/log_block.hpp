@@ -1,4 +1,5 @@
-// One write as it lies in a file: a header with checksums, the content, and zeros up to the end of a sector (docs/store.md).
+// The file format of one write: a header with checksums, the content, and zeros up to the end of a sector
+// (docs/store.md).
 #pragma once
 
 #include <cstdint>
@@ -18,14 +19,16 @@ struct log_block {
 
 [[nodiscard]] std::uint64_t log_checksum(std::string_view octets, std::uint64_t salt) noexcept;
 [[nodiscard]] std::size_t sealed_size(std::size_t content_size) noexcept;
-// No client knows the salt, so none can send what would pass for a block within an old one.
+// No client knows the salt, so no client can send data that would look like a valid block inside an old one.
 [[nodiscard]] std::string seal(const log_block& block, std::uint64_t salt);
-// The content already lies behind the header's place in `target`, which has room for the sealed size.
+// The content must already be in `target`, after the space for the header. `target` must be large enough for
+// the sealed size.
 void seal_in_place(char* target, const log_block& block, std::uint64_t salt) noexcept;
-// Returns the number of the write if the bytes begin with an undamaged header, whatever the state of its content.
+// Returns the number of the write if the bytes begin with an undamaged header, whatever the state of its
+// content.
 [[nodiscard]] std::optional<std::uint64_t> number_in_header(std::string_view bytes,
                                                             std::uint64_t salt) noexcept;
-// It returns nothing unless the octets begin with a whole block.
+// Returns nullopt unless the bytes begin with a complete block.
 [[nodiscard]] std::optional<log_block> unseal(std::string_view octets, std::uint64_t salt) noexcept;
 
 }  // namespace posthorn::cluster

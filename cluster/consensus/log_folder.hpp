@@ -1,4 +1,5 @@
-// The files of one folder, as far as the log needs them. The simulator has its own, which lose what was not synced.
+// The file operations that the log needs in one folder. The simulator has its own implementation, which loses
+// unsynced data.
 //
 // Errors    `overloaded`: the disk is full, and the same call may be made again. Every other error is final.
 // Threads   one at a time; every call may wait for the disk.
@@ -16,7 +17,8 @@
 
 namespace posthorn::cluster {
 
-// Whole sectors that lie in such pages are written past the page cache, which takes less processor time (ADR 10).
+// Whole sectors in pages of this type are written with direct I/O, bypassing the page cache, which takes less
+// CPU time (ADR 10).
 struct alignas(4096) log_page {
   std::array<char, 4096> octets;
 };
@@ -33,10 +35,11 @@ public:
   [[nodiscard]] virtual result<std::string> read(const std::string& name) = 0;
   // The file appears whole or not at all, and is durable on return.
   [[nodiscard]] virtual result<void> create(const std::string& name, std::string_view content) = 0;
-  // Writes within the file, and syncs. A crash meanwhile leaves any of the sectors written.
+  // Writes within the file, and syncs. After a crash during the call, any subset of the sectors may have been
+  // written.
   [[nodiscard]] virtual result<void> overwrite(const std::string& name, std::size_t offset,
                                                std::string_view content) = 0;
-  // The file may stay, or be back after a crash.
+  // Best effort: the file may remain, or reappear after a crash.
   virtual void remove(const std::string& name) = 0;
   // A power cut may destroy all of a sector that is being written, so no two writes share one.
   [[nodiscard]] virtual std::size_t sector_size() const noexcept { return log_sector_size; }
@@ -45,8 +48,9 @@ public:
 // The folder has to exist. Only their owner may read the files.
 [[nodiscard]] std::unique_ptr<log_folder> folder_on_disk(std::filesystem::path path);
 
-// On btrfs, turns copy-on-write off for the folder, and rewrites the files that still have it: such a file cannot be
-// overwritten on a full disk. A file for which there is no room stays as it is. Does nothing on other file systems.
+// On btrfs, turns copy-on-write off for the folder, and rewrites the files that still have it: such a file
+// cannot be overwritten on a full disk. A file stays unchanged if there is no space to rewrite it. Does
+// nothing on other file systems.
 void end_copy_on_write(const std::filesystem::path& path);
 
 }  // namespace posthorn::cluster

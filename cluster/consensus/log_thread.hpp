@@ -1,5 +1,5 @@
-// The thread that writes a node's cluster directory: all that has come during one sync shares the next. On a full disk it
-// tries again until there is room. The groups bound what waits.
+// The thread that writes a node's cluster directory. All writes that arrive during one sync share the next
+// sync. On a full disk it retries until there is space. The groups limit how much can be queued.
 #pragma once
 
 #include "cluster/consensus/cluster_directory.hpp"
@@ -14,10 +14,10 @@ namespace posthorn::cluster {
 class log_thread {
 public:
   using poster = std::function<void(std::function<void()>)>;
-  // Answers and `on_fatal` go through `post`. Nothing is written after `on_fatal`.
+  // Completion callbacks and `on_fatal` are run through `post`. Nothing is written after `on_fatal`.
   log_thread(std::shared_ptr<cluster_directory> directory, poster post, logger log,
              std::function<void(const std::string&)> on_fatal);
-  // Writes what still waits, if there is room, and answers none of it.
+  // Writes what is still queued, if the disk has space, without calling the completion callbacks.
   ~log_thread();
   log_thread(const log_thread&) = delete;
   log_thread& operator=(const log_thread&) = delete;

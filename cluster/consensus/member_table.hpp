@@ -1,5 +1,5 @@
-// The part of the replicated value that the schema's group keeps itself: who the members are, and which of their batches were
-// taken. It turns entries into the events that the state machine hears.
+// The part of the replicated state that the metadata group maintains itself: the members, and which of their
+// batches were applied. It turns log entries into events for the state machine.
 #pragma once
 
 #include "cluster/consensus/peer_message.hpp"
@@ -15,8 +15,8 @@ public:
     member_start start{};
     node_number number{};
     bool votes = false;
-    std::uint64_t batch_taken = 0;  // no batch of this run up to this number is taken any more
-    std::string unfinished{};       // has the first parts of a large change
+    std::uint64_t batch_taken = 0;  // batches of this run up to this number are no longer accepted
+    std::string unfinished{};       // the first parts of a large change
 
     [[nodiscard]] member as_member() const;
   };
@@ -29,18 +29,18 @@ public:
     node_number from{};
   };
 
-  // These make the data of entries.
+  // These functions encode the data of log entries.
   [[nodiscard]] static std::string command(const member_start& start);
   [[nodiscard]] static std::string command(const proposal_batch& batch);
   [[nodiscard]] static std::string promotion(const member_start& start);
 
   [[nodiscard]] result<events> apply(const group_entry& entry);
   [[nodiscard]] std::string snapshot() const;
-  // It returns what follows the table's own snapshot.
+  // Returns the bytes that follow the table's own snapshot.
   [[nodiscard]] result<std::string_view> restore(std::string_view snapshot);
 
   [[nodiscard]] const std::vector<row>& rows() const noexcept { return rows_; }
-  // Each is null if there is no such member.
+  // Each returns null if there is no such member.
   [[nodiscard]] const row* find(store_id store) const noexcept;
   [[nodiscard]] const row* find(node_number number) const noexcept;
   [[nodiscard]] const row* find(std::string_view name) const noexcept;

@@ -1,4 +1,4 @@
-// Nodes tell each other these things to form a cluster, to be its members, and to run its log.
+// The messages that nodes exchange to form a cluster, manage its membership and replicate its log.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"
@@ -7,7 +7,8 @@
 
 namespace posthorn::cluster {
 
-// This grows with each new kind of entry or frame. One is used only when the roster says that all members know it.
+// Incremented with each new kind of entry or frame. A new kind is used only once the roster shows that all
+// members support it.
 inline constexpr std::uint16_t member_protocol = 4;
 // Members know standbys from this version on.
 inline constexpr std::uint16_t standby_protocol = 3;
@@ -17,19 +18,20 @@ struct group_note {
   raft_note note{};
 };
 
-// A node without a cluster sends this to all that it reaches.
+// A node that is not in a cluster yet sends this to every node that it reaches.
 struct formation_status {
   bool has_content = false;
   bool is_listed = false;   // it has found itself in its list
   bool stands = false;      // it asks for promises
-  std::uint64_t round = 0;  // it will never use a promise for an earlier round
+  std::uint64_t round = 0;  // it will never use a promise made for an earlier round
   store_id promised_to{};
   std::uint64_t promised_round = 0;
 
   friend bool operator==(const formation_status&, const formation_status&) = default;
 };
 
-// A node of a cluster tells this to one that looks for it. The address is empty if it knows no other leader than itself.
+// A member sends this to a node that is looking for the cluster. The address is empty if the sender knows no
+// leader other than itself.
 struct leader_hint {
   std::string address;
 };
@@ -39,7 +41,7 @@ struct member_start {
   store_id store{};
   std::string name{}, address{};
   std::uint64_t incarnation = 0;
-  std::uint64_t run = 0;  // is drawn at each start, and tells a store from a copy of it
+  std::uint64_t run = 0;  // random at each start; distinguishes a store from a copy of it
   bool keeps_queues = true;
   std::uint16_t protocol = member_protocol;
   bool is_standby = false;
@@ -55,7 +57,7 @@ struct proposal_batch {
   std::uint64_t run = 0;
   std::uint64_t number = 0;  // grows within a run
   std::vector<std::string> parts{};
-  bool continues = false;      // the first part goes on with the last change of the batch before
+  bool continues = false;      // the first part continues the last change of the previous batch
   bool is_unfinished = false;  // the last part does not end its change
 };
 
@@ -68,18 +70,18 @@ struct removal_refused {
   std::string why;
 };
 
-// The receiver is no member any more.
+// The receiver is no longer a member.
 struct member_removed {};
 
 struct peer_message {
   using content = std::variant<group_note, formation_status, leader_hint, member_start, start_refused,
                                proposal_batch, remove_member, removal_refused, member_removed>;
-  cluster_id cluster{};  // the sender belongs to it, or asks to
+  cluster_id cluster{};  // the cluster that the sender belongs to, or asks to join
   content what{};
 };
 
 [[nodiscard]] frame to_frame(const peer_message& message);
-// `corrupted`: the frame cannot be read, or says what no node would.
+// Returns `corrupted` if the frame cannot be decoded, or contains values that no node would send.
 [[nodiscard]] result<peer_message> read_peer_message(const frame& from, store_id sender);
 
 }  // namespace posthorn::cluster

@@ -1,5 +1,6 @@
-// The changes of one node on their way into the log, as a value. One batch is under way at a time, and is sent again until the
-// log has it; what comes meanwhile is the next. The log takes no number twice, so each change is applied once and in order.
+// Queues one node's changes until they are in the log; a pure state machine. One batch is in flight at a
+// time, and is resent until the log contains it. Changes that arrive meanwhile form the next batch. The log
+// accepts each batch number only once, so each change is applied once and in order.
 #pragma once
 
 #include "cluster/consensus/peer_message.hpp"
@@ -19,13 +20,15 @@ public:
   proposal_queue(store_id self, std::uint64_t run, std::size_t batch_size)
       : self_(self), run_(run), batch_size_(batch_size) {}
 
-  // It returns false if too much waits already.
+  // Returns false if the queue is full.
   [[nodiscard]] bool add(std::uint64_t ticket, std::string change, time now);
-  // The leader of this term should get this batch now. It is null if there is none, or if that was sent a moment ago.
+  // Returns the batch to send now to the leader of `term`, or null if there is none or it was sent a moment
+  // ago.
   [[nodiscard]] const proposal_batch* due(std::uint64_t term, time now);
-  // The log has the batch of this number. If that was under way, these are the tickets of the changes that it has ended.
+  // Reports that the log contains the batch with this number. If that batch was in flight, returns the
+  // tickets of the changes that it completed.
   [[nodiscard]] std::vector<std::uint64_t> on_taken(std::uint64_t number, time now);
-  // Gives up the changes that have seen no progress for too long, and returns their tickets.
+  // Drops the changes that have made no progress for too long, and returns their tickets.
   [[nodiscard]] std::vector<std::uint64_t> expire(time now);
 
 private:

@@ -1,5 +1,6 @@
-// The only door to the raft library: it owns the library's memory, and guards against its faults. The guards have the numbers
-// of docs/adr/0013-consensus.md. The library knows the terms of entries, and nothing of their content.
+// The only wrapper around the raft library: it owns the library's memory, and guards against its bugs. The
+// guards are numbered as in docs/adr/0013-consensus.md. The library knows the terms of entries, but not their
+// content.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"
@@ -17,7 +18,7 @@ namespace posthorn::cluster {
 
 class raft_core {
 public:
-  // An `append` lacks its entries, of which `size` has the count; a `piece` has only its index.
+  // An `append` note has no entries yet, and its `size` is their count. A `piece` note has only its index.
   struct outcome {
     std::vector<raft_note> notes{};
     std::uint64_t first_new = 0;  // unless it is 0, the log has new entries from this index on
@@ -31,20 +32,20 @@ public:
   void set_replicas(const replica_set& replicas);
   void forget_leader() noexcept;
 
-  // Takes every kind but `piece` and `fetch`.
+  // Accepts every kind of note except `piece` and `fetch`.
   outcome receive(const raft_note& note);
   outcome stand();
   outcome heartbeat();
   outcome append_one();
   outcome on_stored(std::uint64_t index);
-  // The snapshot counts as stored at once: the caller sends nothing until it is.
+  // The snapshot counts as stored at once, so the caller must send nothing until it really is stored.
   outcome install(store_id leader, std::uint64_t index, std::uint64_t index_term);
   outcome hand_over(store_id to);
   void cancel_hand_over() noexcept;
   void learn_commit(std::uint64_t index) noexcept;
   // The other replica gets entries from this index on, without a probe.
   void flow_from(store_id other, std::uint64_t next) noexcept;
-  // The index may be that of the last call.
+  // The index may be the same as in the previous call.
   void compact(std::uint64_t index, unsigned trailing);
 
   [[nodiscard]] group_marks marks() const noexcept;
@@ -53,7 +54,7 @@ public:
   [[nodiscard]] bool is_candidate() const noexcept;
   [[nodiscard]] bool is_handing_over() const noexcept;
   [[nodiscard]] std::uint64_t stored_index() const noexcept;
-  // Only a leader knows these.
+  // These are valid only on a leader.
   [[nodiscard]] std::uint64_t match_of(store_id other) const noexcept;
   [[nodiscard]] bool is_probing(store_id other) const noexcept;
   [[nodiscard]] bool is_flowing(store_id other) const noexcept;

@@ -1,4 +1,5 @@
-// How long a Raft replica waits after an exception before it restarts, so that one that keeps failing costs little.
+// How long a Raft replica waits after an exception before it restarts, so that one that keeps failing costs
+// little.
 //
 // Threads   a plain value.
 #pragma once
@@ -12,7 +13,8 @@ class restart_backoff {
 public:
   using time = std::chrono::milliseconds;
 
-  // Returns 0 for a first failure. The pause doubles with each failure that comes within a second of the restart.
+  // Returns 0 for a first failure. The pause doubles with each failure that comes within a second of the
+  // restart.
   [[nodiscard]] time on_failure(time now) noexcept {
     pause_ = now >= healthy_at_ ? time{0} : std::clamp(2 * pause_, pause_min, pause_max);
     healthy_at_ = now + pause_ + healthy_time;

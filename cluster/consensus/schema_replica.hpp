@@ -1,5 +1,6 @@
-// One node's part in the schema's group: the shell that carries frames, writes and time between the links, the disk and the
-// values that decide. It has no thread, file or chance of its own, so the simulator runs it as it is.
+// One node's replica of the metadata group: the shell that passes frames, writes and time between the links,
+// the disk and the pure state machines. It has no thread, file or randomness of its own, so the simulator
+// runs it unchanged.
 //
 //   forming --found--> founding --run--> running --end--> ended
 //   forming --the leader's first note--> running
@@ -26,13 +27,13 @@ inline constexpr group_id schema_group_id{0};
 struct replica_settings {
   consensus_settings raft{};
   std::size_t batch_size = 128 * 1024;
-  // A snapshot is made when the log behind the last one takes more room than this, and more than that snapshot.
+  // A snapshot is taken when the log since the last snapshot is larger than both this size and that snapshot.
   std::size_t compact_after_size = 512 * 1024;
 };
 
 class schema_replica final : public schema_group {
 public:
-  // Nobody is called before the cluster's thread runs.
+  // Makes no callback before the cluster thread runs.
   schema_replica(parts with, directory_writer writer, std::uint64_t seed, replica_settings settings = {});
 
   std::uint64_t propose(std::string change) override;
@@ -42,10 +43,10 @@ public:
   [[nodiscard]] bool has_stopped(node_number who) const override;
   void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }
 
-  // The source of discovery lists these addresses by now.
+  // Sets the addresses that the discovery source currently lists.
   void on_discovered(std::vector<std::string> addresses);
 
-  // It is null unless the replica is running.
+  // Returns null unless the replica is running.
   [[nodiscard]] const consensus* group() const noexcept { return std::get_if<consensus>(&phase_); }
 
 private:
@@ -65,10 +66,10 @@ private:
     time give_up_at{0}, ask_at{0};
   };
 
-  // These are in schema_replica.cpp: events, and the way into a cluster and out of it.
+  // Defined in schema_replica.cpp: event handling, and joining and leaving a cluster.
   void begin();
   void enter(group_state stored);
-  // Every event runs in this.
+  // Every event is handled inside this function, which catches exceptions.
   void guarded(const std::function<void()>& work);
   void on_exception();
   void reload();
@@ -98,7 +99,7 @@ private:
   void on_outdated();
   void on_broken(const std::string& why);
 
-  // These are in schema_replica_log.cpp: what goes into the log, and what comes out of it.
+  // Defined in schema_replica_log.cpp: proposing entries and applying committed ones.
   void settle_running(consensus& raft);
   result<void> apply_committed(consensus& raft);
   result<void> restore(const group_snapshot& snapshot);
@@ -139,7 +140,7 @@ private:
   std::uint64_t applied_ = 0;
   std::size_t log_size_ = 0;
   bool have_members_changed_ = false;
-  bool is_applying_ = false;  // the table and the machine are between two entries unless this is set
+  bool is_applying_ = false;  // set while the table and the state machine are in the middle of an entry
 
   std::vector<node_number> drained_;
   time gives_way_at_{0};
@@ -149,7 +150,7 @@ private:
   std::vector<removal> removals_;
   bool has_told_member_ = false, has_told_current_ = false;
 
-  mutable std::mutex roster_mutex_;  // is held to change the pointer, and by other threads to read it
+  mutable std::mutex roster_mutex_;  // held to change `roster_`, and by other threads to read it
   std::shared_ptr<const roster> roster_;
 };
 
