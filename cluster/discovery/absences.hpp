@@ -1,7 +1,8 @@
-// Which members have been down, and missing from the source, for so long that they are to be forgotten. It is a value.
+// Tracks which members have been down and missing from the discovery source for long enough to be removed
+// from the cluster. It is a plain value.
 //
-// Only time in which the source has answered, and has listed this node, counts: a source that is broken or empty, or a node
-// that has slept, says nothing about the others.
+// Only time in which the source responds and lists this node counts: a broken or empty source, or a node that
+// was suspended, is no evidence about the other nodes.
 #pragma once
 
 #include "cluster/consensus/schema_group.hpp"
@@ -15,12 +16,13 @@ namespace posthorn::cluster::discovering {
 class absences {
 public:
   using time = std::chrono::milliseconds;
-  // Looks that lie further apart begin the count anew.
+  // A longer gap between two polls restarts the count.
   static constexpr time gap_max{15'000};
 
   explicit absences(time forget_after) : forget_after_{forget_after} {}
 
-  // `running` has the stores with which this node has a session. False: the list lacks this node.
+  // `running` contains the stores with which this node has a session. Returns false if this node is not in
+  // the list.
   bool on_listed(const std::vector<listed_node>& nodes, const roster& all, const std::set<store_id>& running,
                  time now);
   void on_failure() { since_.clear(); }

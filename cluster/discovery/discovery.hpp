@@ -1,5 +1,6 @@
-// Finds the other nodes where cluster.discovery says, for as long as the node runs, and forgets members that are gone for good
-// if cluster.forget_after says so: docs/discovery.md. A thread of its own asks the source; the cluster's hears the answers.
+// Polls the source named by cluster.discovery for the other nodes, for as long as the node runs. With
+// cluster.forget_after, it also removes members that are permanently gone (docs/discovery.md). A dedicated
+// thread queries the source, and the cluster thread handles the results.
 //
 // Threads   the one that starts and stops the broker; `figures` any.
 #pragma once
@@ -10,10 +11,10 @@ namespace posthorn::cluster {
 
 class journal_groups;
 
-// Says what is wrong with these settings, without asking the source.
+// Validates the settings without contacting the source.
 [[nodiscard]] result<void> check_discovery(const discovery_settings& settings);
 
-// The name of a pod means nothing to other pods, so there a node that discovers them advertises its address.
+// Other pods cannot resolve a pod's name, so a node that uses discovery in a pod advertises its IP address.
 [[nodiscard]] cluster_settings with_address_of_pod(cluster_settings settings);
 
 class discovery {
@@ -25,18 +26,18 @@ public:
     node_identity self;
     discovery_settings settings;
     logger log;
-    // The source lists these addresses by now. It is called on the cluster's thread.
+    // Called on the cluster thread with the addresses that the source currently lists.
     std::function<void(std::vector<std::string>)> on_found;
   };
 
-  // It has to outlive the cluster's thread.
+  // The returned object must outlive the cluster thread.
   [[nodiscard]] static result<std::unique_ptr<discovery>> start(parts with);
   discovery() = default;
   virtual ~discovery() = default;
   discovery(const discovery&) = delete;
   discovery& operator=(const discovery&) = delete;
 
-  // Takes the node's key out of etcd, and returns within half a second.
+  // Removes the node's key from etcd, and returns within half a second.
   virtual void stop() = 0;
   [[nodiscard]] virtual discovery_figures figures() const noexcept = 0;
 };

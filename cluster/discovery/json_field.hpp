@@ -1,4 +1,4 @@
-// Looks into JSON of which nothing is certain: what is missing, or of another type, is empty.
+// Tolerant access to untrusted JSON: a field that is missing or has another type reads as empty.
 //
 // Threads   pure functions.
 #pragma once
@@ -29,7 +29,7 @@ public:
     if (value_ == nullptr || !value_->is_string()) return {};
     return {value_->get_string().data(), value_->get_string().size()};
   }
-  // etcd writes its numbers as texts.
+  // Also accepts a string, because etcd encodes numbers as strings.
   [[nodiscard]] std::int64_t number() const noexcept {
     if (value_ != nullptr && value_->is_int64()) return value_->get_int64();
     std::int64_t out = 0;

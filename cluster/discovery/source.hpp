@@ -1,6 +1,6 @@
 // A place where nodes are listed: DNS, etcd, or the API of Kubernetes.
 //
-// Threads   that of discovery, which may wait. Only `stop_signal::raise` is called from another.
+// Threads   the discovery thread, which may block. Only `stop_signal::raise` is called from another thread.
 #pragma once
 
 #include "cluster/discovery/listing.hpp"
@@ -16,7 +16,7 @@ namespace posthorn::cluster::discovering {
 class stop_signal {
 public:
   void raise() { raised_.set_value(); }
-  // It returns true as soon as the signal is raised, and false after the time.
+  // Returns true as soon as the signal is raised, or false after the timeout.
   bool wait_for(std::chrono::milliseconds time) const {
     return seen_.wait_for(time) == std::future_status::ready;
   }
@@ -35,15 +35,15 @@ public:
   source& operator=(const source&) = delete;
 
   [[nodiscard]] virtual result<listing> look(const stop_signal& stop) = 0;
-  // This follows a look that has succeeded. A source that tells of changes returns early.
+  // Called after a successful `look`. A source that can notify of changes returns early.
   virtual void await_change(std::chrono::milliseconds wait_max, const stop_signal& stop) {
     stop.wait_for(wait_max);
   }
-  // The node stops. This takes a moment at most.
+  // Called when the node stops. It blocks only briefly.
   virtual void sign_off() {}
 };
 
-// An error is a wrong setting. Nobody is asked yet.
+// An error means that a setting is invalid. The source is not contacted yet.
 [[nodiscard]] result<std::unique_ptr<source>> make_source(const dns_name& name, own_entry self,
                                                           const discovery_settings& settings);
 [[nodiscard]] result<std::unique_ptr<source>> make_source(const srv_name& name, const own_entry& self,

@@ -1,4 +1,4 @@
-// The setting cluster.discovery, taken apart: docs/discovery.md.
+// The parsed form of the setting cluster.discovery (docs/discovery.md).
 //
 // Threads   pure functions.
 #pragma once
@@ -24,7 +24,7 @@ struct web_address {
 
 struct dns_name {
   std::string name;
-  std::uint16_t port = 0;  // 0: the node's own
+  std::uint16_t port = 0;  // 0 for this node's own port
 };
 struct srv_name {
   std::string name;
@@ -35,14 +35,14 @@ struct etcd_prefix {
   std::string user{};  // empty: the node does not log in
 };
 struct kubernetes_service {
-  std::string space, name;  // without a namespace, that of the pod is meant
+  std::string space, name;  // an empty namespace means the pod's own
 };
 using source_name = std::variant<dns_name, srv_name, etcd_prefix, kubernetes_service>;
 
 [[nodiscard]] result<source_name> parse_source_name(std::string_view text);
-// Takes "http://HOST" and "https://HOST:PORT", with nothing behind them.
+// Accepts "http://HOST" and "https://HOST:PORT", with nothing after them.
 [[nodiscard]] result<web_address> parse_web_address(std::string_view text, std::uint16_t usual_port);
-// "HOST:PORT". Empty: the two make no address.
+// Returns "HOST:PORT", or an empty string if they are not a valid address.
 [[nodiscard]] std::string node_address(std::string_view host, std::int64_t port);
 
 }  // namespace posthorn::cluster::discovering
