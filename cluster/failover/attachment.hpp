@@ -1,8 +1,10 @@
-// The attachment of this node's clients to the lead of one group: it carries their calls there, and keeps their permit.
+// Attaches this node's clients to the current leader of one group. It forwards their calls to the leader, and
+// keeps their delivery lease (`permit`).
 //
 //   detached --claim--> claiming --take_seat--> seated        `claim` and `end` may come in any phase
 //
-// Calls are dropped while it is detached, since the next claims say what came of them. They wait while it is claiming.
+// While detached, it drops calls, because the next claims report their outcome. While claiming, it queues
+// them.
 //
 // Threads   the cluster's.
 #pragma once
@@ -33,22 +35,23 @@ public:
   }
 
   void claim(node_number leader, const lead_part& invitation, std::vector<mailbox_claims> claimed);
-  // Takes the leader's first seating, or a later one. False: the claims were refused, and the permit is a new one.
+  // Accepts the leader's first holder set, or a later one. Returns false if the claims were rejected, in
+  // which case the delivery lease is replaced by a new one.
   [[nodiscard]] bool take_seat(holder_set told);
   void note_rank(std::uint64_t rank) noexcept;
   void end();
 
   void call(queue_port& to, call_message what);
-  // Gives the batch to which publishes for this mailbox are appended. The node is seated.
+  // Returns the batch to which publishes for this mailbox are appended. Requires `is_seated()`.
   [[nodiscard]] publish_batch& batch_for(queue_port& to);
   void answer_late(const queue_port& to, std::vector<held_answer> answers);
   void add(limit_answered answered);
-  // Sends all of these in one frame.
+  // Sends everything that the functions above have queued, in one frame.
   void send_gathered();
 
   [[nodiscard]] const std::shared_ptr<delivery_lease>& permit() const noexcept { return permit_; }
   [[nodiscard]] bool is_permitted() const;
-  // Asks the leader to renew the permit.
+  // Asks the leader to renew the delivery lease.
   void probe();
   void renew(std::int64_t end);
 
@@ -61,15 +64,15 @@ private:
   failover_transport& way_;
   const group_id group_;
 
-  std::optional<node_number> leader_;  // nothing: it is detached
+  std::optional<node_number> leader_;  // nullopt while detached
   std::uint64_t epoch_ = 0, number_ = 0;
   bool is_seated_ = false, is_probing_ = false;
   traffic gathered_;
 
-  // These outlast a lead.
+  // The following fields survive a leader change.
   holder_set seating_;
   std::shared_ptr<delivery_lease> permit_;
-  std::map<caf::actor_id, connection_actor> waiting_;  // they hold deliveries back
+  std::map<caf::actor_id, connection_actor> waiting_;  // connections that hold deliveries back
 };
 
 }  // namespace posthorn::cluster

@@ -1,6 +1,6 @@
-// The way between clients and replicated mailboxes, on which a change of the leader is only a pause (ADR 18).
+// The path between clients and replicated mailboxes, on which a leader change is only a pause (ADR 18).
 //
-//   client -> proxy port -> group_proxy -> link, or none -> leader_sessions -> led port, and back the same way
+//   client -> proxy port -> group_proxy -> link, or none -> leader_sessions -> leader-side port, and back
 //
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
@@ -24,18 +24,21 @@ class shared_schema;
 
 class failover {
 public:
-  // It listens to all four, so it is made before they serve. The node need not have its number yet.
+  // Registers listeners with the links, the schema, the groups and the leaderships, so construct it before
+  // they start serving. The node does not need to have its number yet.
   failover(node_context& node, links& network, shared_schema& schema, journal_groups& groups,
            group_leaderships& leads);
   ~failover();
   failover(const failover&) = delete;
   failover& operator=(const failover&) = delete;
 
-  // Takes what was posted to the proxy ports of replicated mailboxes. Any thread may call this.
+  // Forwards the messages that were posted to the proxy ports of replicated mailboxes. Thread-safe.
   void forward(std::vector<proxied_message> messages);
-  // The node is about to stop. `done` is called when the last publishes and answers of its clients are committed, or after a second.
+  // Call it when the node is about to stop. `done` is called when the last publishes and acks of its clients
+  // are committed, or after one second.
   void finish(std::function<void()> done);
-  // The cluster's thread has stopped: the handles of all clients are let go. This runs on the caller's thread.
+  // Releases the handles of all clients. Call it after the cluster thread has stopped; it runs on the
+  // caller's thread.
   void detach();
 
 private:

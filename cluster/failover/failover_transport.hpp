@@ -1,4 +1,4 @@
-// The clients' side and the leader's side reach each other, and the rest of their node, through this.
+// Gives the client side and the leader side of failover access to each other and to the rest of their node.
 //
 // Threads   the cluster's.
 #pragma once
@@ -13,8 +13,8 @@
 
 namespace posthorn::cluster {
 
-// No permit lasts longer than this after the node's last frame, so it is over before anybody takes that node for silent. After a
-// longer rest, the node asks for a new one.
+// A delivery lease lasts at most this long after the node's last frame, so it expires before any other node
+// considers that node silent. After a longer idle period, the node requests a new lease.
 inline constexpr std::chrono::milliseconds permit_time_max{900};
 
 struct failover_transport {
@@ -23,7 +23,7 @@ struct failover_transport {
   journal_groups& groups;
   group_leaderships& leads;
   const schema_gate& gate;
-  // The receiver may be this node itself, and never gets the traffic within the call.
+  // The receiver may be this node itself. The traffic is never delivered within the call.
   std::function<void(node_number to, traffic what)> send;
 };
 

@@ -1,7 +1,9 @@
-// The consumers and fetching channels that this node has at the mailboxes of one group, with all that a new leader needs to go
-// on with them. Those that do not acknowledge are answered for here, when their deliveries pass.
+// This node's *holders* on the mailboxes of one group: its consumers and the channels that fetch messages,
+// with everything that a new leader needs to resume them. For auto-ack holders, this class sends the ack when
+// a delivery passes through. A *final answer* is an ack or a rejection that does not requeue.
 //
-// Limits    a holder is forgotten when it neither consumes, holds nor asks; its final answers when they are committed.
+// Limits    a holder is forgotten when it has no consumer, no unacked message and no pending request. Its
+//           final answers are forgotten when they are committed.
 // Threads   the cluster's.
 #pragma once
 
@@ -27,28 +29,29 @@ public:
   [[nodiscard]] bool empty() const noexcept { return holders_.empty(); }
 
   // --- from clients ---
-  // Notes a request, and makes it one that acknowledges. `on_reply` follows once for each.
+  // Records a request, and changes it to manual acknowledgement. Call `on_reply` once for each request.
   void on_request(const port_ptr& to, call_message& request);
-  // The request is for a holder whose channel is closed by now.
+  // Returns true if the request is for a holder whose channel has been closed since.
   [[nodiscard]] bool is_orphan(const call_message& request) const;
   void answer(const port_ptr& to, answer_held message);
   void release(const port_ptr& to, release_holders message);
-  // True: a final answer that the client has given since the last call may not count.
+  // Returns true if a final answer that the client has sent since the last call may have had no effect.
   [[nodiscard]] bool take_doubt(const connection_actor& of);
-  // The mailbox has forgotten who held its messages. This puts the answers of its clients in doubt, except those of `told`.
+  // The mailbox has lost track of which consumers hold its messages. Marks the acks of its clients as in
+  // doubt, except those of `told`.
   void put_in_doubt(mailbox_id queue, const connection_actor& told);
 
   // --- from mailboxes ---
   void on_reply(const call_message& request, const reply& told, std::uint64_t rank);
   void on(deliver& message);
   void on(const consumer_cancelled& message);
-  // The only replica is down: consumers are cancelled, and nothing is held any more.
+  // Called when the only replica is down: cancels the consumers and forgets their unacked messages.
   void lose_all();
   void end_those_of_removed_queues();
 
   // --- final answers ---
   [[nodiscard]] bool keeps_answers() const noexcept { return !answered_.empty(); }
-  // Asks the mailboxes to reply when the answers so far are committed.
+  // Asks the mailboxes to reply when the final answers sent so far are committed.
   void ask_for_commits(const std::function<request_token()>& next_token);
   void on_committed(request_token token);
 
@@ -59,11 +62,11 @@ public:
 private:
   struct holder {
     port_ptr queue;
-    consume as;  // has the credit that is left
+    consume as;  // contains the remaining credit
     bool consumes = false;
-    unsigned request_count = 0;  // so many of its requests to consume or fetch are open
+    unsigned request_count = 0;  // its pending consume or fetch requests
     std::uint64_t rank = 0;
-    std::optional<std::uint64_t> next_offset{};  // only the reader of a stream has one
+    std::optional<std::uint64_t> next_offset{};  // set only for a stream consumer
     tracked_deliveries messages{};
   };
   struct client {
@@ -88,7 +91,7 @@ private:
   attachment& lead_;
   std::map<consumer_id, holder> holders_;
   std::map<caf::actor_id, client> clients_;  // each stays until its actor ends
-  remote_holders limited_;                   // knows the holders whose channel has a limit
+  remote_holders limited_;                   // the holders whose channel has a prefetch limit
   std::map<mailbox_id, answered_mailbox> answered_;
   std::map<request_token, mailbox_id> asked_;
 };

@@ -1,8 +1,9 @@
-// The clients' side of the way to the mailboxes of one journal group. It keeps publishes and requests until they are answered,
-// and sends them again, in order, to each lead to which it is attached. It refuses them when no leader is to be expected.
+// The client side of the path to the mailboxes of one journal group. It keeps publishes and requests until
+// they are confirmed or get a reply, and resends them in order to each new leader to which it attaches. It
+// rejects them when no leader can be expected.
 //
-// Limits    the budget for publishes, the requests of a connection and the credit of consumers bound what is kept.
-// Threads   the cluster's. It has a timer only while something is open.
+// Limits    the publish budget, the requests of a connection and the credit of consumers bound what is kept.
+// Threads   the cluster's. It has a timer only while something is pending.
 #pragma once
 
 #include "broker/other_nodes.hpp"
@@ -21,13 +22,14 @@ public:
   group_proxy(failover_transport& way, group_id group)
       : way_{way}, group_{group}, lead_{way, group}, holders_{way, lead_} {}
 
-  // `send_gathered` follows, after any number of these.
+  // Call `send_gathered` after one or more calls of `forward`.
   void forward(proxied_message& message);
   void send_gathered();
   void on(node_number from, traffic& come);
   void on_up();
   void on_down(node_number node);
-  // Asks at once whether the answers are committed. True: nothing is left that waiting could make safe.
+  // Asks at once whether the final answers are committed. Returns true if waiting longer cannot make anything
+  // more durable.
   [[nodiscard]] bool finish();
 
 private:
@@ -43,7 +45,7 @@ private:
     request_token token = 0;  // the client's own
     port_ptr to;
     call_message what;
-    bool is_in_doubt = false;  // it waits for acknowledgements that may not have counted
+    bool is_in_doubt = false;  // it waits for acks that may have had no effect
   };
 
   template <class Message>
@@ -77,10 +79,11 @@ private:
   attachment lead_;
   group_holders holders_;
   kept_publishes<sender> publishes_;
-  std::map<request_token, open_request> requests_;  // their tokens are counted together with the publishes
-  std::vector<client_news> unpermitted_;  // these came too late for their permit, and wait for the next
+  std::map<request_token, open_request> requests_;  // tokens and publish numbers come from one counter
+  std::vector<client_news> unpermitted_;  // arrived after their delivery lease expired; wait for the next one
 
-  // Time is counted in ticks, so that a node which stood still does not take that for the silence of others.
+  // Time is counted in ticks, so that a node that was paused does not mistake the pause for silence of the
+  // other nodes.
   bool is_ticking_ = false;
   std::uint64_t tick_count_ = 0, ticks_without_majority_ = 0, ticks_without_leader_ = 0;
   std::chrono::milliseconds next_warning_{0};

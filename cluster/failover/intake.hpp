@@ -1,6 +1,7 @@
-// Brings items from any thread to the cluster's, in order. Those that come while that thread is busy are taken together.
+// Passes items from any thread to the cluster thread, in order. Items that arrive while that thread is busy
+// are handled as one batch.
 //
-// Ownership   shared with those who add, so that they may outlive the taker.
+// Ownership   shared with the producers, so that they may outlive the consumer.
 #pragma once
 
 #include "cluster/links/links.hpp"
@@ -19,7 +20,7 @@ public:
   intake(links& network, std::function<void(std::vector<Item>&)> take)
       : network_{network}, take_{std::move(take)} {}
 
-  // The item is taken before any work that the caller posts afterwards.
+  // The item is handled before any work that the caller posts afterwards.
   void add(Item item) {
     const std::lock_guard guard{mutex_};
     if (is_closed_) return;
@@ -29,7 +30,7 @@ public:
       if (auto all = self->take_out(false); !all.empty()) self->take_(all);
     });
   }
-  // The taker calls this before it ends.
+  // The consumer calls this before it is destroyed.
   void close() { (void)take_out(true); }
 
 private:

@@ -1,5 +1,6 @@
-// The publishes of a node's clients that the mailboxes of one group have not settled. One counter numbers them all, so a number
-// also tells the mailbox, and a mailbox without unsettled publishes takes no memory.
+// The publishes of a node's clients that the mailboxes of one group have not yet confirmed or rejected. One
+// counter numbers them all, so a number also identifies the mailbox, and a mailbox without pending publishes
+// takes no memory.
 //
 // Threads   a plain value.
 #pragma once
@@ -19,15 +20,15 @@ namespace posthorn::cluster {
 template <class Sender>
 class kept_publishes {
 public:
-  // One client has sent these to one mailbox together.
+  // Publishes that one client sent to one mailbox together.
   struct run {
     Sender sender;
     mailbox_id to{};
     std::uint64_t first = 0;
-    std::vector<arrival> messages;  // they have their client's numbers, and no envelope once they are settled
+    std::vector<arrival> messages;  // numbered by their client; the envelope is dropped once settled
     std::size_t open_count = 0;
 
-    // Appends those that are not settled, under the node's numbers.
+    // Appends the pending publishes to `out`, with this node's numbers.
     void copy_open(std::vector<arrival>& out) const {
       if (out.empty()) out.reserve(open_count);
       for (std::size_t i = 0; i < messages.size(); ++i) {
@@ -36,10 +37,10 @@ public:
     }
   };
 
-  // Gives a number that no publish has, for a request that stands in order among them.
+  // Reserves a number that no publish has, for a request that is ordered among the publishes.
   [[nodiscard]] std::uint64_t skip_number() noexcept { return ++last_; }
 
-  // There is at least one message.
+  // `messages` must not be empty.
   run& add(Sender sender, mailbox_id to, std::vector<arrival> messages) {
     const auto first = last_ + 1;
     const auto count = messages.size();
@@ -51,7 +52,8 @@ public:
         ->second;
   }
 
-  // Calls `tell(sender, settlements)` with the client's numbers, for each run that has unsettled publishes in the range.
+  // Calls `tell(sender, settlements)` with the client's numbers, for each run that has unsettled publishes in
+  // the range.
   template <class Tell>
   void settle(std::uint64_t first, std::uint64_t last, bool rejected, Tell&& tell) {
     for (auto at = runs_.lower_bound(first); at != runs_.end() && at->second.first <= last;) {
@@ -75,14 +77,14 @@ public:
     }
   }
 
-  // No number up to this one goes to the mailbox again.
+  // Returns a number such that no publish up to it will be sent to this mailbox again.
   [[nodiscard]] std::uint64_t heard(mailbox_id of) const {
     const auto oldest = firsts_.lower_bound({of, 0});
     return oldest != firsts_.end() && oldest->first == of ? oldest->second - 1 : last_;
   }
-  // Each run stands under its last number.
+  // The key of each run is its last number.
   [[nodiscard]] const std::map<std::uint64_t, run>& runs() const noexcept { return runs_; }
-  // The envelopes take so many bytes.
+  // Returns the memory used by the envelopes, in bytes.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
 
 private:

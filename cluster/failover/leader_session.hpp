@@ -1,6 +1,8 @@
-// One attachment of a node, as the leader sees it. One stand-in speaks to the mailboxes for all clients of that node.
+// The leader side of one node's attachment. A single proxy connection represents all clients of that node to
+// the mailboxes.
 //
-// Limits    news wait here while there is no lease; the credit of consumers and the open requests bound them.
+// Limits    news for the clients is queued here while there is no lease. The credit of consumers and the
+//           pending requests bound it.
 // Threads   the cluster's.
 #pragma once
 
@@ -19,7 +21,8 @@ namespace posthorn::cluster {
 
 class leader_session {
 public:
-  // Invites the node. `hear` gets the news of the mailboxes, on their threads.
+  // Invites the node to attach. `hear` receives the mailboxes' messages for its clients, on the mailboxes'
+  // threads.
   leader_session(failover_transport& way, node_number node, lead_part invitation,
                  std::function<void(news_message)> hear);
   ~leader_session();
@@ -29,27 +32,28 @@ public:
   [[nodiscard]] std::uint64_t number() const noexcept { return head_.attachment; }
 
   // --- to the mailboxes ---
-  // Notes the node's clock, which each of its frames shows.
+  // Records the node's clock time, which each of its frames contains.
   void note_time(std::int64_t shown);
   [[nodiscard]] claims::holder receive(mailbox_claims::holder claimed, bool keeps_messages);
-  // Remembers where the holders are, and gives that port. If there is none, they are cancelled.
+  // Records the mailbox of the claimed holders, and returns its port. If there is no such port, cancels them.
   std::shared_ptr<queue_port> enter(const mailbox_claims& claimed);
-  // Passes on claims that came after the lead was opened: nobody holds anything by them.
+  // Forwards claims that arrived after the mailboxes were opened. Such claims restore no unacked messages.
   void take_late(const std::vector<mailbox_claims>& claimed);
   void take(traffic& calls);
-  // Calls to a durable actor wait for some seconds while its kind does not work here yet.
+  // Calls to a durable actor are queued for a few seconds while its kind is not running on this node yet.
   [[nodiscard]] bool has_early_calls() const noexcept { return !early_.empty(); }
   void retry_early_calls();
-  // All that the node's clients hold goes back.
+  // Requeues all unacked messages of the node's clients.
   void release_all();
 
   // --- to the node ---
   void tell(client_news news);
   void tell(const holder_set& seated) { untold_seating_ = seated; }
-  // Sends what was told; without a lease, only the settlements.
+  // Sends what `tell` has queued. Without a lease, sends only the publisher confirms and rejections.
   void send_gathered();
   void send_end();
-  // The node's process seems to be gone. Unless it is heard again, it gets no new permit, and is given up when the last has ended.
+  // The node's process seems to have exited. Unless it is heard from again, it gets no new delivery lease,
+  // and is given up when its last one expires.
   void on_refused();
   [[nodiscard]] bool is_given_up() const;
   [[nodiscard]] std::chrono::milliseconds permit_end() const noexcept { return permit_end_; }
@@ -72,7 +76,7 @@ private:
   std::map<std::string, early_calls> early_;  // by the names of their actors
   limit_copies limits_;
   std::map<consumer_id, std::weak_ptr<queue_port>> holders_;
-  // The node's clock showed at least the first when this one's showed the second.
+  // The other node's clock read at least `its_time_` when this node's clock read `own_time_`.
   std::int64_t its_time_ = 0;
   std::chrono::milliseconds own_time_{0};
 

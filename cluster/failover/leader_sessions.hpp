@@ -1,5 +1,6 @@
-// The leader's side of one lead. It invites every node, gathers their claims, opens the mailboxes with them, and from then on
-// decides whose clients may hold messages.
+// The leader side of failover, for one leadership of a group. It invites every node to attach, gathers their
+// claims and opens the mailboxes with them. From then on it decides which nodes' clients may hold unacked
+// messages.
 //
 //   gathering --open--> serving
 //
@@ -21,11 +22,13 @@ public:
   leader_sessions(failover_transport& way, group_id group, std::uint64_t epoch);
   ~leader_sessions() { news_->close(); }
 
-  // A node that was attached loses what it holds.
+  // If the node was already attached, it loses its unacked messages.
   void invite(node_number node);
-  // The same, when its permit is over: a node that stands still has not seen its session end.
+  // The node loses its unacked messages, but only when its delivery lease expires: a paused node has not
+  // noticed that its session ended.
   void on_down(node_number node);
-  // The nodes that are up have been invited: the lead is opened when they have answered, or their time is over.
+  // Call it after inviting all nodes that are up. The mailboxes are opened when these nodes have responded or
+  // timed out.
   void await_claims();
 
   void on(node_number from, traffic& come);

@@ -1,4 +1,5 @@
-// A delivery is remembered from when it passes the proxy until its final answer is committed: first as held, then as answered.
+// Tracks a delivery from when it passes the proxy until its final answer (an ack, or a rejection that does
+// not requeue) is committed: first in `tracked_deliveries`, then in `kept_answers`.
 //
 // Threads   plain values.
 #pragma once
@@ -15,13 +16,14 @@ namespace posthorn::cluster {
 
 [[nodiscard]] std::uint64_t count_in(std::span<const sequence_range> ranges) noexcept;
 
-// One holder has not answered these messages.
+// The unacked messages of one consumer or fetching channel.
 class tracked_deliveries {
 public:
   void add(sequence_range delivered) { held_.add(delivered); }
-  // The queue has taken all of them back. The client does not know that, and may get the same ones again.
+  // The queue has requeued all of these messages. The client does not know that, and may receive them again.
   void lose();
-  // Leaves those messages in the answer that the queue knows to be held. Gives the others, if the answer is final.
+  // Keeps in `given` only the messages that the queue still counts as unacked. If the answer is final,
+  // returns the others.
   [[nodiscard]] std::vector<sequence_range> answer(held_answer& given);
 
   [[nodiscard]] std::vector<sequence_range> held() const { return held_.ranges(); }
@@ -34,14 +36,15 @@ private:
   sequence_set held_, lost_;
 };
 
-// These final answers to one mailbox may not be committed yet.
+// The final answers sent to one mailbox that may not be committed yet.
 class kept_answers {
 public:
   void add(const held_answer& given);
-  // True: the caller asks the mailbox to say when all answers so far are committed. False: such a question is under way.
+  // Returns true if the caller must now ask the mailbox to report when all answers so far are committed, and
+  // false if such a request is already pending.
   [[nodiscard]] bool ask();
   void on_committed() { asked_.clear(); }
-  // Gives all of them for another leader, which has not been asked.
+  // Returns all kept answers, to resend them to a new leader, and forgets any pending request.
   [[nodiscard]] std::vector<held_answer> repeat();
   [[nodiscard]] bool empty() const noexcept { return asked_.empty() && unasked_.empty(); }
 
