@@ -1,4 +1,4 @@
-// Puts changes together again from the entries over which they were spread.
+// Reassembles changes that were split across several log entries.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"
@@ -7,7 +7,8 @@ namespace posthorn::cluster {
 
 using change_ptr = std::shared_ptr<const std::string>;
 
-// The first piece makes room for the rest, so that nothing large is ever moved. The size comes from another node.
+// The first piece reserves memory for the rest, so that a large buffer is never moved. The size comes from
+// another node, so it is capped.
 inline void add_piece(std::string& whole, const std::string& piece, std::uint64_t rest) {
   if (whole.empty()) whole.reserve(piece.size() + std::min(rest, std::uint64_t{1} << 30U));
   whole += piece;
@@ -15,8 +16,9 @@ inline void add_piece(std::string& whole, const std::string& piece, std::uint64_
 
 class change_joiner {
 public:
-  // Returns the change that ends with this entry, or null. An entry of the group's own drops what a former lead left
-  // unfinished. A leader passes the change that it still has as `known`, and nothing is copied then.
+  // Returns the change that this entry completes, or null. An entry that is not a change discards any change
+  // that an earlier leader left unfinished. A leader that still has the whole change passes it as `known`,
+  // which avoids copying.
   change_ptr add(const group_entry_ptr& entry, change_ptr known = nullptr) {
     if (entry->kind != entry_kind::change) {
       *this = {};

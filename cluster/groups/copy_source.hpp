@@ -1,7 +1,7 @@
-// A leader's side of the copy that one replica fetches. Each slice brings along the entries that the store has got meanwhile,
-// so the leader keeps few entries for a copy, however long that takes.
+// The leader side of the full copy that one replica fetches. Each slice also carries the entries that the
+// store has applied in the meantime, so the leader retains few entries for a copy, however long it takes.
 //
-// Ownership   the leader's; a slice that is read for a source that has gone is dropped.
+// Ownership   the leader's. A slice whose read completes after this object is destroyed is dropped.
 // Threads     the cluster's.
 #pragma once
 
@@ -16,7 +16,7 @@ public:
       : node_{node}, group_{group}, raft_{raft}, to_{to} {}
 
   void on_request(std::uint64_t serial, copy_request asked);
-  // The replica will need the entries from here on.
+  // Returns the log index from which the replica will need entries.
   [[nodiscard]] std::uint64_t needed_from() const noexcept { return asked_.carried; }
 
 private:

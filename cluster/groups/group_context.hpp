@@ -1,4 +1,4 @@
-// All journal groups of a node share this.
+// State shared by all journal groups of a node.
 //
 // Threads   the cluster's.
 #pragma once
@@ -23,11 +23,11 @@ struct group_context : group_parts {
   std::vector<journal_groups::listener> listeners;
   std::map<group_id, std::vector<node_number>> preferred;
   std::map<group_id, std::optional<std::vector<node_number>>> heirs;
-  // The group gets a turn in the next round of the thread.
+  // Schedules the group's work for the next iteration of the event loop.
   std::function<void(group_id)> wake;
-  std::vector<group_write> writes;  // go to the log together
-  std::size_t window;               // one group may have so much on its way to one replica
-  bool has_news = false;            // the other nodes shall hear this one's claims before the next tick
+  std::vector<group_write> writes;  // written to the log together
+  std::size_t window;               // bytes that one group may have in flight to one replica
+  bool has_news = false;            // send this node's claims to the others before the next tick
 
   template <class Event, class... Arguments>
   void tell(Event journal_groups::listener::*event, Arguments... arguments) const {

@@ -1,4 +1,5 @@
-// A journal group as the schema has it. Who its replicas are by now is in the group's own log.
+// A journal group as defined in the cluster metadata. Its current replicas are recorded in the group's own
+// log.
 #pragma once
 
 #include "cluster/links/links.hpp"
@@ -11,16 +12,19 @@ namespace posthorn::cluster {
 
 struct group_definition {
   group_id id{};
-  node_number home{};  // it leads at first
-  // The group has so many voters, or the largest odd number that the members which keep queues allow. 0: as many as these allow.
+  node_number home{};  // the initial leader
+  // The number of voters, limited to the largest odd number that the members which keep queues allow. 0 means
+  // as many as these members allow.
   unsigned size = 3;
-  std::vector<store_id> founders{};  // the first voters, and the home's store first
-  // The group begins with mailboxes that its only founder had alone, so every other replica begins with a copy.
+  std::vector<store_id> founders{};  // the initial voters, beginning with the store of `home`
+  // The group starts with mailboxes that existed only on its single founder, so every other replica starts
+  // with a full copy.
   bool adopts = false;
-  bool is_filled = false;  // it adopts what a recovery gives it: cluster/recovery/group_filler.hpp
-  // An operator has chosen the nodes with these names, and their number counts instead of `size`.
+  bool is_filled = false;  // it adopts the result of a recovery: cluster/recovery/group_filler.hpp
+  // The names of the nodes that an operator has chosen for the replicas. Their number overrides `size`.
   std::vector<std::string> chosen{};
-  // These nodes have not said yet what their replicas have of recovered queues, so they keep them while they run.
+  // Nodes that have not yet reported what their replicas contain of recovered queues. They keep their
+  // replicas while they are running.
   std::set<node_number> awaited{};
 
   friend bool operator==(const group_definition&, const group_definition&) = default;

@@ -1,4 +1,4 @@
-// The journal groups of two nodes tell each other these things.
+// The messages that the journal groups of two nodes exchange.
 #pragma once
 
 #include "cluster/consensus/peer_message.hpp"
@@ -8,33 +8,34 @@ namespace posthorn::cluster {
 
 struct node_condition {
   bool is_store_behind = false, is_store_full = false, is_log_short = false;
-  bool is_unfit = false;  // it stops, or its disk does not answer
+  bool is_unfit = false;  // it is stopping, or its disk does not respond
   bool is_leaving = false;
 
   [[nodiscard]] bool is_full() const noexcept { return is_store_full || is_log_short; }
   friend bool operator==(const node_condition&, const node_condition&) = default;
 };
 
-// A leader says this of its group, so that all nodes plan alike. One of an older version lets nothing move.
+// A leader publishes this about its group, so that all nodes compute the same balancing plan. A leader of an
+// older version allows no moves.
 struct group_mobility {
   std::uint32_t weight = 0;  // grows with its queues and its traffic
   bool lead_may_move = false, replicas_may_move = false;
-  bool is_changing = false;  // a replica comes or goes
+  bool is_changing = false;  // a replica is being added or removed
   bool is_handing_over = false;
 };
 
-// An operator has given these orders at the sender. Each is told once.
+// Commands that an operator has issued on the sending node. Each is sent once.
 struct spread_orders {
   bool asks_to_spread = false;
-  std::vector<group_id> placed{};  // the receiver gets these leads by hand
+  std::vector<group_id> placed{};  // groups whose leadership was manually assigned to the receiver
 };
 
-// A leader tells this to all members, also to those without a replica.
+// A leader announces this to all members, including those without a replica.
 struct leader_claim {
   group_id group{};
   std::uint64_t term = 0, commit = 0;
   replica_set replicas{};
-  bool is_settled = false;  // these replicas are committed
+  bool is_settled = false;  // this replica set is committed
   group_mobility mobility{};
 };
 
@@ -43,7 +44,7 @@ struct groups_frame {
   node_condition condition{};
   std::vector<group_note> notes{};
   std::optional<std::vector<leader_claim>> claims{};  // the sender leads these groups, and no others
-  bool misses_receiver = false;                       // the sender does not hear it
+  bool misses_receiver = false;                       // the sender receives nothing from the receiver
   spread_orders orders{};
   // An older version neither sends nor reads these two.
   std::vector<group_id> damaged{};      // the sender's replicas of these groups are damaged
@@ -53,8 +54,8 @@ struct groups_frame {
 // A replica without content asks its leader for the next piece of a copy.
 struct copy_request {
   std::uint64_t term = 0;
-  std::uint64_t index_min = 0;  // is committed, and the copy must not stand for less
-  // The copy has the changes up to the first, and the entries up to the second. Both are 0 at its beginning.
+  std::uint64_t index_min = 0;  // a committed index that the copy must at least cover
+  // The copy contains the changes up to `carried` and the entries up to `received`. Both are 0 at the start.
   std::uint64_t carried = 0, received = 0;
   std::string name{};
   std::uint64_t offset = 0;  // within that slice
@@ -64,8 +65,9 @@ struct copy_piece {
   enum class outcome : std::uint8_t { given = 0, ask_later = 1, begin_anew = 2 };
   outcome how = outcome::given;
   std::string data{};
-  std::uint64_t rest = 0;  // so much of the slice follows
-  // These come with the end of a slice. The entries follow `received`, or the base in the first slice.
+  std::uint64_t rest = 0;  // bytes of the slice that follow
+  // These are sent with the last piece of a slice. The entries follow `received`, or `base` in the first
+  // slice.
   group_snapshot base{};
   std::string next{};
   std::vector<group_entry_ptr> entries{};
@@ -73,7 +75,7 @@ struct copy_piece {
 
 struct copy_frame {
   group_id group{};
-  std::uint64_t serial = 0;  // a piece has that of its request
+  std::uint64_t serial = 0;  // a piece repeats the serial of its request
   std::variant<copy_request, copy_piece> what{};
 };
 

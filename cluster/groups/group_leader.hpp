@@ -1,7 +1,8 @@
-// All that a replica does while it is the leader of one term: leads and their leases, the flow of entries, and the replicas.
+// Everything that a replica does as the leader of one term: leadership and leases, replication of entries,
+// and membership changes.
 //
-//   starting --its entry is carried out--> leading --release--> released --nobody takes over--> starting
-//                                          leading --sessions ended while it stood still--> starting
+//   starting --its entry is applied--> leading --release--> released --no voter takes over--> starting
+//                                      leading --sessions ended while it was paused--> starting
 //   starting or leading --its replica is damaged--> yielding --release--> released
 //                                                   yielding --all other voters are damaged, too--> starting
 //
@@ -18,7 +19,7 @@ class group_leader {
 public:
   using time = std::chrono::milliseconds;
 
-  // The log ends with the entry that begins the term.
+  // The log must end with the entry that begins the term.
   group_leader(group_context& node, const group_definition& group, consensus& raft);
 
   void on_appended(const raft_note& note);
@@ -26,23 +27,26 @@ public:
   void on_carried_out(std::uint64_t index, const group_entry& entry);
   void on_session_ended();
   void lead_anew();
-  // Submitting waits for a replica that gets on, before it lags by so much.
+  // New changes are held back so that a replica that is making progress does not lag by more than
+  // `trailing_max` bytes.
   void on_tick(std::size_t trailing_max) noexcept {
     trailing_max_ = trailing_max;
     is_plan_due_ = true;
   }
   void work();
-  // Sends what the replicas have room for.
+  // Sends each replica as many entries as its window allows.
   void feed();
   void end();
 
   void submit(std::string change);
-  // Begins a hand-over to that voter, or with 0 to the best one, or says why not.
+  // Starts a leadership transfer to that voter, or to the best one if `to` is 0. Returns the reason if it
+  // cannot.
   result<void> hand_over(store_id to);
   [[nodiscard]] bool is_handing_over() const noexcept { return successor_ != store_id{}; }
-  // A voter would take the lead if this node were drained.
+  // Returns true if a voter would take over leadership if this node were drained.
   [[nodiscard]] bool has_heir() const;
-  // The second gets a copy and a vote, and then the first gives its replica up. It is given up if the second fails.
+  // `to` gets a copy and becomes a voter, and then `from` drops its replica. The move is abandoned if `to`
+  // fails.
   void move_replica(store_id from, store_id to) { move_ = {from, to}; }
   [[nodiscard]] bool is_changing() const;
 
@@ -52,7 +56,8 @@ public:
   [[nodiscard]] time lease_end() const noexcept { return is_current() ? lease_end_ : time{0}; }
   [[nodiscard]] std::uint64_t needed_from() const;
   [[nodiscard]] bool gets_copy(store_id other) const;
-  // Gives away the change whose first piece is at this index, if this leader has spread one there.
+  // Moves out the change whose first piece is at this index, if this leader split a change into entries
+  // there.
   [[nodiscard]] change_ptr take_spread(std::uint64_t index);
 
 private:
@@ -88,9 +93,9 @@ private:
 
   phase phase_ = phase::starting;
   std::uint64_t epoch_;
-  time begun_at_, lease_end_{0};  // `begun_at_` goes by `awake_time`
+  time begun_at_, lease_end_{0};  // `begun_at_` is measured by `awake_time`
   std::deque<std::shared_ptr<std::string>> waiting_;
-  std::size_t appended_size_ = 0;  // so much of the first that waits is in the log
+  std::size_t appended_size_ = 0;  // bytes of the first waiting change that are in the log
   std::map<std::uint64_t, change_ptr> spread_;
   mutable bool has_refused_ = false;
   bool was_full_ = false, is_plan_due_ = true;

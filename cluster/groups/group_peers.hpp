@@ -1,4 +1,5 @@
-// The other members as a node's journal groups see them: who is heard, how each is doing, and the notes that wait for it.
+// The other members as a node's journal groups see them: which are reachable, the condition of each, and the
+// Raft messages queued for it.
 //
 // Threads   the cluster's.
 #pragma once
@@ -11,7 +12,7 @@
 
 namespace posthorn::cluster {
 
-// All groups of a node send their heartbeats on one tick, three times in a lease.
+// All groups of a node send their heartbeats on the same tick, three times per lease.
 inline constexpr std::chrono::milliseconds group_tick{50}, group_silence_max{1000};
 
 class group_peers {
@@ -20,15 +21,16 @@ public:
 
   group_peers(links& network, store_id self) : network_{network}, self_{self} {}
 
-  // This clock leaves out the time in which the node stood still. Silence is measured by it, and a lease never is.
+  // A clock that excludes the time in which the node was paused. It measures silence, but never a lease.
   time awake_time();
-  // The node started at this time of that clock, or last went on after it had stood still for the time of an election.
+  // Returns the `awake_time` at which the node started, or last resumed after a pause of at least an election
+  // timeout.
   time back_at();
 
   void set_roster(std::shared_ptr<const roster> all) { roster_ = std::move(all); }
   [[nodiscard]] const roster& members() const noexcept { return *roster_; }
   [[nodiscard]] store_id self() const noexcept { return self_; }
-  // These two give nothing and 0 for one that is no member.
+  // For a non-member, `number_of` returns nullopt and `store_of` returns 0.
   [[nodiscard]] std::optional<node_number> number_of(store_id store) const noexcept;
   [[nodiscard]] store_id store_of(node_number number) const noexcept;
   [[nodiscard]] bool is_standby(store_id store) const noexcept;
@@ -36,40 +38,42 @@ public:
   [[nodiscard]] std::string name_of(store_id store) const;
   void set_standings(std::map<node_number, node_standing> all) { standings_ = std::move(all); }
   [[nodiscard]] const node_standing& standing_of(store_id store) const;
-  // The node may be given work: it is reached, has room, and neither stops nor leaves nor is drained.
+  // Returns true if the node may be given work: it is reachable, has free space, and is not stopping, leaving
+  // or drained.
   [[nodiscard]] bool is_fit(store_id store) const;
 
   void on_up(node_number node);
   void on_down(node_number node) { up_.erase(node); }
-  // Returns whether the node is heard anew, or its condition has changed.
+  // Returns true if the node was considered lost until now, or if its condition has changed.
   bool on_frame(node_number from, const groups_frame& what);
   void lose(node_number node);
-  // These are not lost yet, and have been silent for too long.
+  // Returns the nodes that have been silent for too long and are not yet marked as lost.
   [[nodiscard]] std::vector<node_number> newly_silent();
   void excuse_silence();
 
-  // A node that is just back gives the others the time of an election to connect.
+  // After this node starts or resumes, it gives the others an election timeout to connect, and returns true
+  // meanwhile.
   [[nodiscard]] bool hears(node_number node) const;
   [[nodiscard]] bool hears(store_id store) const;
-  // Each of the two hears the other.
+  // Returns true if frames arrive in both directions.
   [[nodiscard]] bool reaches(store_id store) const;
   [[nodiscard]] bool has_room(store_id store) const;
   [[nodiscard]] node_condition condition_of(store_id store) const;
   [[nodiscard]] std::uint64_t last_sent_at(store_id store) const;
-  // Returns whether that is news.
+  // Returns true if the condition has changed.
   bool set_condition(node_condition own) { return std::exchange(own_, own) != own; }
 
   // Every frame names the groups whose replicas are damaged on its sender.
   void set_damaged(std::vector<group_id> own) { own_damaged_ = std::move(own); }
   [[nodiscard]] bool is_damaged(store_id store, group_id group) const;
-  // All nodes get it with the next frame.
+  // Sends the check to all nodes with the next frame.
   void tell_check(const replica_check& check);
 
   void add(group_note sent);
-  // These two go with the next claims.
+  // These two commands are sent with the next claims.
   void ask_all_to_spread();
   void tell_placed(node_number node, group_id group);
-  // Sends one frame to each node for which notes wait; with claims, to all.
+  // Sends one frame to each node that has notes queued. With `claims`, sends one to every node.
   void flush(const std::optional<std::vector<leader_claim>>& claims = std::nullopt);
   void send(store_id to, const copy_frame& what);
 

@@ -1,7 +1,9 @@
-// One journal group on one node. Every node has this for every group; where the group has no replica, its log is empty.
+// One journal group on one node. Every node has an instance for every group; on a node that is not a replica
+// of the group, its log is empty.
 //
-// A replica that is taken out erases its content, and keeps its term, its vote and the end of its log for ever: a candidate
-// that has not heard of the change may still ask it. For the same reason it never founds the group again.
+// A replica that is removed erases its content, but keeps its term, its vote and the end of its log forever,
+// because a candidate that does not know of the removal may still ask for its vote. For the same reason it
+// never founds the group again.
 //
 // Threads   the cluster's. Only `work`, `send` and `step_down` call listeners.
 #pragma once
@@ -16,7 +18,7 @@ class group_replica {
 public:
   using time = std::chrono::milliseconds;
 
-  // The log has all that the store has.
+  // The log in `from` must cover everything that the store has applied.
   group_replica(group_context& node, group_definition definition, group_state from);
   group_replica(const group_replica&) = delete;
   group_replica& operator=(const group_replica&) = delete;
@@ -31,37 +33,38 @@ public:
   void on_written() { raft_.on_written(node_.nodes.awake_time()); }
   void on_reached();
   void on_lost(store_id other);
-  // The group may keep so much for slow replicas.
+  // `trailing_max` is the number of bytes of entries that the group may keep for slow replicas.
   void on_tick(std::size_t trailing_max);
   void retire();
-  // The schema has the group no more.
+  // The group was removed from the cluster metadata.
   void on_ended();
   void hand_over(store_id to, group_context::outcome done);
 
-  // After an exception, the replica gets no event but these two. The first ends its lead. The second replaces Raft's
-  // memory with the durable state; the store keeps what it was given.
+  // After an exception, the replica gets no calls except these two. `step_down` ends its leadership.
+  // `restart` replaces the in-memory Raft state with the durable state; the store keeps what was applied to
+  // it.
   void step_down();
   void restart(group_state from);
 
-  // Gives the writes and notes that wait to the node.
+  // Passes the pending writes and notes to the node.
   void send();
   void work();
 
-  // It is null unless this node leads.
+  // Returns null unless this node is the leader.
   [[nodiscard]] group_leader* leading() const noexcept {
     return leader_ && leader_->is_current() ? leader_.get() : nullptr;
   }
   [[nodiscard]] const consensus& raft() const noexcept { return raft_; }
   [[nodiscard]] const group_definition& definition() const noexcept { return group_; }
-  // The changes that it has carried out since the node's start have this size together.
+  // Returns the total size of the changes applied since the node started.
   [[nodiscard]] std::uint64_t carried_size() const noexcept { return carried_size_; }
-  // The replica wants a turn then, by the clock of `awake_time`.
+  // Returns the `awake_time` at which the replica next needs to run.
   [[nodiscard]] time deadline() const;
   [[nodiscard]] bool is_handing_over() const noexcept { return !hand_overs_.empty(); }
   [[nodiscard]] std::size_t trailing_size() const noexcept {
     return raft_.size_between(0, raft_.snapshot().index);
   }
-  // These are the newest that this node knows. The leader is 0 if there is none.
+  // The newest claim and leader that this node knows. `leader` returns 0 if there is none.
   [[nodiscard]] const leader_claim& claim() const noexcept { return claim_; }
   [[nodiscard]] store_id leader() const noexcept;
   [[nodiscard]] group_figures figures() const;
@@ -88,10 +91,10 @@ private:
   group_definition group_;
   consensus raft_;
   std::unique_ptr<group_leader> leader_;
-  std::optional<incoming_copy> copy_;  // is there while the replica lacks its store
+  std::optional<incoming_copy> copy_;  // set while the replica lacks its store
   replica_repair repair_{node_, group_.id};
 
-  // The joiner has the entries up to the first, and the store those up to the second.
+  // The joiner has received the entries up to `joined_`, and the store those up to `carried_`.
   std::uint64_t joined_ = 0, carried_ = 0;
   std::uint64_t carried_size_ = 0;
   change_joiner joiner_;
@@ -99,7 +102,7 @@ private:
   std::size_t trailing_max_;
 
   leader_claim claim_;
-  replica_set settled_;  // the last replicas of a claim that were committed
+  replica_set settled_;  // the last committed replica set seen in a claim
   store_id claimant_{};
   std::vector<asked_hand_over> hand_overs_;
 };

@@ -1,8 +1,10 @@
-// A replica that has given up its content erases it, and fetches a copy if a leader wants it to have one.
+// Erases the content that a replica has abandoned, and fetches a full copy if a leader wants the replica to
+// have one.
 //
-//   stale --the log has the mark; erased--> ready --ask--> asking --a slice is written--> ready, or whole after the last
+//   stale --the log has the mark; erased--> ready --ask--> asking --a slice is written--> ready
+//                                                          asking --the last slice is written--> whole
 //
-// Ownership   the replica's, which keeps it until it is whole.
+// Ownership   the replica's, which keeps it until the copy is complete.
 // Threads     the cluster's.
 #pragma once
 
@@ -20,13 +22,13 @@ public:
   void work(bool is_wanted);
   void on_piece(store_id from, std::uint64_t serial, copy_piece piece);
   void on_lost(store_id other);
-  // The copy begins again, unless the store is working on it.
+  // Restarts the copy, unless a store operation is in progress.
   void restart() noexcept {
     if (phase_ != phase::storing) phase_ = phase::stale;
   }
 
   [[nodiscard]] bool is_whole() const noexcept { return phase_ == phase::whole; }
-  // The store stands for this, once the copy is whole.
+  // The snapshot to which the store corresponds once the copy is complete.
   [[nodiscard]] const group_snapshot& reached() const noexcept { return so_far_.reached; }
   [[nodiscard]] store_id source() const noexcept { return source_; }
 

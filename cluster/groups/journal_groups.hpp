@@ -1,9 +1,11 @@
-// The journal groups of one node: elections, leases, replicas, copies and the log. It does not know what a change means.
+// The journal groups (Raft groups) of one node: elections, leases, replicas, full copies and the log. It does
+// not interpret the changes.
 //
-// A *lead* begins when an entry of the leader's own is committed and everything before it is carried out. Its *epoch* is that
-// entry's index, so a later lead has a higher one.
+// A *lead* is one period of leadership. It begins when an entry that the leader itself appended is committed
+// and everything before it is applied. Its *epoch* is that entry's index, so a later lead has a higher epoch.
 //
-// Threads   the cluster's, unless a function says otherwise. Listeners are never called from within a call of this interface.
+// Threads   the cluster's, unless a function says otherwise. Listeners are never called from within a call of
+//           this interface.
 #pragma once
 
 #include "cluster/consensus/schema_group.hpp"
@@ -27,50 +29,53 @@ struct group_figures {
     bool votes = false;
     // Only the leader knows these.
     bool answers = false, gets_copy = false;
-    std::uint64_t lag = 0;  // entries
+    std::uint64_t lag = 0;  // in entries
   };
   group_id id{};
   std::optional<node_number> leader;
   std::uint64_t term = 0, committed = 0, stored = 0;
   std::vector<replica_figures> replicas;  // standbys are left out
   bool has_heir = false;                  // this node leads, and another could take over if it were drained
-  bool is_spreading = false;              // its lead or replicas may yet move
+  bool is_spreading = false;              // its leader or replicas may still be rebalanced
   // This node is a replica, and has the entries up to this index. 0 while it receives a copy, and nullopt if
   // it is not a replica.
   std::optional<std::uint64_t> held{};
 };
 
-// How far this node is in a group's log.
+// This node's position in a group's log.
 struct group_position {
   group_id id{};
   std::uint64_t committed = 0;
-  bool has_lease = false;  // it leads, and nobody has committed more
-  // So much is committed and on its disk. Nothing: it has given up its content, and has no whole copy yet.
+  bool has_lease = false;  // it is the leader, and no node has committed more
+  // The index up to which entries are committed and on its disk. nullopt if it has discarded its content and
+  // has no full copy yet.
   std::optional<std::uint64_t> held{};
   bool is_empty = false;  // it has no content, for that reason or because it never had any
 };
 
-// A node has this of a group beyond its store.
+// The part of a group's log that a node has in addition to its store.
 struct replica_end {
   enum class content : std::uint8_t { none, coming, whole };
-  content has = content::coming;  // coming: the group has not started here, or a copy is under way
-  // The store shows the entries up to `carried`, and the log ends with `last`.
+  content has = content::coming;  // coming: the group has not started here, or a copy is in progress
+  // The store reflects the entries up to `carried`, and the log ends at `last`.
   std::uint64_t carried = 0, last = 0;
-  std::vector<std::shared_ptr<const std::string>> changes{};  // these lie between, and may never be committed
-  bool is_hopeless = false;  // so many voters are forgotten that the others are no majority
+  // The changes in between, which may never be committed.
+  std::vector<std::shared_ptr<const std::string>> changes{};
+  bool is_hopeless = false;  // the voters that are still members cannot form a majority
 };
 
 class journal_groups {
 public:
   struct listener {
     std::function<void(group_id, std::uint64_t epoch)> on_begun{};
-    // The lead has a lease, for the first time or a longer one. Every lease of earlier leads is over by then.
+    // The lead has obtained or extended its lease. All leases of earlier leads have expired by then.
     std::function<void(group_id)> on_lease{};
-    // The oldest submitted change is committed and carried out.
+    // The oldest submitted change is committed and applied.
     std::function<void(group_id)> on_committed{};
     // `can_submit` may have become true.
     std::function<void(group_id)> on_room{};
-    // Changes that were not answered may still be committed. When the lead is handed over, this comes before the lease goes back.
+    // The lead has ended. Changes not yet reported by `on_committed` may still be committed. In a leadership
+    // transfer, this is called before the lease is released.
     std::function<void(group_id)> on_ended{};
   };
 
@@ -79,48 +84,58 @@ public:
   journal_groups(const journal_groups&) = delete;
   journal_groups& operator=(const journal_groups&) = delete;
 
-  // There may be several listeners, from before `serve`. They are told in this order; any of their functions may be empty.
+  // Adds a listener; call it before `serve`. Listeners are called in the order in which they were added, and
+  // any of their functions may be empty.
   virtual void listen(listener told) = 0;
-  // The broker runs: the groups begin to work.
+  // Starts the groups. Call it when the broker is running.
   virtual void serve() = 0;
-  // These are all groups of the cluster by now. The founder of one that adopts waits until its store has index 1.
+  // Sets the current list of all groups of the cluster. The founder of an adopting group waits until its
+  // store is at index 1.
   virtual void define(std::vector<group_definition> all) = 0;
-  // This node has never begun the group, and its store has none of it. It may be asked before the group is defined.
+  // Returns true if this node has never started the group and its store contains nothing of it. May be called
+  // before the group is defined.
   [[nodiscard]] virtual bool awaits_adoption(group_id group) const = 0;
 
   [[nodiscard]] virtual bool can_submit(group_id group) const = 0;
-  // This node's disk is full, or so many others are that no majority has room. Then `can_submit` does not wait for the store,
-  // and only changes that make room may be submitted.
+  // Returns true if this node's disk is full, or if no majority has free space. `can_submit` then does not
+  // wait for the store, and only changes that free space may be submitted.
   [[nodiscard]] virtual bool is_full(group_id group) const = 0;
   // A change may have any size.
   virtual void submit(group_id group, std::string change) = 0;
-  // Until this time of `links::now`, no other lead has a lease. It is 0 without a lead, and before its first lease.
+  // Returns the `links::now` time until which no other lead has a lease. Returns 0 if this node has no lead,
+  // or before the lead's first lease.
   [[nodiscard]] virtual std::chrono::milliseconds lease_end(group_id group) const = 0;
-  // These nodes can run the group's durable actors. While this one leads, they get votes even if they keep no queues, or make
-  // four voters of three.
+  // Names the nodes that can run the group's durable actors. While this node is the leader, they become
+  // voters even if they keep no queues, or if that raises three voters to four.
   virtual void prefer(group_id group, std::vector<node_number> nodes) = 0;
-  // Only these nodes run all of the group's durable actors that this one does, so a drain hands over to no other.
+  // Names the only nodes that run all of the group's durable actors that this node runs. A drain transfers
+  // leadership to no other node.
   virtual void name_heirs(group_id group, std::optional<std::vector<node_number>> nodes) = 0;
-  // A drained node hands over what it leads, and lets the others win elections. This node is among `all`.
+  // A drained node transfers its leaderships and lets the others win elections. `all` includes this node.
   virtual void set_standings(std::map<node_number, node_standing> all) = 0;
-  // All nodes begin to spread leads and replicas. The figures say so when this returns.
+  // Makes all nodes start rebalancing leaders and replicas. `figures` shows this when the call returns.
   virtual void spread() = 0;
-  // An operator wants the lead there, so that no spreading takes it away. It comes before the hand-over.
+  // Records that an operator wants the leader on that node, so that rebalancing does not move it away. Call
+  // it before `hand_over`.
   virtual void place(group_id group, node_number at) = 0;
-  // Hands the lead to that voter, or to the best one. `done` is called when it leads, or says why not. Only the leader can.
+  // Transfers leadership to that voter, or to the best one. `done` is called when the voter is the leader, or
+  // with an error. Works only on the leader.
   virtual void hand_over(group_id group, std::optional<node_number> to,
                          std::function<void(const result<void>&)> done) = 0;
-  // Ends this node's lead and begins another one, which makes its mailboxes anew. It may do nothing: ask again then.
+  // Ends this node's lead and begins a new one, which recreates its mailboxes. It may have no effect; the
+  // caller must then retry.
   virtual void lead_anew(group_id group) = 0;
   [[nodiscard]] virtual replica_end end_of(group_id group) const = 0;
-  // The node is about to stop: it hands over what it leads, and leads no more. `done` is called within half a second.
+  // Call it when the node is about to stop: it transfers its leaderships and never leads again. `done` is
+  // called within half a second.
   virtual void retire(std::function<void()> done) = 0;
-  // The node is about to leave: its replicas are made elsewhere. `done` is called when it votes in no group. After five seconds
-  // it says instead what takes longer, and the work goes on.
+  // Call it when the node is about to leave: its replicas move to other nodes. `done` is called when the node
+  // is not a voter in any group. If that takes more than five seconds, `done` gets an error that says what is
+  // pending, and the work continues.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
 
-  // False: its process is gone, or nothing has come from it while this node ran for the time of an election. It is
-  // false for a standby, too, since nobody waits for one.
+  // Returns false if the other node's process has exited, or if nothing has arrived from it for an election
+  // timeout of this node's running time. Also returns false for a standby, because no node waits for one.
   [[nodiscard]] virtual bool hears(node_number other) const = 0;
   [[nodiscard]] virtual std::vector<group_position> positions() const = 0;
   // The following also work on a node that has no replica of the group.
@@ -129,8 +144,8 @@ public:
   [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
   [[nodiscard]] virtual std::vector<group_figures> figures() const = 0;
 
-  // Work on the cluster's thread was lost. No lead of this node commits anything from now on, and every replica restarts
-  // from its log, as it does after an exception of its own.
+  // Work on the cluster's thread was lost. No lead of this node commits anything from now on, and every
+  // replica restarts from its log, as it does after an exception of its own.
   virtual void restart_all() = 0;
 };
 

@@ -1,6 +1,7 @@
-// Decides the next step by which the replicas of a group follow the members of the cluster.
+// Decides the next step that adapts the replicas of a group to the members of the cluster.
 //
-// A group grows to an odd number of voters. It never gives up a sound one only because their number has become even.
+// A group grows to an odd number of voters. It never drops a healthy voter only because their number has
+// become even.
 #pragma once
 
 #include "cluster/consensus/group_log.hpp"
@@ -12,10 +13,10 @@ struct planned_store {
   enum class role : std::uint8_t { none, learner, voter };
   store_id store{};
   role has = role::none;
-  bool stays = true;  // false: it leaves, keeps no queues, or is no member any more
+  bool stays = true;  // false if it is leaving, keeps no queues, or is no longer a member
   bool answers = true;
   bool has_caught_up = false;
-  // A group of size 0 takes an even number of voters, from four on, so that a preferred node votes.
+  // A group of size 0 accepts an even number of voters, if at least four, so that a preferred node can vote.
   bool is_preferred = false;
   bool is_chosen = false;  // an operator wants a replica there
   bool leads = false;
@@ -26,12 +27,14 @@ struct replica_move {
   store_id from{}, to{};
 };
 
-// New replicas are chosen from the zones that have the fewest, and then in the order of `stores`. A step that lacks the leader needs a hand-over first.
+// New replicas are chosen from the zones that have the fewest, and then in the order of `stores`. A step that
+// removes the leader needs a leadership transfer first.
 [[nodiscard]] std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size);
-// An operator has chosen so many nodes, which may be an even number. Others stand in for those that do not stay.
+// For a group whose replicas an operator has placed on `count` nodes, which may be an even number. Other
+// nodes replace chosen ones that do not stay.
 [[nodiscard]] std::optional<replica_set> next_chosen_replicas(std::vector<planned_store> stores,
                                                               std::size_t count);
-// False: the move is over, or has to be given up because a node that it needs has failed.
+// Returns false if the move is complete, or must be abandoned because a node that it needs has failed.
 [[nodiscard]] bool goes_on(const replica_move& move, const std::vector<planned_store>& stores);
 [[nodiscard]] std::optional<replica_set> next_replicas_of_move(std::vector<planned_store> stores,
                                                                const replica_move& move);

@@ -1,6 +1,8 @@
-// A node's store, as its journal groups need it. It gets only what is committed, and writes that a moment later.
+// The interface of a node's store for its journal groups. The store receives only committed changes, and
+// writes them shortly afterwards.
 //
-// Threads   the cluster's. No call waits for the disk, and each `done` is called there, never within the call.
+// Threads   the cluster's. No call blocks on the disk. Each `done` is called on that thread, never within the
+//           call.
 #pragma once
 
 #include "mailbox/message/ids.hpp"
@@ -14,10 +16,11 @@
 
 namespace posthorn::cluster {
 
-// A node has read all of its replica of a group, and found no damage. Equal replicas have equal checks at the same index.
+// A node has read all of its replica of a group, and found no damage. Equal replicas have equal checks at the
+// same index.
 struct replica_check {
   group_id group{};
-  std::uint64_t index = 0;  // 0: the group changed meanwhile, so the following cannot be compared
+  std::uint64_t index = 0;  // 0 if the group changed during the read, so the fields below cannot be compared
   std::uint64_t messages = 0, hash = 0;
 
   friend bool operator==(const replica_check&, const replica_check&) = default;
@@ -30,41 +33,46 @@ public:
   replica_store(const replica_store&) = delete;
   replica_store& operator=(const replica_store&) = delete;
 
-  // The group's entries up to this index are durable here, so the log may forget them. A start goes on behind it.
+  // The group's entries up to this index are durable in the store, so the log may discard them. A restart
+  // resumes after this index.
   [[nodiscard]] virtual std::uint64_t stored_index(group_id group) const = 0;
-  // `change` was committed, and ends at `index`; it is null for an entry of the group's own. Messages and records can be read at
-  // once. It is taken even without room.
+  // Applies the committed `change`, which ends at `index`. It is null for an internal entry of the group. Its
+  // messages and records are readable at once. The change is accepted even if `has_room` is false.
   virtual void carry_out(group_id group, std::uint64_t index, std::shared_ptr<const std::string> change) = 0;
-  // Calls `done` when the states, timers and histories of actors, and all else that was carried out so far, can be read too.
+  // Calls `done` when everything applied so far is readable, including the states, timers and histories of
+  // actors.
   virtual void when_readable(group_id group, std::function<void()> done) = 0;
-  // False: 16 MiB wait for the store.
+  // Returns false while 16 MiB are waiting to be written.
   [[nodiscard]] virtual bool has_room() const = 0;
-  // The disk takes no new messages.
+  // Returns true if the disk has no space for new messages.
   [[nodiscard]] virtual bool is_full() const = 0;
   // `told` is called when a stored index has grown, or `has_room` or `is_full` may have changed.
   virtual void on_progress(std::function<void()> told) = 0;
 
-  // A copy consists of slices, each of which replaces its range of keys. It stands for the stored index that the source had
-  // before the first slice was read; later slices may be newer, which the entries behind that index put right.
+  // A copy consists of slices, each of which replaces its range of keys. The copy corresponds to the stored
+  // index that the source had before the first slice was read. Later slices may be newer; applying the
+  // entries after that index makes the copy consistent.
   struct slice {
     std::string data;
     std::string next;  // names the next slice; empty: this is the last
   };
   // The first slice has the empty name.
   virtual void read_slice(group_id group, std::string name, std::function<void(slice)> done) = 0;
-  // False: there is no room, or the data cannot be read.
+  // `done` gets false if there is no free space or the data cannot be decoded.
   virtual void write_slice(group_id group, std::string data, std::function<void(bool)> done) = 0;
   virtual void end_copy(group_id group, std::uint64_t index, std::function<void()> done) = 0;
 
-  // These mailboxes of the node's own, to which nobody writes any more, become the group's content at index 1, as they lie.
+  // Makes these unreplicated mailboxes of the node the group's content at index 1, in place. Nothing may
+  // write to them any more.
   virtual void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::function<void()> done) = 0;
-  // The node is no replica of the group any more.
+  // Erases the group's content, because the node is no longer a replica of it.
   virtual void erase(group_id group, std::function<void()> done) = 0;
 
   // Returns what is wrong with each damaged replica. A replica stays damaged until it is erased.
   [[nodiscard]] virtual std::map<group_id, std::string> damaged_groups() const = 0;
   virtual void mark_damaged(group_id group, std::string why) = 0;
-  // Reads the replica in the background, as the store also does by itself now and then. An urgent check makes no pauses.
+  // Reads the replica in the background, as the store also does periodically by itself. An urgent check runs
+  // without pauses.
   virtual void check(group_id group, bool is_urgent) = 0;
   // Returns the checks that have ended without damage since the last call.
   [[nodiscard]] virtual std::vector<replica_check> take_checks() = 0;

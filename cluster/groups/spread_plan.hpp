@@ -1,7 +1,7 @@
-// Decides the next step by which the leads and the replicas of all groups are spread over the nodes.
+// Decides the next step in rebalancing the leaders and replicas of all groups across the nodes.
 //
-// Every node asks this about the same picture, and only the leader of the group that is named acts. Each step makes the
-// picture more even, or prepares one that does, so the steps come to an end.
+// Every node computes the step from the same view of the cluster, and only the leader of the named group
+// acts. Each step improves the balance, or prepares a step that does, so rebalancing terminates.
 #pragma once
 
 #include "cluster/groups/group_frames.hpp"
@@ -14,8 +14,8 @@ namespace posthorn::cluster {
 
 struct spread_node {
   store_id store{};
-  std::string zone{};  // empty: it shares a zone with no other
-  bool is_fit = true;  // it runs, has room, and is neither drained nor leaving
+  std::string zone{};  // if empty, it shares a zone with no other node
+  bool is_fit = true;  // it is running, has free space, and is neither drained nor leaving
   bool keeps_queues = true;
 };
 
@@ -35,8 +35,9 @@ struct spread_step {
   friend bool operator==(const spread_step&, const spread_step&) = default;
 };
 
-// Replicas are spread over zones first and then by their number, one at a time, and only while all nodes that keep queues are
-// fit. The leader's own replica stays. Leads are spread by their weights.
+// Replicas are balanced across zones first and then by their number, one at a time, and only while all nodes
+// that keep queues are fit. The leader's own replica is never moved. Leaders are balanced by the weights of
+// their groups.
 [[nodiscard]] std::optional<spread_step> next_spread_step(const std::vector<spread_node>& nodes,
                                                           const std::vector<spread_group>& groups);
 

@@ -1,9 +1,12 @@
-// Spreads leads and replicas over the nodes: decides when that is due, and takes the steps of spread_plan.hpp that are this node's.
+// Rebalances leaders and replicas across the nodes: decides when that is due, and executes this node's steps
+// from spread_plan.hpp.
 //
-//   at rest --a node comes, goes, is drained or resumed--> due --calm for a while, or an operator asks--> at work
-//   at rest <--no step is left-- at work
+//   at rest --a node comes, goes, is drained or resumed--> due
+//   due     --the members are stable for a while, or an operator asks--> at work
+//   at work --no step is left--> at rest
 //
-// Only the groups that were there at the change are due. So a queue stays with the node that declared it while nothing happens.
+// Only the groups that existed at the time of the change are due. So while the members are stable, a queue
+// stays on the node that declared it.
 //
 // Threads   the cluster's.
 #pragma once
@@ -19,15 +22,16 @@ public:
 
   spreading(group_context& node, std::map<group_id, group_replica>& groups) : node_{node}, groups_{groups} {}
 
-  // The members are not what they were. This node's own start counts, for the groups that it had before.
+  // The members have changed. This node's own start counts as a change, for the groups that it had before.
   void on_change();
   void on_tick();
-  // An operator wants all groups spread now, wherever their leads were put by hand.
+  // An operator wants all groups rebalanced now, including those whose leader was placed manually.
   void on_asked();
-  // An operator gives this node the lead. It stays until it is lost otherwise.
+  // An operator has assigned the group's leadership to this node. Rebalancing does not move it until it is
+  // lost for another reason.
   void on_placed(group_id group);
 
-  // This node leads the group.
+  // This node must be the leader of the group.
   [[nodiscard]] group_mobility mobility_of(const group_replica& group) const;
   [[nodiscard]] bool is_due(group_id group) const;
 
@@ -36,9 +40,9 @@ private:
     bool is_due = false, is_placed = false, is_led = false;
     unsigned step_count = 0;
     std::uint64_t carried_size = 0;
-    double rate = 0;  // octets a second
+    double rate = 0;  // bytes per second
     std::uint32_t weight = 0;
-    time led_at{0};  // it had a leader then
+    time led_at{0};  // when it last had a leader
   };
 
   void measure(time now);
@@ -52,12 +56,13 @@ private:
   group_context& node_;
   std::map<group_id, group_replica>& groups_;
   std::map<group_id, group_watch> watches_;
-  // Has the members of the last look: whether each was fit, and its incarnation, since a restart may fall between two looks.
+  // The members at the last check: whether each was fit, and its incarnation, because a restart may fall
+  // between two checks.
   std::map<store_id, std::pair<bool, std::uint64_t>> fit_;
-  std::vector<store_id> picture_;  // has the leaders and voters of the last look
+  std::vector<store_id> picture_;  // the leaders and voters at the last check
   time looked_at_{0}, calm_at_{0};
   bool is_asked_ = false;
-  unsigned quiet_count_ = 0;  // so many looks in a row have found nothing to do
+  unsigned quiet_count_ = 0;  // consecutive checks that found nothing to do
 };
 
 }  // namespace posthorn::cluster
