@@ -1,8 +1,8 @@
-// The mailboxes of the groups that this node leads.
+// The mailboxes of the groups that this node leads. Each period of leadership (*lead*) has these phases:
 //
-//   begun    the store shows all that earlier leads committed. Queues read their messages, and wait
-//   opened   the claims are gathered and the first lease has come: the mailboxes work
-//   ended    the ports are thrown away
+//   begun    the store reflects all that earlier leaders committed. Queues load their messages, and wait
+//   opened   the claims are gathered and the first lease is obtained: the mailboxes serve clients
+//   ended    the ports are discarded
 //
 // Threads   the cluster's.
 #pragma once
@@ -30,11 +30,12 @@ public:
   group_leaderships(const group_leaderships&) = delete;
   group_leaderships& operator=(const group_leaderships&) = delete;
 
-  // There may be several listeners, from before the links serve. Any of their functions may be empty.
+  // Adds a listener; call it before the links start serving. Any of its functions may be empty.
   virtual void listen(listener told) = 0;
-  // Gives each queue and stream its first `take_over`, also those that are declared later.
+  // Sends each queue and stream its first `take_over`, including those that are declared later.
   virtual void open(group_id group, std::map<mailbox_id, std::shared_ptr<claims>> gathered) = 0;
-  // The led port of a queue or stream, or of the durable actor of this name. Null: the lead is not open, or has no such mailbox.
+  // Returns the leader-side port of a queue or stream, or of the durable actor with this name. Returns null
+  // if the lead is not open or has no such mailbox.
   [[nodiscard]] virtual std::shared_ptr<queue_port> find(group_id group, mailbox_id id,
                                                          std::string_view name) = 0;
 };

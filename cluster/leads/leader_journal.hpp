@@ -1,8 +1,9 @@
-// The journal of one lead: batches that come while a change is under way are the group's next change.
+// The journal of one leadership of a group. Batches that arrive while a change is being replicated form the
+// group's next change.
 //
-// Ownership   shared by the lead and its ports. Once it has ended, it touches nothing else of the cluster.
-// Threads     those of `journal` may be called on any; the others on the cluster's.
-// Limits      each mailbox has one batch here.
+// Ownership   shared by the leadership and its ports. After `end`, it accesses nothing else of the cluster.
+// Threads     the functions of `journal` may be called on any thread, the others on the cluster thread.
+// Limits      each mailbox has at most one batch here.
 #pragma once
 
 #include "broker/node_context.hpp"
@@ -34,22 +35,22 @@ public:
   [[nodiscard]] result<recovered_mailbox> survey(mailbox_id mailbox, recovered_mailbox empty) const override;
   [[nodiscard]] bool is_over() const noexcept override { return is_over_; }
 
-  // The mailbox goes with all that it has. Any thread.
+  // Erases the mailbox with all of its content. Thread-safe.
   void drop(mailbox_id mailbox);
   void submit_waiting();
   void on_committed();
-  // Nothing is written or answered any more.
+  // After this call nothing is written, and no batch gets a reply.
   void end();
 
 private:
   struct waiting_batch {
     write_batch what;
     std::size_t size = 0;
-    std::string change{};  // a large batch is a change by itself, which its writer has encoded
+    std::string change{};  // a large batch is a change by itself, encoded by its writer
   };
   struct sent_batch {
     write_batch what;
-    std::vector<journal_append> held_back{};  // found no room
+    std::vector<journal_append> held_back{};  // appends for which there was no space
   };
 
   void submit_soon(std::unique_lock<std::mutex> held);
@@ -62,7 +63,8 @@ private:
   const parts with_;
   const group_id group_;
   std::deque<std::vector<sent_batch>> under_way_;
-  // These are committed, and wait for the store. They hold ports, which have to go with the lead, before the broker does.
+  // Committed batches that are not yet readable in the store. They hold ports, which must be released when
+  // the leadership ends, before the broker is destroyed.
   std::deque<std::vector<sent_batch>> unreadable_;
 
   std::mutex mutex_;  // guards changes of the following

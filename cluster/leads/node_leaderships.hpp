@@ -1,6 +1,7 @@
-// The leads of this node: it makes their journals and ports when a group is won, and throws them away when it is lost.
+// The leaderships of this node. It creates a group's journal and ports when the node becomes its leader, and
+// discards them when the node loses leadership.
 //
-// Threads   as the two interfaces say.
+// Threads   as documented for the two base classes.
 #pragma once
 
 #include "broker/replication.hpp"
@@ -19,17 +20,17 @@ class shared_schema;
 
 class node_leaderships final : public group_leaderships, public replication {
 public:
-  // It is made before the cluster's thread starts.
+  // Construct it before the cluster thread starts.
   node_leaderships(const leader_journal::parts& with, const shared_schema& schema,
                    address_registry& addresses, const recovered_store& recovered);
-  // The broker runs.
+  // Call it when the broker is running.
   void serve();
-  // The cluster's thread has stopped: all leads end. On the caller's thread.
+  // Ends all leaderships. Call it after the cluster thread has stopped; it runs on the caller's thread.
   void detach();
-  // No actor runs any more.
+  // Call it when no actor runs any more.
   void let_go() { own_outboxes_.reset(); }
 
-  // The node's topology has the mailbox, or its lead still runs it.
+  // Returns true if the mailbox is in the node's topology, or if this node still runs it as the leader.
   [[nodiscard]] bool has_port_for(group_id group, mailbox_id id) const;
 
   void listen(listener told) override { listeners_.push_back(std::move(told)); }
@@ -58,7 +59,7 @@ private:
     journal_outboxes outboxes;
     phase now = phase::waits_for_store;
     std::map<mailbox_id, port_ptr> queues{};
-    std::set<mailbox_id> unknown{};  // the store has them, and the topologies do not
+    std::set<mailbox_id> unknown{};  // in the store, but not in any topology
   };
 
   void on_won(group_id group, std::uint64_t epoch);
@@ -77,7 +78,7 @@ private:
   address_registry& addresses_;
   std::vector<listener> listeners_;
 
-  mutable std::mutex mutex_;  // guards the following. The registry of actors wakes nobody under it
+  mutable std::mutex mutex_;  // guards the following; the actor registry wakes no actor while it is held
   std::map<group_id, std::map<mailbox_id, port_ptr>> proxies_;
   std::map<group_id, lead> leads_;
   std::map<mailbox_id, recovered_mailbox> recovered_outboxes_;
