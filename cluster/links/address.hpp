@@ -1,6 +1,6 @@
 // The address of a node: "host:port", with an IPv6 host in brackets.
 //
-// Threads   any; `resolve` may wait, so never the cluster's.
+// Threads   any, but `resolve` may block, so never call it on the cluster thread.
 #pragma once
 
 #include "base/result.hpp"
@@ -20,12 +20,12 @@ struct host_and_port {
 
   [[nodiscard]] std::string text() const;
   [[nodiscard]] bool is_any() const { return host == "*" || host == "0.0.0.0" || host == "::"; }
-  // Nothing: the host is a name.
+  // Returns nullopt if the host is a name and not an IP address.
   [[nodiscard]] std::optional<tcp::endpoint> as_endpoint() const;
 };
 
 [[nodiscard]] result<host_and_port> parse_address(std::string_view text);
-// Gives at least one endpoint, those of IPv4 first.
+// On success returns at least one endpoint, IPv4 first.
 [[nodiscard]] result<std::vector<tcp::endpoint>> resolve(const host_and_port& address);
 
 }  // namespace posthorn::cluster::linking

@@ -3,11 +3,13 @@
 //   securing --TLS is complete--> agreeing --carry--> carrying --close--> closed
 //   securing or agreeing --linger--> lingering --the other side closes, or time is up--> closed
 //
-// A connection that lingers has said its last words and reads on, because a close with unread octets could destroy them.
+// A lingering connection has sent its last message and keeps reading, because closing a socket with unread
+// bytes could destroy that message.
 //
 // An exception, also one that the owner throws, closes the connection.
 //
-// Ownership   shared with its waits for the socket. It tells its owner nothing after `linger` or `close`.
+// Ownership   shared with its pending socket operations. It does not call its owner after `linger` or
+//             `close`.
 // Threads     the cluster's.
 #pragma once
 
@@ -29,13 +31,13 @@ public:
 
   virtual void on_secure(connection& from) = 0;
   virtual void on_greeting(connection& from, const handshake_message& message) = 0;
-  // Is called after each read of a connection that carries a lane, also if no frame is complete. It throws only before
-  // it has handled any frame.
+  // Is called after each read of a connection that carries a lane, also if no frame is complete. It throws
+  // only before it has handled any frame.
   virtual void on_frames(connection& from, std::vector<addressed_frame>& arrived) = 0;
-  // A connection that carried a lane is closed. `corrupted`: the lane cannot go on.
+  // A connection that carried a lane has closed. If the error is `corrupted`, the lane cannot be resumed.
   virtual void on_cut(connection& from, const error& why) = 0;
-  // Replaces `on_cut` after an exception, and is called in the catch block. The lane has counted the frames in
-  // `unhandled`, so the other side does not send them again.
+  // Replaces `on_cut` after an exception, and is called in the catch block. The lane has counted the frames
+  // in `unhandled`, so the other side does not send them again.
   virtual void on_exception(connection& from, direction during, std::vector<addressed_frame>& unhandled) = 0;
 };
 
@@ -55,10 +57,11 @@ struct traffic {
 
 class connection : public std::enable_shared_from_this<connection> {
 public:
-  // Is told once how the handshake has ended, unless `close` ends it.
+  // Called once with the result of the handshake, unless `close` aborts it.
   using outcome_handler = std::function<void(const result<store_id>&)>;
 
-  // The connection is to be dialed if a lane is given, else it was accepted.
+  // With `lane_wanted`, this is an outgoing connection that is still to be dialed. Without it, the socket was
+  // accepted.
   connection(connection_context& context, tcp::socket socket, std::optional<std::size_t> lane_wanted,
              outcome_handler on_outcome);
 
@@ -69,16 +72,16 @@ public:
   [[nodiscard]] std::size_t lane_index() const noexcept {
     return lane_wanted_.value_or(other_ ? other_->lane_index : small_lane);
   }
-  // The other side has introduced itself so, with its first greeting.
+  // Returns the `hello` that the other side sent as its first handshake message.
   [[nodiscard]] const hello& other() const { return other_.value(); }
 
   void say(const handshake_message& message);
   void linger(const result<store_id>& outcome);
-  // Both outlive the connection's `close`.
+  // `frames` and `counted` must stay alive until the connection is closed.
   void carry(lane& frames, traffic& counted);
   void close();
 
-  // Writes what waits, behind all that the loop has to do in this round.
+  // Writes the pending output after all other work of this event loop iteration.
   void flush_soon();
   // Ends a connection that is silent for too long, or whose handshake takes too long.
   void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);

@@ -1,4 +1,5 @@
-// A node proves with these that it belongs to its cluster: a key that is derived from the shared secret, or a certificate.
+// The credentials with which a node proves that it belongs to its cluster: a key derived from the shared
+// secret, or a certificate.
 //
 // Threads   any; nothing changes after `load`.
 #pragma once
@@ -18,12 +19,13 @@ namespace posthorn::cluster::linking {
 struct credentials {
   using key = std::array<unsigned char, 32>;
 
-  // Reads the files. `refused` says which setting is wrong.
+  // Reads the files. A `refused` error names the invalid setting.
   static result<credentials> load(const cluster_settings& settings, const logger& log);
 
   std::shared_ptr<SSL_CTX> context;
   std::optional<key> shared_key{};  // is empty where certificates are used
-  // The node's certificate or one of its issuers expires then, in milliseconds since 1970. 0 with a secret.
+  // The earliest expiry of the node's certificate and its issuers, in milliseconds since 1970. 0 with a
+  // shared secret.
   std::int64_t expires_at = 0;
 };
 

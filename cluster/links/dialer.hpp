@@ -1,6 +1,7 @@
-// Makes connections to a list of addresses whenever a lane lacks one: at once after a cut, then after pauses that grow.
+// Connects to a list of addresses whenever a lane has no connection: immediately after a disconnect, then
+// with increasing backoff.
 //
-// Threads   the cluster's. A host's name is looked up on a thread of its own, for which nobody waits.
+// Threads   the cluster's. A host name is resolved on a separate thread, which is never waited for.
 #pragma once
 
 #include "cluster/links/connection.hpp"
@@ -13,9 +14,9 @@ class dialer {
 public:
   struct hooks {
     std::function<bool(store_id, std::size_t lane_index)> lacks_connection;
-    // Is called when an address leads to something else than the last time.
+    // Called when the result of dialing an address differs from the previous one.
     std::function<void(const std::string& address, const result<store_id>&)> on_outcome;
-    // Is called each time that nobody listens where this store was found last.
+    // Called each time a connection is refused at the address where this store was last found.
     std::function<void(store_id)> on_refused;
   };
 
@@ -25,7 +26,7 @@ public:
   dialer& operator=(const dialer&) = delete;
 
   void set_addresses(const std::vector<std::string>& addresses);
-  // Dials, in the next round of the loop, whatever lacks a connection by then.
+  // In the next event loop iteration, dials every lane that has no connection.
   void look_soon();
   void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);
   void close();
@@ -33,7 +34,7 @@ public:
 private:
   struct target;
   using target_ptr = std::shared_ptr<target>;
-  // Lookups find the loop through this, for as long as the dialer is open.
+  // DNS lookups reach the event loop through this, for as long as the dialer is open.
   struct cluster_executor {
     std::mutex mutex;
     loop* thread = nullptr;

@@ -1,5 +1,5 @@
-// One message between two nodes: a flat Cap'n Proto message, and the envelopes that it speaks of. Envelopes are flat Cap'n
-// Proto messages themselves, and travel as they are.
+// One message between two nodes: a flat Cap'n Proto message, and the envelopes that it refers to. Envelopes
+// are flat Cap'n Proto messages themselves, and are sent without re-encoding.
 #pragma once
 
 #include "base/result.hpp"
@@ -29,7 +29,7 @@ template <class Root, class Fill>
   return {capnp::messageToFlatArray(message)};
 }
 
-// `read` gets the reader of the root. `corrupted`: the frame is no such message.
+// `read` gets the reader of the root. Returns `corrupted` if the frame is not a valid `Root` message.
 template <class Root, class Read>
 [[nodiscard]] result<void> read_frame(const frame& from, Read&& read) {
   try {
@@ -43,7 +43,7 @@ template <class Root, class Read>
   }
 }
 
-// Names may hold any octets, so they travel as Data.
+// Names may contain arbitrary bytes, so they are sent as Cap'n Proto Data.
 [[nodiscard]] inline capnp::Data::Reader as_data(std::string_view text) noexcept {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }

@@ -1,4 +1,5 @@
-// The messages of the handshake between two nodes (cluster/links/link.capnp), and which nodes do not belong together.
+// The handshake messages between two nodes (cluster/links/link.capnp), and the check that rejects
+// incompatible nodes.
 //
 // Threads   pure functions.
 #pragma once
@@ -12,7 +13,7 @@ namespace posthorn::cluster::linking {
 
 struct hello {
   node_identity node{};
-  std::uint64_t process = 0;  // tells a node from one that runs on a copy of its store
+  std::uint64_t process = 0;  // distinguishes a node from one that runs on a copy of its store
   std::size_t lane_index = small_lane;
   // Two nodes speak the highest version that both know.
   std::uint16_t version_min = 1, version_max = 1;
@@ -23,12 +24,12 @@ struct rejection {
 };
 using handshake_message = std::variant<hello, offer, choice, spare, rejection>;
 
-// The message follows its size, which takes four octets.
+// Prefixes the message with its size, in four bytes.
 [[nodiscard]] std::string encode(const handshake_message& message);
-// Takes one message from the front. Nothing: it is not complete yet.
+// Removes one message from the front of the buffer. Returns nullopt if it is not complete yet.
 [[nodiscard]] result<std::optional<handshake_message>> take_greeting(std::string& octets);
 
-// Both sides come to the same verdict, each in its own words.
+// Both sides reach the same result, each with an error message from its own point of view.
 [[nodiscard]] result<void> check_match(const hello& ours, const hello& theirs);
 [[nodiscard]] std::string words_for_copy(const node_identity& one, const node_identity& other);
 // "'mq1' at host:25672"

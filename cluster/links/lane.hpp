@@ -1,5 +1,6 @@
-// One of the two ordered streams of a session, in both directions. It counts frames, keeps each until the other side has it, and
-// goes on after a cut at the very octet that is missing. docs/adr/0014-links-and-sessions.md has the format.
+// One of the two ordered, bidirectional streams of a session. It counts frames, keeps each until the other
+// side acknowledges it, and resumes after a disconnect at the first missing byte.
+// docs/adr/0014-links-and-sessions.md describes the format.
 //
 //   cut --connect--> waiting --the other side's first piece--> flowing --connect--> waiting
 //
@@ -20,19 +21,20 @@ namespace posthorn::cluster::linking {
 
 inline constexpr std::size_t small_lane = 0, bulk_lane = 1, lane_count = 2;
 
-// The channel says who reads the frame: the listener of a topic, consensus, or the links themselves.
+// The channel selects the reader of the frame: the listener of a topic, consensus, or the links themselves.
 struct addressed_frame {
   std::uint8_t channel = 0;
   frame content;
 };
 
-// Two numbers stand before a frame, and two before each of its envelopes.
+// A frame is preceded by two numbers, and so is each of its envelopes.
 using size_pair = std::array<boost::endian::little_uint32_t, 2>;
 
-// Turns one frame into octets.
+// Serializes one frame into bytes.
 class frame_writer {
 public:
-  // Gives the next octets of the frame, which stay valid until the next call. There is at least one before its end.
+  // Returns the next bytes of the frame, which stay valid until the next call. Before the end of the frame,
+  // it returns at least one byte.
   std::span<const std::byte> next(const addressed_frame& from, std::size_t size_max);
   [[nodiscard]] bool is_at_end(const addressed_frame& of) const noexcept;
 
@@ -44,12 +46,12 @@ private:
   envelope_ptr bodiless_;
 };
 
-// Turns octets into frames, however they are split.
+// Parses bytes into frames, however the bytes are split.
 class frame_reader {
 public:
   static constexpr std::size_t head_size_max = std::size_t{1} << 30U;
 
-  // Takes octets from the front, up to the end of one frame, and says whether that is complete.
+  // Consumes bytes from the front, up to the end of one frame. Returns true if that frame is complete.
   result<bool> read(std::span<const std::byte>& octets);
   addressed_frame take() { return std::exchange(made_, {}); }
 
@@ -73,7 +75,7 @@ public:
   static constexpr std::size_t piece_size_min = 64;
 
   void push(addressed_frame what);
-  // A window that was full has room again when half of it is free.
+  // After the window was full, this returns true again only when half of it is free.
   [[nodiscard]] bool has_room() const noexcept { return !is_full_; }
   [[nodiscard]] std::size_t size_unacknowledged() const noexcept { return size_kept_; }
   [[nodiscard]] bool is_all_written() const noexcept { return written_ == kept_.size(); }
@@ -81,17 +83,18 @@ public:
 
   // A new connection takes over. Nothing of the old one may be read afterwards.
   void connect();
-  // Discards the part of a frame that has arrived. The other side sends that frame again on the next connection.
+  // Discards the part of a frame that has arrived. The other side sends that frame again on the next
+  // connection.
   void discard_partial_frame();
   [[nodiscard]] std::uint64_t acknowledged_count() const noexcept { return acknowledged_; }
-  // A piece is due even if there is no frame for it.
+  // Heartbeat: makes the lane send a piece even if it has no frame to send.
   void beat() noexcept { is_piece_due_ = true; }
   [[nodiscard]] bool wants_to_write() const noexcept {
     return is_piece_due_ || (is_flowing_ && !is_all_written());
   }
   // Writes one piece, and returns its size.
   std::size_t write(std::span<std::byte> space, std::chrono::microseconds now);
-  // After an error the lane is of no more use.
+  // After an error the lane is unusable.
   result<void> read(std::span<const std::byte> octets, std::chrono::microseconds now,
                     std::vector<addressed_frame>& arrived);
 
@@ -107,19 +110,19 @@ private:
   result<void> on_header(std::chrono::microseconds now);
 
   std::deque<kept_frame> kept_;
-  std::uint64_t acknowledged_ = 0;  // so many frames came before the first that is kept
-  std::size_t written_ = 0;         // so many of the kept frames need not be written to this connection
+  std::uint64_t acknowledged_ = 0;  // number of frames before the first kept one
+  std::size_t written_ = 0;         // number of kept frames that need not be written to this connection
   std::size_t size_kept_ = 0;
   frame_writer writer_;
   bool is_full_ = false, is_flowing_ = false, is_piece_due_ = false;
 
   frame_reader reader_;
-  std::uint64_t frames_received_ = 0, octets_received_ = 0;  // the octets are those of the next frame
+  std::uint64_t frames_received_ = 0, octets_received_ = 0;  // the bytes are those of the next frame
   std::size_t weight_untold_ = 0;
   piece_header header_{};
   std::size_t header_filled_ = 0, piece_missing_ = 0;
 
-  std::optional<std::uint32_t> clock_offset_;  // the time of the last piece, less ours at its arrival
+  std::optional<std::uint32_t> clock_offset_;  // timestamp of the last piece minus our time at its arrival
   std::chrono::microseconds round_trip_{0};
 };
 

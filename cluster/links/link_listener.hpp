@@ -1,4 +1,4 @@
-// The port on which a node listens for the others. It keeps each connection until its handshake is over.
+// The TCP listener for connections from other nodes. It owns each connection until its handshake is over.
 //
 // Threads   the cluster's.
 #pragma once
@@ -11,13 +11,13 @@ namespace posthorn::cluster::linking {
 
 class link_listener {
 public:
-  // One more ends the oldest, so that idle strangers cannot keep a node out.
+  // Beyond this number the oldest handshake is closed, so that idle non-peer clients cannot lock a node out.
   static constexpr std::size_t handshake_count_max = 128;
 
   link_listener(loop& thread, connection_context& context, logger log)
       : loop_{thread}, context_{context}, complaints_{std::move(log)}, acceptor_{thread.io()} {}
 
-  // Returns the port. It may wait for a name server, so it is called before the thread starts.
+  // Returns the port. It may block on DNS, so call it before the cluster thread starts.
   result<std::uint16_t> listen(const host_and_port& at);
   void pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max);
   void close();

@@ -17,7 +17,7 @@
 
 namespace posthorn::cluster::linking {
 
-// This clock goes on while the machine sleeps.
+// This clock keeps running while the machine is suspended.
 [[nodiscard]] std::chrono::microseconds time_since_boot() noexcept;
 
 class loop {

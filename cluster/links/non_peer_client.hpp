@@ -1,4 +1,5 @@
-// Tells from the first octets of a connection that the other side is no node, and finds words for both sides.
+// Recognizes from the first bytes of a connection that the other side is not a cluster node, and provides an
+// error message for each side.
 //
 // Threads   a pure function.
 #pragma once
@@ -14,7 +15,7 @@ struct non_peer_client {
   std::string answer;  // tells a client, in its own protocol, which port this is
 };
 
-// Nothing: the octets may begin TLS.
+// Returns nullopt if the bytes may be the start of TLS.
 [[nodiscard]] std::optional<non_peer_client> non_peer_client_of(std::string_view first);
 
 }  // namespace posthorn::cluster::linking

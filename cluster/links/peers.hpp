@@ -1,4 +1,5 @@
-// The sessions of a node: it leads each handshake to a lane, and finds out when a connection or a node has gone silent.
+// The sessions of a node. It drives each handshake until the connection carries a lane, and detects silent
+// connections and nodes.
 //
 // Threads   the cluster's.
 #pragma once
@@ -10,7 +11,7 @@
 
 namespace posthorn::cluster::linking {
 
-// Within one session it only moves on.
+// Within one session, this state only moves forward.
 enum class service : std::uint8_t { not_yet, given, withdrawn };
 
 // The exceptions in the connections of one lane since it last made progress in that direction.
@@ -25,21 +26,22 @@ struct peer {
   session shared;
   traffic counted;
   std::uint64_t reconnects = 0;
-  bool has_failed = false;  // its last session ended for a fault, which the log has told
+  bool has_failed = false;  // its last session ended with an error, which was logged
 
-  // These begin anew with each session.
+  // These are reset with each session.
   struct session_state {
     std::array<connection_ptr, lane_count> connections{};
     std::array<std::chrono::microseconds, lane_count> silence{};
     std::array<bool, lane_count> was_full{};
     std::array<lane_failures, lane_count> failures{};
-    // A connection that failed had received these frames. They are handled before those of the next connection.
+    // A connection that failed had received these frames. They are handled before those of the next
+    // connection.
     std::array<std::vector<addressed_frame>, lane_count> unhandled{};
     service ours = service::not_yet, theirs = service::not_yet;
     std::optional<node_number> number{};  // is set from when this node serves it
     bool is_up = false, is_dropped = false;
     unsigned farewell = 0;
-    // Another process has come with the same store at this time.
+    // Another process has connected with the same store id, at `rival_since`.
     std::uint64_t rival = 0;
     std::chrono::microseconds rival_since{0};
     bool is_rival_a_copy = false;
@@ -63,7 +65,7 @@ public:
     std::function<void(peer&, addressed_frame&)> on_frame;
     std::function<void(peer&, std::size_t lane_index)> on_room;
     std::function<void(peer&)> on_connections_changed;
-    std::function<void(const node_identity&)> on_mismatch{};             // it was turned away at its hello
+    std::function<void(const node_identity&)> on_mismatch{};             // the node was rejected at its hello
     std::function<void(const std::string& consequence)> on_exception{};  // is called in the catch block
   };
 
@@ -73,16 +75,16 @@ public:
   // A peer is never removed: the numbers of its sessions must not begin again while its process lives.
   [[nodiscard]] std::map<store_id, peer>& all() noexcept { return peers_; }
   [[nodiscard]] const std::map<store_id, peer>& all() const noexcept { return peers_; }
-  // Null: there is no session.
+  // Returns null if there is no session.
   [[nodiscard]] peer* find(store_id store);
   [[nodiscard]] bool lacks_connection(store_id store, std::size_t lane_index);
-  // A connection that is silent for longer is made anew.
+  // A connection that is silent for longer is reconnected.
   [[nodiscard]] std::chrono::microseconds silence_max() const noexcept { return down_after_ / 5; }
 
   // Sends heartbeats, too.
   void pass_time(std::chrono::microseconds passed);
   void end(peer& with, severity level, const std::string& reason);
-  // The other node has sent what makes no sense, and may do so in each new session.
+  // The other node has violated the protocol, and may do so again in each new session.
   void end_for_fault(peer& with, const std::string& reason);
   void begin_no_more() noexcept { is_closing_ = true; }
 

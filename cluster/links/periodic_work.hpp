@@ -1,7 +1,7 @@
 // Runs work on the cluster's thread at a fixed interval, for as long as the thread runs.
 //
-// The work must decide from the current state each time, and must carry no traffic of clients. An exception then costs only
-// that run.
+// The work must decide from the current state each time, and must carry no traffic of clients. An exception
+// then costs only that run.
 //
 // Threads   the cluster's.
 #pragma once

@@ -1,6 +1,7 @@
-// How two processes agree on their session, and on the connection that carries each of its lanes, whoever dials and however
-// handshakes overtake each other. The node with the higher store id makes an offer on each new connection; the other one chooses.
-// It numbers sessions and connections, and neither side ever goes back to a lower number.
+// How two processes agree on their session, and on the connection that carries each of its lanes, no matter
+// which side dials or how handshakes race. The node with the higher store id makes an offer on each new
+// connection, and the other node chooses. The choosing node numbers the sessions and connections, and neither
+// side ever goes back to a lower number.
 //
 // Threads   a plain value: no I/O, no clock.
 #pragma once
@@ -9,7 +10,8 @@
 
 namespace posthorn::cluster::linking {
 
-// An offer names the last session and the lane's last connection that its sender has known, and says whether they last.
+// An offer names the last session and the lane's last connection that its sender knows, and says whether each
+// is still open.
 struct offer {
   std::uint64_t session = 0, connection = 0;
   bool is_open = false, is_connected = false;
@@ -26,10 +28,10 @@ public:
   [[nodiscard]] const lane& lane_at(std::size_t index) const { return ways_.at(index).frames; }
 
   [[nodiscard]] offer offer_for(std::size_t index) const;
-  // Nothing: the lane keeps the connection that it has.
+  // Returns nullopt if the lane keeps its current connection.
   [[nodiscard]] std::optional<choice> choose(std::size_t index, const offer& theirs) const;
   [[nodiscard]] bool is_outdated(std::size_t index, const choice& chosen) const;
-  // If so, a session that is open has to end before the choice is followed.
+  // Returns true if the choice starts a new session. An open session must then end before `follow` is called.
   [[nodiscard]] bool begins_anew(const choice& chosen) const noexcept { return chosen.session > number_; }
   void follow(std::size_t index, const choice& chosen);
 

@@ -1,4 +1,5 @@
-// TLS 1.3 between two nodes, without a socket: octets of the wire go in and come out. So many records share one system call.
+// TLS 1.3 between two nodes, without a socket: the caller passes wire bytes in and takes them out. This lets
+// many records share one system call.
 //
 // Threads   one at a time.
 #pragma once
@@ -17,7 +18,7 @@ class tls_stream {
 public:
   static constexpr std::size_t record_size_max = 16384;
 
-  // Null: OpenSSL has failed.
+  // Returns null if OpenSSL fails.
   static std::shared_ptr<SSL_CTX> make_context(bool uses_certificates);
 
   // The credentials outlive the stream. The side that dials begins with a `read`.
@@ -25,13 +26,14 @@ public:
   tls_stream(const tls_stream&) = delete;
   tls_stream& operator=(const tls_stream&) = delete;
 
-  // Each side has proved itself to the other, as far as this side can tell.
+  // Returns true once both sides have authenticated, as far as this side can tell.
   [[nodiscard]] bool is_secure() const noexcept { return is_secure_; }
-  // Takes octets from the front of `wire`, and returns the size of what it has put into `plain`. 0: `wire` is used up.
+  // Consumes bytes from the front of `wire`, and returns the number of bytes written to `plain`. Returns 0
+  // when `wire` is exhausted.
   result<std::size_t> read(std::span<const std::byte>& wire, std::span<std::byte> plain);
-  // Makes one record.
+  // Writes one TLS record.
   result<void> write(std::span<const std::byte> plain);
-  // These octets wait to be sent. The caller removes them.
+  // The bytes that wait to be sent. The caller removes what it has sent.
   [[nodiscard]] std::string& output() noexcept { return output_; }
 
 private:
@@ -43,7 +45,7 @@ private:
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
   std::span<const std::byte> input_;
   std::string output_;
-  int alert_ = 0;  // this side has refused the other's first message with it
+  int alert_ = 0;  // the TLS alert with which this side rejected the other's first message
   std::uint64_t record_count_ = 0;
   bool is_secure_ = false;
 };

@@ -1,4 +1,5 @@
-// Keeps a fault that lasts from filling the log: in an hour, each warning is written once, and only so many different ones.
+// Keeps a persistent error from flooding the log: per hour, each warning is logged once, and at most
+// `count_max` different warnings are logged.
 //
 // Threads   the cluster's.
 #pragma once
