@@ -21,13 +21,15 @@ namespace posthorn::cluster {
 
 class address_registry {
 public:
-  // Nothing is found before this.
+  // Until this is called, every lookup finds nothing.
   void attach(const broker& running) noexcept { broker_ = &running; }
-  // The port in this node's snapshots, which may be a proxy. Null: they have no such mailbox.
+  // Returns the port in this node's topology snapshots, which may be a proxy, or null if they contain no such
+  // mailbox.
   [[nodiscard]] std::shared_ptr<queue_port> port_at(const mailbox_address& address) const;
-  // Gives the address that the queue has by now, since a recovery gives it another mailbox.
+  // Returns the queue's current address, which changes when a recovery gives it a new mailbox.
   [[nodiscard]] mailbox_address latest(mailbox_address address) const;
-  // `latest` also follows these, by the ids that the mailboxes had before their nodes were replaced.
+  // Sets further mappings for `latest`: from the ids that mailboxes had before their nodes were replaced, to
+  // their current ids.
   void set_successors(std::map<mailbox_id, mailbox_id> by_former_id);
 
 private:
@@ -37,7 +39,7 @@ private:
 
 // A label is an address as it is stored with a message of an outbox.
 [[nodiscard]] std::string as_label(const mailbox_address& address);
-// Nothing: this is no label.
+// Returns nullopt if the string is not a label.
 [[nodiscard]] std::optional<mailbox_address> address_on(std::string_view label);
 
 }  // namespace posthorn::cluster

@@ -1,5 +1,6 @@
-// A client's message names things of its own node: its connection, its channel's limit, a time. On the way to a mailbox
-// elsewhere, a stand-in, a copy and a date take their places.
+// A client's message refers to things that are local to its node: its connection, its channel's prefetch
+// limit, a time. For a mailbox on another node, these are translated to a proxy connection (*stand-in*), a
+// copy of the limit and a date.
 //
 // Threads   the cluster's.
 #pragma once
@@ -20,10 +21,10 @@ void sweep_expired(Map& all, std::size_t& swept_at) {
   swept_at = all.size();
 }
 
-// The queues own the copies of another node's limits, and they are found here.
+// Looks up the copies of another node's channel limits. The queues own the copies.
 class limit_copies {
 public:
-  // Null: the call names none.
+  // Returns null if the call names no limit.
   [[nodiscard]] std::shared_ptr<channel_limit> of(const queue_call& call);
   void on(const limit_answered& answered);
 
@@ -32,22 +33,24 @@ private:
   std::size_t swept_at_ = 0;
 };
 
-// `no`: queues do not hear of its end, and so it need not remember each queue that it has ever met.
+// With `no`, queues are not notified when the stand-in ends, so it need not remember every queue that it has
+// used.
 enum class watched : bool { no, yes };
-// Queues take a stand-in for a connection. `hear` runs on the thread of the queue that sends.
+// Creates a stand-in, which queues treat as a local connection. `hear` runs on the thread of the sending
+// queue.
 [[nodiscard]] connection_actor make_stand_in(caf::actor_system& system, watched by_queues,
                                              std::function<void(news_message)> hear);
 void end_stand_in(const connection_actor& handle);
 
 [[nodiscard]] queue_call call_to(queue_port& proxy, call_message what, client_key client = {});
-// Makes the call's message one that this stand-in has sent.
+// Rewrites the call's message as if the stand-in `from` had sent it.
 void receive_call(queue_call& call, const connection_actor& from, connection_id by, limit_copies& limits,
                   const node_clock& clock);
 
-// Gives the text with which a request to a queue with one replica is refused.
+// Returns the error message that rejects a request to a single-replica queue whose owner node is down.
 [[nodiscard]] std::string home_is_down(node_number home, const queue_port& proxy);
 
-// The problem of a queue that nobody takes from names its last consumer.
+// Records the queue's last consumer, which the problem report for a queue without consumers names.
 void note_departure(const queue_call& call, queue_port& queue, std::int64_t now);
 [[nodiscard]] std::shared_ptr<const departed_consumer> departure_with(node_number down,
                                                                       const node_context& node);

@@ -1,4 +1,5 @@
-// Hands the messages of several clients to a proxy, so that an exception at one message does not lose the others.
+// Hands the messages of several clients to a proxy, so that an exception at one message does not lose the
+// others.
 //
 // Threads   the cluster's.
 #pragma once

@@ -1,5 +1,7 @@
-// A seating names the nodes whose clients may hold messages of a journal group. The leader tells it to all of them before it gives
-// away what another one held. So the next leader, to which they show it, refuses claims that were void before it came.
+// A holder set lists the nodes whose clients may hold unacked messages of a journal group; each such node has
+// a *seat*. The leader sends the new set to all of them before it redelivers the messages of a node that lost
+// its seat. The nodes show their sets to the next leader, which can thus reject claims that were already void
+// before it took over.
 //
 // Threads   a plain value.
 #pragma once
@@ -17,14 +19,14 @@ namespace posthorn::cluster {
 struct holder_set {
   struct seat {
     node_number node{};
-    std::uint64_t since = 0;  // the node has lost nothing since this rank
+    std::uint64_t since = 0;  // the node has lost no unacked messages since this rank
   };
 
   std::uint64_t epoch = 0;
-  std::uint64_t rank = 0;  // counts changes of the seats and arrivals of consumers, from lead to lead
+  std::uint64_t rank = 0;  // counts seat changes and new consumers, across leader changes
   std::vector<seat> seats{};
 
-  // 0: the node has no seat.
+  // Returns 0 if the node has no seat.
   [[nodiscard]] std::uint64_t since(node_number node) const noexcept {
     const auto found =
         std::find_if(seats.begin(), seats.end(), [node](const seat& s) { return s.node == node; });
@@ -34,13 +36,14 @@ struct holder_set {
     std::erase_if(seats, [node](const seat& s) { return s.node == node; });
     ++rank;
   }
-  // The node gets a seat that differs from the one in the seating that it shows.
+  // Gives the node a seat that differs from its seat in `shown`, the set that it presented.
   void add(node_number node, const holder_set& shown) {
     rank = std::max(rank, shown.rank) + 1;
     seats.push_back({node, rank});
   }
 
-  // Makes the first seating of a lead. A node keeps its seat if the newest of the seatings agrees with its own about it.
+  // Returns the first holder set of a new leader. A node keeps its seat if that seat is the same in its own
+  // set and in the newest set.
   [[nodiscard]] static holder_set following(std::uint64_t lead,
                                             const std::map<node_number, holder_set>& shown) {
     holder_set newest, out{lead};

@@ -1,7 +1,9 @@
-// Carries the parcels of this node's outboxes to the journals of their receivers, and takes in those that come (ADR 16).
+// Sends the message batches (*parcels*) of this node's outboxes to the journals of their receivers, and
+// accepts incoming parcels (ADR 16).
 //
-// A parcel is taken only if it names the receiver's last receipt. Its messages and the next receipt are one transaction. The
-// answer is always the last receipt, so a parcel or an answer that is lost or repeated changes nothing.
+// A parcel is accepted only if it names the receiver's last receipt. Its messages and the next receipt are
+// written in one transaction. The response is always the last receipt, so a lost or duplicated parcel or
+// response changes nothing.
 //
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
@@ -22,15 +24,16 @@ class outbox_relay {
 public:
   struct errand {
     std::weak_ptr<queue_port> outbox;
-    std::optional<receipt> answer;  // nothing: nobody has answered. It is not changed once it `is_answered`
+    std::optional<receipt> answer;  // nullopt if no node responded; constant once `is_answered` is set
     std::atomic<bool> is_answered{false};
   };
 
   struct destination {
-    group_id group{};                   // 0: the receiver is not replicated
-    std::optional<node_number> node{};  // nothing: none is known just now
+    group_id group{};                   // 0 if the receiver is not replicated
+    std::optional<node_number> node{};  // nullopt if the node is currently unknown
   };
-  // No receipt has this number. A parcel that names it asks for the last one; an answer that does says "not here, or not now".
+  // No receipt has this number. In a parcel, it asks for the last receipt. In a response, it means "not here,
+  // or not now".
   static constexpr std::uint64_t no_receipt = UINT64_MAX;
 
   outbox_relay(traffic_transport& way, const address_registry& addresses)
@@ -39,7 +42,7 @@ public:
   // Any thread may call these two.
   [[nodiscard]] const address_registry& addresses() const noexcept { return addresses_; }
   [[nodiscard]] destination destination_of(const parcel& what) const;
-  // Any thread. The outbox gets an empty `arrived` when the errand is answered.
+  // Thread-safe. The outbox gets an empty `arrived` when the returned `errand` has its response.
   [[nodiscard]] std::shared_ptr<const errand> carry(const destination& where, parcel what,
                                                     queue_port& outbox);
 
@@ -49,9 +52,9 @@ public:
 
   // The outboxes count their messages here. Any thread.
   std::atomic<std::uint64_t> waiting{0};
-  // An outbox shares this, because its port may outlive the courier. Any thread.
+  // Shared with each outbox, because its port may outlive the relay. Any thread.
   const std::shared_ptr<stalled_outboxes> stalled = std::make_shared<stalled_outboxes>();
-  // While a backup sets this, no parcel is sent or taken, and no receipt reaches its outbox. Any thread.
+  // While a backup sets this, no parcel is sent or accepted, and no receipt reaches its outbox. Any thread.
   std::atomic<bool> is_held{false};
 
 private:
@@ -67,7 +70,8 @@ private:
   traffic_transport& way_;
   const address_registry& addresses_;
   std::map<route, std::shared_ptr<errand>> under_way_;
-  // The next receipt of these is being written, by this lead or by the node's own journal.
+  // The routes whose next receipt is being written, each with the journal that writes it: a leader's or the
+  // node's own.
   std::map<route, std::shared_ptr<journal>> writing_;
 };
 

@@ -1,8 +1,9 @@
-// The clients' side of the way to queues of other nodes. It sends on what was posted to proxy ports, and remembers what is not
-// settled yet, so that it can answer for a node that goes down: publishes are refused, requests get 404, consumers are cancelled.
-// A link that is only cut needs nothing from here, since its session sends again what was lost.
+// The client side of the path to queues on other nodes. It forwards what was posted to proxy ports, and
+// tracks what is still pending, so that it can respond in place of a node that goes down: publishes are
+// rejected, requests get 404, consumers are cancelled. A mere disconnect needs no handling here, because the
+// session resends what was lost.
 //
-// Limits    the budget for publishes and the credit of consumers bound what is under way, as they do on one node.
+// Limits    the publish budget and the credit of consumers bound what is in flight, as on a single node.
 // Threads   the cluster's.
 #pragma once
 
@@ -31,7 +32,7 @@ private:
 
   struct client {
     connection_actor handle;
-    std::map<node_number, unconfirmed_publishes> homes;  // the nodes on which it has a stand-in
+    std::map<node_number, unconfirmed_publishes> homes;  // the nodes on which it has a proxy connection
   };
   // The request is kept as its client has sent it.
   struct open_request {
@@ -50,21 +51,21 @@ private:
   queue_call& call(queue_port& to, const connection_actor& from, call_message what);
   void send_gathered();
 
-  // False: nobody waits for it.
+  // Returns false if no client waits for this reply.
   bool on_reply(reply& answer);
   void end_consumer(consumer_id id);
   void on_gone(client_key key);
-  // The queue's node is down.
+  // Replies to the request in place of a queue whose node is down.
   template <class Request>
   void answer_for(queue_port& to, const Request& request) const;
 
   traffic_transport& way_;
   std::unordered_map<client_key, client> clients_;
-  std::map<request_token, open_request> requests_;  // by the token with which they travel
+  std::map<request_token, open_request> requests_;  // by the token with which they were sent
   request_token last_token_ = 0;
   remote_holders holders_;
   std::map<node_number, std::vector<traffic_item>> gathered_;
-  std::vector<std::pair<node_number, limit_answered>> answered_;  // they go behind all that is gathered
+  std::vector<std::pair<node_number, limit_answered>> answered_;  // sent after everything in `gathered_`
 };
 
 }  // namespace posthorn::cluster

@@ -1,6 +1,6 @@
-// The queues' side of the way from clients of other nodes. Each such client has a *stand-in* here, which the queues take for a
-// connection of this node: they send to it, watch it, and take back what it holds when it ends. It ends with its client, or with
-// the session of its client's node.
+// The queue side of the path from clients on other nodes. Each such client has a proxy connection
+// (*stand-in*) here, which the queues treat as a local connection: they send to it, watch it, and requeue its
+// unacked messages when it ends. It ends with its client, or with the session of the client's node.
 //
 // Threads   the cluster's.
 #pragma once
@@ -18,7 +18,8 @@ class remote_clients {
 public:
   explicit remote_clients(traffic_transport& way) : way_{way} {}
 
-  // `knows_all` says that this node knows all of the schema that the sender did: a queue that is not here was deleted.
+  // `knows_all` is true if this node has all the cluster metadata that the sender had. A queue that is
+  // missing here was then deleted.
   void on(node_number from, queue_call& call, bool knows_all);
   void on(node_number from, const client_gone& gone);
   void on(node_number from, const limit_answered& answered);
@@ -27,9 +28,10 @@ public:
 private:
   struct stand_in {
     connection_actor handle;
-    // It has an id of its own, so that no queue takes it for the one that the same client had in an earlier session.
+    // A separate id, so that no queue confuses this stand-in with the one that the same client had in an
+    // earlier session.
     connection_id id{};
-    connection_id client{};  // as the ids of its publishers have it
+    connection_id client{};  // the connection id contained in its publisher ids
   };
   struct node_clients {
     std::unordered_map<client_key, stand_in> clients;

@@ -1,7 +1,9 @@
-// The consumers that this node's clients have on queues of other nodes, and how many messages each holds.
+// The consumers that this node's clients have on queues of other nodes, and the number of unacked messages of
+// each.
 //
-// A channel may have one limit for all of its consumers [amqp 44]. Each other node keeps to a copy of it, but knows only its own
-// deliveries. So a delivery takes room in the limit itself here, and waits if queues of other nodes have used that up.
+// A channel may have one prefetch limit for all of its consumers [amqp 44]. Every other node enforces a copy
+// of it, but knows only its own deliveries. So each delivery is also counted against the real limit here, and
+// waits if queues of other nodes have used that limit up.
 //
 // Threads   the cluster's.
 #pragma once
@@ -26,24 +28,24 @@ public:
     bool consumes = false, acknowledges = true;
     std::uint64_t held = 0;
     std::shared_ptr<channel_limit> limit{};
-    std::vector<delivery> waiting{};  // for room in the limit; no more than the limit itself
+    std::vector<delivery> waiting{};  // wait for capacity in the limit; never more than the limit
   };
 
-  // The holder of that id, new or known.
+  // Returns the holder with that id, and creates it if necessary.
   holder& enter(consumer_id id, const connection_actor& client, const std::shared_ptr<queue_port>& queue);
-  // Null: there is none, or its queue's node was down.
+  // Returns null if there is no such holder, or if its queue's node went down.
   [[nodiscard]] holder* find(consumer_id id);
   void forget(consumer_id id);
   void forget_if_idle(consumer_id id);
   void forget_client(const connection_actor& client);
-  // Tells the clients of all holders on that node's queues, and forgets the holders.
+  // Notifies the clients of all holders on that node's queues, and forgets the holders.
   void lose_node(node_number node);
 
-  // Leaves those deliveries that the client may have now.
+  // Keeps in `deliveries` only those that the client may receive now.
   void let_through(std::vector<delivery>& deliveries);
-  // A limit has room: sends on what waits from this queue.
+  // Call it when a limit has capacity again: forwards the waiting deliveries from this queue.
   void look_again(const queue_port& queue, const std::shared_ptr<delivery_lease>& permit = nullptr);
-  // Takes out what waits for this holder.
+  // Removes the deliveries that wait for this holder, and returns their sequences.
   [[nodiscard]] std::vector<sequence_range> take_waiting(consumer_id id);
 
 private:

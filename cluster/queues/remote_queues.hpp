@@ -1,7 +1,7 @@
-// Any node, any queue: the frames of `topic::queues`, and who gets which.
+// Lets any node use any queue: dispatches the frames of `topic::queues`.
 //
-//   client -> proxy port -> proxies -> link -> remote_clients -> queue, and back the same way
-//   batch  -> outbox     -> courier -> link -> courier   -> queue
+//   client -> proxy port -> proxies      -> link -> remote_clients -> queue, and back the same way
+//   batch  -> outbox     -> outbox_relay -> link -> outbox_relay   -> queue
 //
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
@@ -33,7 +33,8 @@ public:
     broker_ = &running;
     addresses_.attach(running);
   }
-  // The cluster's thread has stopped: the handles of all clients are let go. On the caller's thread.
+  // Releases the handles of all clients. Call it after the cluster thread has stopped; it runs on the
+  // caller's thread.
   void detach();
 
   // These may be called on any thread: see other_nodes.
@@ -45,7 +46,7 @@ public:
 
 private:
   struct peer {
-    std::vector<publish_budget::share> beyond_window;  // publishers wait while the link is behind
+    std::vector<publish_budget::share> beyond_window;  // blocks publishers while the link's window is full
   };
 
   void send(node_number to, std::vector<traffic_item> items) override;

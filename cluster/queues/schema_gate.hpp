@@ -1,5 +1,5 @@
-// Traffic names the index of the schema that its sender knew, and waits here until this node has come as far. The traffic of one
-// node keeps its order.
+// Traffic carries the metadata log index that its sender knew, and waits here until this node has reached
+// that index. The traffic from one node keeps its order.
 //
 // Threads   the cluster's.
 #pragma once
@@ -26,7 +26,7 @@ public:
   // Sets the index in traffic that is about to be sent, if its meaning depends on the schema.
   void name_index(traffic& out) const;
   void on_frame(node_number from, const frame& come);
-  // Lets all through that the node has sent: its acknowledgements and confirms still count.
+  // Lets through everything that the node has sent: its acknowledgements and confirms are still valid.
   void on_down(node_number node);
   [[nodiscard]] bool holds_back(node_number node) const {
     const auto found = early_.find(node);
@@ -42,7 +42,8 @@ private:
   const taker take_;
   std::map<node_number, std::deque<traffic>> early_;  // the first of each node waits for the schema
   std::uint64_t awaited_index_ = 0;                   // a timer is set for it
-  std::uint64_t overdue_index_ = 0;                   // no frame waits until the node has come so far
+  // Waiting for it timed out: no frame waits until the node reaches it.
+  std::uint64_t overdue_index_ = 0;
 };
 
 }  // namespace posthorn::cluster

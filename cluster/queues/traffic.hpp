@@ -1,5 +1,5 @@
-// The messages between the clients of one node and the mailboxes of another as plain values, and as frames (traffic.capnp).
-// Handles of actors and shared limits do not travel: numbers stand for them.
+// The messages between the clients of one node and the mailboxes of another, as plain values and as frames
+// (traffic.capnp). Actor handles and shared limits are not sent: numeric keys represent them.
 #pragma once
 
 #include "broker/messages.hpp"
@@ -15,11 +15,11 @@
 
 namespace posthorn::cluster {
 
-// Both are counted by the clients' node; 0 stands for none.
+// The clients' node assigns both keys; 0 means none.
 using client_key = strong_id<struct client_key_tag>;
 using limit_key = strong_id<struct limit_key_tag>;
 
-// The id tells a queue from an earlier one of the same name.
+// The id distinguishes a queue from an earlier one with the same name.
 struct mailbox_address {
   mailbox_id id{};
   std::string vhost, name;
@@ -28,7 +28,8 @@ struct mailbox_address {
 using call_message =
     std::variant<publish_batch, arrived, answer_held, consume, cancel_consumer, fetch_message,
                  release_holders, purge_queue, await_erased, inspect_queue, delete_queue, share_limit>;
-// Gives the holder that a request to consume or to fetch enters at its mailbox.
+// Returns the id of the holder that a consume or fetch request registers at its mailbox, or nullopt for other
+// requests.
 [[nodiscard]] inline std::optional<consumer_id> holder_made_by(const call_message& request) noexcept {
   if (const auto* wish = std::get_if<consume>(&request)) return wish->consumer.id;
   if (const auto* fetch = std::get_if<fetch_message>(&request)) return fetch->holder;
@@ -60,7 +61,7 @@ struct direct_reply {
   std::string address;
   envelope_ptr message;
 };
-// The oldest messages of an outbox.
+// A batch of the oldest messages of an outbox.
 struct parcel {
   struct letter {
     sequence at{};
@@ -68,9 +69,9 @@ struct parcel {
     envelope_ptr message;
   };
   mailbox_address to;
-  std::uint64_t after = 0;  // the outbox has erased what the receipt of this number names
+  std::uint64_t after = 0;  // the outbox has erased the messages of the receipt with this number
   std::vector<letter> letters;
-  mailbox_id outbox{};  // 0: it has the id of the address
+  mailbox_id outbox{};  // 0 if the outbox has the same id as `to`
 
   [[nodiscard]] mailbox_id sender() const noexcept { return outbox == mailbox_id{} ? to.id : outbox; }
 };
@@ -78,7 +79,7 @@ struct parcel {
 using traffic_item =
     std::variant<queue_call, client_gone, limit_answered, client_news, direct_reply, parcel, receipt>;
 
-// One node tells a leader this about one mailbox: see broker/queues/claims.hpp.
+// What one node reports to a leader about one mailbox: see broker/queues/claims.hpp.
 struct mailbox_claims {
   struct holder {
     queue_call as;  // holds a `consume`, and no address
@@ -91,15 +92,17 @@ struct mailbox_claims {
   std::vector<held_answer> answers{};
 };
 
-// A leader sends the first three, and the node of the clients the others. A probe asks for news, even if there are none.
+// A leader sends the first three, and the clients' node the others. A probe asks for a `news` frame, even an
+// empty one.
 enum class lead_step : std::uint8_t { invite, news, end, claim, calls, probe };
 
-// Traffic with replicated mailboxes belongs to one attachment of a node to a lead (ADR 18).
+// Traffic for replicated mailboxes belongs to one attachment of a node to a leader (ADR 18).
 struct lead_part {
   group_id group{};  // 0: the mailboxes are not replicated
   std::uint64_t epoch = 0, attachment = 0;
   lead_step step = lead_step::invite;
-  // The clients' node says what its clock shows. The leader says until when, by that clock, deliveries may go out, or 0.
+  // From the clients' node: the time on its clock. From the leader: the time, on that same clock, until which
+  // deliveries may be sent to clients, or 0.
   std::int64_t time = 0;
   std::optional<holder_set> seated{};
   std::vector<mailbox_claims> claimed{};  // they take effect before the items
@@ -111,9 +114,9 @@ struct traffic {
   lead_part lead{};
 };
 
-// An envelope that several items have is in the frame once.
+// An envelope that several items share is included in the frame only once.
 [[nodiscard]] frame frame_of(const traffic& what);
-// `corrupted`: the frame is no traffic.
+// Returns `corrupted` if the frame is not valid traffic.
 [[nodiscard]] result<traffic> traffic_in(const frame& from);
 
 }  // namespace posthorn::cluster

@@ -1,4 +1,5 @@
-// The way by which proxies, stand-ins and outboxes send to other nodes, and find what other nodes send to.
+// The interface through which proxies, remote clients and outboxes send to other nodes, and look up the local
+// mailboxes that other nodes address.
 //
 // Threads   the cluster's.
 #pragma once
@@ -26,7 +27,7 @@ public:
     one.push_back(std::move(item));
     send(to, std::move(one));
   }
-  // Null: no such mailbox lives on this node.
+  // Returns null if this node has no such mailbox.
   [[nodiscard]] virtual std::shared_ptr<queue_port> find(const mailbox_address& address) const = 0;
 
   node_context& node;

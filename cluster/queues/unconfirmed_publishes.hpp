@@ -1,6 +1,8 @@
-// The publishes of one client that the queues of one other node have not settled. A publish counts once for each of its queues.
+// The publishes of one client that the queues of one other node have not yet confirmed or rejected. A publish
+// counts once for each of its queues.
 //
-// A run of numbers takes two entries, however long it is: the set keeps by how much the count changes from one number to the next.
+// A range of numbers takes two map entries, however long it is, because the map stores only how the count
+// changes from one number to the next.
 //
 // Threads   a plain value.
 #pragma once
@@ -18,7 +20,7 @@ namespace posthorn::cluster {
 
 class unconfirmed_publishes {
 public:
-  // The publishes go to one queue.
+  // All of `publishes` are for the same queue.
   void add(std::span<const arrival> publishes) {
     for (std::size_t first = 0, next = 1; first < publishes.size(); ++next) {
       const auto& last = publishes[next - 1];
@@ -31,7 +33,7 @@ public:
   }
   void settle(const settlement& some) { count(some, -1); }
 
-  // Refuses all that is left, once for each queue.
+  // Rejects all remaining publishes, once for each of their queues.
   [[nodiscard]] std::vector<settlement> refuse_all() {
     std::vector<settlement> out;
     std::vector<std::uint64_t> begun;
