@@ -1,8 +1,9 @@
-// Gives a new group the messages that this node has of mailboxes of an old one, as its content at index 1. The sequences stay, and
-// so do the order and the offsets of a stream, whose next message follows a gap. The old mailboxes are only read, and the new group has no index before the end, so
-// after a crash the work is done again.
+// Copies the messages that this node has of an old group's mailboxes into a new group, as its content at
+// index 1. The sequences are preserved, and so are the order and the offsets of a stream, whose next message
+// follows a gap. The old mailboxes are only read, and the new group gets its index only at the end, so after
+// a crash the copy starts again.
 //
-// Ownership   shared by the work that is under way.
+// Ownership   shared by the operations in progress.
 // Threads     the cluster's; the committer reads the slices.
 #pragma once
 
@@ -16,7 +17,7 @@
 
 namespace posthorn::cluster {
 
-// A filled mailbox has this as a record, so that its node can report also after a crash.
+// Stored as a record of a filled mailbox, so that its node can still report after a crash.
 struct fill_note {
   std::uint64_t count = 0, taken_index = 0;
   sequence_set taken{};
@@ -39,12 +40,12 @@ public:
     bool keeps_times = false;  // otherwise no message expires
     bool leaves_gap = false;   // the sequences continue after a gap: mailbox/queue/stream_gap.hpp
   };
-  // It gets those of the sources that have messages.
+  // Called with the ids of the sources that have messages.
   using outcome = std::function<void(const std::set<mailbox_id>&)>;
 
-  // It takes the messages of a slice, and calls the function when it wants the next.
+  // Receives the messages of one slice, and calls the given function to request the next slice.
   using taker = std::function<void(std::vector<loaded_message>, std::function<void()>)>;
-  // Without a group or a taker, the filler only looks.
+  // With neither `into` nor `instead`, the filler only checks which sources have messages.
   struct order {
     std::deque<source> sources;
     replica_end end;
@@ -67,9 +68,9 @@ private:
 
   std::optional<std::map<mailbox_id, log_remains>> of_log_;
   std::optional<mailbox_salvage> reading_;  // reads the first of the sources
-  std::uint64_t count_ = 0;                 // it has given so many
+  std::uint64_t count_ = 0;                 // messages read from it so far
   std::set<mailbox_id> with_messages_;
-  // The last slice is one of these.
+  // The last slice that was read is in one of these two.
   std::string change_;
   std::vector<loaded_message> messages_;
 };

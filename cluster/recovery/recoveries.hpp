@@ -1,11 +1,14 @@
-// Does a node's part when a queue goes on from one replica, because its group has no majority (ADR 22).
+// Runs this node's steps when a queue is recovered from one replica because its group has lost its majority
+// (ADR 22).
 //
-//   replace   the survivor asks for it, by an operator's order or by policy. The queue gets a new mailbox in a new group
-//   fill      the survivor copies its replica into that group, which starts then
-//   report    every member, whenever it runs, looks for messages that no new mailbox has taken. If it finds any, it asks for a
-//             queue to keep them, and fills that in the same way. After the last report, the old mailbox is an orphan
+//   replace   the surviving node requests it, on an operator's command or by policy. The queue gets a new
+//             mailbox in a new group
+//   fill      the surviving node copies its replica into that group, which then starts
+//   report    every member, whenever it runs, searches its replica for messages that are in no new mailbox.
+//             If it finds any, it requests a queue for them, and fills that in the same way. After the last
+//             report, the old mailbox is an orphan
 //
-// All that a node has to do follows from the records of the groups, so it goes on by itself after a start.
+// All pending steps of a node follow from the group records, so it resumes by itself after a restart.
 //
 // Threads   the cluster's.
 #pragma once
@@ -33,7 +36,7 @@ public:
   explicit recoveries(parts with);
   ~recoveries() override { back_->close(); }
 
-  // The broker runs.
+  // Call it when the broker is running.
   void serve(broker& running);
 
   void recover(const std::string& vhost, const std::string& name,
@@ -42,14 +45,14 @@ public:
   void bring_in(const std::string& vhost, const std::string& name, const std::vector<envelope_ptr>& messages,
                 const outcome<void>& done) override;
 
-  // A copy would erase the replica that is being read.
+  // Returns false while the group's replica is being read, because a copy would erase it.
   [[nodiscard]] bool may_take_copy(group_id group) const { return !read_.contains(group); }
 
 private:
   using time = std::chrono::milliseconds;
   using mailboxes = std::vector<recovery_change::mailbox>;
 
-  // Null: there is no such queue, or it has no group.
+  // Returns null if there is no such queue, or if it has no group.
   [[nodiscard]] queue_ptr replicated_queue(const std::string& vhost, const std::string& name) const;
   // Returns that queue, or else the mailbox of a replicated exchange with this name, or null.
   [[nodiscard]] queue_ptr recoverable_mailbox(const std::string& vhost, const std::string& name) const;
@@ -65,7 +68,7 @@ private:
   void report_filled(const group_record& made);
   void look_for_rest(const group_record& old, const std::vector<mailbox_id>& ids);
   void read(group_id old, group_filler::order what, const group_filler::outcome& done);
-  // This node's own journal writes them.
+  // Writes the messages through this node's own journal.
   void send(std::shared_ptr<outgoing> messages, const std::function<void()>& done) const;
   [[nodiscard]] std::optional<group_figures> figures_of(group_id group) const;
 
@@ -76,7 +79,7 @@ private:
   void empty_outboxes(group_id group, replica_end end);
   void pass_on(const std::vector<loaded_message>& letters, const std::function<void()>& done) const;
 
-  // The log gets the news if the step changes anything.
+  // Logs `news` if the step changes anything.
   void propose(recovery_change change, const std::string& news = {});
   void say(node_context::severity level, const std::string& what) const { with_.node.log(level, what); }
   void complain(const std::string& what);
@@ -84,11 +87,11 @@ private:
   parts with_;
   const std::shared_ptr<cluster_executor> back_;
   broker* broker_ = nullptr;
-  std::set<group_id> read_, proposed_;   // nothing else is begun for these old groups meanwhile
-  std::map<group_id, time> stalled_at_;  // these have had no majority since then
-  // A report waits since then for its group to become calm, or to get its copies.
+  std::set<group_id> read_, proposed_;   // no other step starts for these old groups meanwhile
+  std::map<group_id, time> stalled_at_;  // since when each group has had no majority
+  // Since when a report has been waiting for its group to become calm, or to get its copies.
   std::map<group_id, time> waited_from_;
-  std::set<group_id> emptied_;  // their outboxes are passed on
+  std::set<group_id> emptied_;  // groups whose outboxes have been forwarded
   time next_complaint_{0};
 };
 

@@ -1,6 +1,6 @@
-// Operators order the recovery of queues by this (docs/recovery.md).
+// The operator commands for recovering queues (docs/recovery.md).
 //
-// Threads   the cluster's, and so are the answers.
+// Threads   the cluster thread, which also runs the callbacks.
 #pragma once
 
 #include "mailbox/message/envelope.hpp"
@@ -17,10 +17,10 @@ namespace posthorn::cluster {
 
 struct recovered_queue {
   group_id group{};
-  std::optional<std::uint64_t> messages{};  // nothing: they are still being copied
+  std::optional<std::uint64_t> messages{};  // nullopt while they are still being copied
 };
 
-// The replicas of a node have these committed messages, which are all that is left of the entries up to these indices.
+// The committed messages in a node's replicas. They are all that remains of the log entries up to `indices`.
 struct held_messages {
   std::map<group_id, std::uint64_t> indices{};
   std::map<mailbox_id, sequence_set> sequences{};
@@ -36,11 +36,13 @@ public:
   recovery_commands(const recovery_commands&) = delete;
   recovery_commands& operator=(const recovery_commands&) = delete;
 
-  // Recovers the queue from this node's replica. `done` is called when its new group has a leader, or after some seconds.
+  // Recovers the queue from this node's replica. `done` is called when its new group has a leader, or after
+  // some seconds.
   virtual void recover(const std::string& vhost, const std::string& name,
                        const outcome<recovered_queue>& done) = 0;
   virtual void list_held(const outcome<held_messages>& done) = 0;
-  // Sends these to a replicated queue as they are. `done` is called when this node's outbox has them durably.
+  // Sends the messages unchanged to a replicated queue. `done` is called when they are durable in this node's
+  // outbox.
   virtual void bring_in(const std::string& vhost, const std::string& name,
                         const std::vector<envelope_ptr>& messages, const outcome<void>& done) = 0;
 };
