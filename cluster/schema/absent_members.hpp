@@ -37,7 +37,8 @@ public:
   [[nodiscard]] std::set<node_number> absent() const;
   // Returns those of them that a majority of the voters has reported.
   [[nodiscard]] std::set<node_number> absent_for_majority(const roster& all) const;
-  // Returns true if a majority may be running without this node. A member that has stopped is not part of one.
+  // Returns true if a majority may be running without this node. A member that has stopped is not part of
+  // one.
   [[nodiscard]] bool is_cut_off(const roster& all, const node_test& has_stopped) const;
 
 private:

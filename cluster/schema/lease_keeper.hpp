@@ -1,4 +1,5 @@
-// Exchanges the frames of the topic `schema` with the other nodes: progress, leases and absent members.
+// Exchanges the frames of the topic `schema` with the other nodes: progress in the metadata log, leases and
+// absent members.
 //
 // Threads   the cluster's, except for `state`.
 #pragma once
@@ -34,18 +35,18 @@ public:
 
   // `on_tick` is called after each renewal.
   void start(std::function<void()> on_tick);
-  // The schema has changed, or the broker has followed it up to this index. The index is 0 until the schema
-  // is current.
+  // Call it when the metadata has changed, or the broker has applied it up to `followed`. The index is 0
+  // until the metadata is current.
   void update(std::uint64_t followed);
   // The node is about to stop, and declarations need not wait for its lease.
   void release();
 
   void on_up(node_number node);
-  // Returns the index up to which the sender has followed.
+  // Returns the index up to which the sender has applied the metadata log.
   [[nodiscard]] result<std::uint64_t> on_frame(node_number from, const frame& sent);
 
   [[nodiscard]] lease_state state() const noexcept;
-  // Returns true if no other node can hold a lease without having followed up to this index.
+  // Returns true if no other node can hold a lease without having applied the metadata log up to this index.
   [[nodiscard]] bool is_everywhere(std::uint64_t index);
   [[nodiscard]] absent_members& absences() noexcept { return absences_; }
 
@@ -66,7 +67,7 @@ private:
   absent_members absences_;
   std::uint64_t followed_ = 0;
   time ticked_at_{0};
-  bool is_in_use_ = false;  // all members know leases, and this node is not a standby
+  bool is_in_use_ = false;  // all members support leases, and this node is not a standby
   bool is_released_ = false, has_warned_ = false;
 
   std::atomic<time> held_until_{time::max()};

@@ -1,7 +1,9 @@
-// The leases on the cluster's metadata, as one node knows them: docs/adr/0015-one-schema-that-nodes-follow.md.
+// The leases on the cluster's metadata, as one node knows them:
+// docs/adr/0015-one-schema-that-nodes-follow.md.
 //
 // A node asks the voters several times a second. Each grant names the index that the voter has applied. The
-// node holds a lease for `lease_time` from its request, once it has followed the grants of a majority.
+// node holds a lease for `lease_time` from its request, once it has *followed* the grants of a majority, that
+// is, once its broker reflects the log up to their indices.
 //
 // Invariant: if `is_everywhere(index)` is true on one node, every other node has followed up to that index
 // or holds no lease, and it gets no lease before it has followed that far.
@@ -22,7 +24,8 @@ namespace posthorn::cluster {
 [[nodiscard]] std::size_t voter_count(const roster& all) noexcept;
 [[nodiscard]] inline std::size_t majority_of(const roster& all) noexcept { return voter_count(all) / 2 + 1; }
 
-// A voter reports the lowest index that each member has followed if it holds a lease with this voter's grant.
+// For each member, a voter reports the lowest index that the member must have followed if it holds a lease
+// with this voter's grant.
 struct lease_floors {
   std::uint64_t others = 0;  // applies to the members that are not listed
   std::map<node_number, std::uint64_t> listed{};

@@ -1,4 +1,5 @@
-// Knows how far the other running nodes have followed the schema's log, and which of them are not worth waiting for.
+// Tracks how far the other running nodes have applied the metadata log, and which of them are not worth
+// waiting for.
 //
 // Threads   none: a plain value.
 #pragma once
@@ -18,7 +19,7 @@ public:
 
   void on_up(node_number node) { nodes_[node] = {}; }
   void on_down(node_number node) { nodes_.erase(node); }
-  // It is silent, or its process is gone, so nobody waits for it until it gets on again.
+  // The node is silent or its process has exited, so it is not waited for until it makes progress again.
   void on_lost(node_number node) {
     if (const auto found = nodes_.find(node); found != nodes_.end())
       found->second.missed = found->second.followed + 1;
@@ -27,8 +28,8 @@ public:
     if (const auto found = nodes_.find(node); found != nodes_.end()) found->second.followed = index;
   }
 
-  // Says whether the wait for this index is over. A node that has not come so far within `wait_max` lags, and nobody waits for
-  // it again until it has.
+  // Returns true if the wait for this index is over. A node that has not reached it within `wait_max` counts
+  // as lagging, and is not waited for again until it has.
   [[nodiscard]] bool end_wait(std::uint64_t index, std::chrono::milliseconds waited) {
     for (auto& [number, node] : nodes_) {
       if (node.followed >= index || node.followed < node.missed) continue;

@@ -24,7 +24,8 @@ public:
   replaced_outboxes(const schema& truth, const topology& where,
                     const std::vector<follow_topology::decided>& changes);
 
-  // Returns true if all messages are moved. An outbox that has failed holds the follower up until it is restarted.
+  // Returns true if all messages are moved. An outbox that has failed holds the follower up until it is
+  // restarted.
   [[nodiscard]] bool is_over();
   // Returns true once, when no outbox has made progress for a few seconds.
   [[nodiscard]] bool has_just_stalled(std::chrono::milliseconds now);

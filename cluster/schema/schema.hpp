@@ -1,7 +1,9 @@
-// The schema of a cluster: its users, virtual hosts, policies, exchanges, queues, bindings and journal groups.
+// The cluster metadata (the *schema*): users, virtual hosts, policies, exchanges, queues, bindings and
+// journal groups.
 //
-// A plain value that only the group's log changes. The same calls in the same order give the same value on every node, also
-// after a restore: no id depends on the order in which a hash map is walked. Its queues have no ports.
+// It is a plain value that only the metadata group's log changes. The same calls in the same order produce
+// the same value on every node, also after a restore: no id depends on the iteration order of a hash map. Its
+// queues have no ports.
 //
 // Threads   none: it belongs to the cluster's thread.
 #pragma once
@@ -34,7 +36,7 @@ inline constexpr std::uint16_t exchange_replication_protocol = 4;
 // Before `leasing_protocol`, a transient exchange lives as long as the incarnation that declared it, or one
 // whose queues are bound to it.
 struct transient_exchange {
-  std::optional<node_number> declarer{};  // nothing: that incarnation is gone
+  std::optional<node_number> declarer{};  // nullopt once that incarnation has ended
   std::set<node_number> bound{};          // queues of these nodes were bound since they last started
 };
 
@@ -51,7 +53,8 @@ struct schema_member {
   std::uint64_t serves_since = 0;
 };
 
-// A snapshot holds this. As a change, it founds the schema with what the first node has.
+// The content of a snapshot. As a change, it initializes (*founds*) the schema with the definitions of the
+// first node.
 struct schema_image {
   std::uint64_t index = 0;           // the log's last entry that the schema has seen
   std::uint64_t access_version = 0;  // counts the changes of the records; 0: the schema is not founded
@@ -59,13 +62,13 @@ struct schema_image {
   std::map<node_number, schema_member> members{};  // these have started
   std::map<std::string, std::string> records{};
   std::map<std::string, shared_vhost> vhosts{};
-  bool replicates = false;  // all members know journal groups
+  bool replicates = false;  // all members support journal groups
   std::uint64_t last_group = 0;
   // All members know this protocol, and an older node cannot be one. 0 before the first `protocol_change`.
   // A rule that an older node would apply differently must depend on this value and on nothing else.
   std::uint16_t protocol = 0;
-  // Lists the ids that a queue or an exchange had before `renew`, by its present id, so that outboxes can
-  // follow it. No decision of the schema depends on this: the snapshot of an older node lacks it.
+  // The ids that a queue or an exchange had before `renew`, by its present id, so that outboxes can find it.
+  // No decision of the schema depends on this, because the snapshot of an older node lacks it.
   std::map<mailbox_id, std::vector<mailbox_id>> former_ids{};
 };
 
@@ -77,36 +80,39 @@ struct access_change {
 
 struct vhost_change {
   topology_proposal what;
-  // New mailboxes may live on these nodes. The proposing node is preferred if it is among them, and taken if there is none.
+  // The nodes that may own new mailboxes. The proposing node is preferred if it is among them, and is used if
+  // the list is empty.
   std::vector<node_number> homes{};
   unsigned groups_per_node = 1;
 };
 
-// All members know journal groups, so new queues and kinds get one from here on. New groups adopt those mailboxes of the
-// proposing node that have one replica and are to have more.
+// All members support journal groups, so from this change on new queues and actor kinds get a group. New
+// groups adopt those mailboxes of the proposing node that have one replica and should have more.
 struct replication_change {
   std::map<node_number, std::uint64_t> stores{};  // the snapshot of an older version lacks them
-  unsigned group_count = 1;                       // the queues of one size are spread over so many groups
+  // Queues with the same replica count are spread over this many groups.
+  unsigned group_count = 1;
 };
 
 // The proposing node is about to leave, and moves its replicas to other nodes.
 struct departure_change {};
 
-// The proposing node takes a step for queues whose group has lost its majority: cluster/recovery/recoveries.hpp. Each mailbox
-// has an outcome, which has changed nothing if the step comes too late.
+// A recovery step of the proposing node, for queues whose group has lost its majority
+// (cluster/recovery/recoveries.hpp). Each mailbox gets an outcome, which reports no change if the step comes
+// too late.
 struct recovery_change {
-  // The values are stored, and are never used again.
+  // The values are stored on disk and must never be reused.
   enum class step : std::uint8_t {
-    replace = 0,  // each queue gets a new mailbox, in one new group that the node fills
-    keep = 1,     // the node has more of these former mailboxes, and fills a new queue with the rest of each
-    report = 2,   // it has nothing of them that another queue has not
+    replace = 0,    // each queue gets a new mailbox, in one new group that the node fills
+    keep = 1,       // the node has further messages of these former mailboxes; it fills a new queue for each
+    report = 2,     // the node has no message of them that is not already in another queue
     end_group = 3,  // the group has no queue left, and can never have a majority again
   };
   struct mailbox {
     mailbox_id id{};
     std::string vhost{}, name{};      // for `replace`
-    std::uint64_t awaited_count = 0;  // for `keep`: so many nodes had not reported when this one looked
-    sequence_set taken{};             // for `report`, as is the next: see `open_recovery`
+    std::uint64_t awaited_count = 0;  // for `keep`: nodes that had not reported when this one checked
+    sequence_set taken{};             // for `report`, like `taken_index`: see `open_recovery`
     std::uint64_t taken_index = 0;
   };
   step what = step::replace;
@@ -129,42 +135,46 @@ struct serving_change {
 using schema_change = std::variant<schema_image, access_change, vhost_change, replication_change,
                                    departure_change, recovery_change, protocol_change, serving_change>;
 
-// A node follows the topologies first, and then the records: a virtual host is empty before it goes, and a node that knows
-// an adopting group knows all of its queues.
+// A node applies the topologies first and then the records. So a virtual host is empty before it is removed,
+// and a node that knows an adopting group knows all of its queues.
 struct schema_effects {
   std::map<std::string, topology::changes> topologies{};
   std::vector<access_record> records{};
-  // broker/schema_log.hpp tells what an outcome is.
+  // See broker/schema_log.hpp for the meaning of an outcome.
   result<std::vector<command_outcome>> outcomes = std::vector<command_outcome>{};
-  bool records_come_first = false;  // they hold the group of a new queue
+  bool records_come_first = false;  // set if the records contain the group of a new queue
 };
 
 class schema {
 public:
-  // `corrupted`: a record cannot be read.
+  // Returns `corrupted` if a record cannot be read.
   [[nodiscard]] static result<schema> of(schema_image image);
 
-  // A founding has no effects: each node compares what it has. Only the first one counts.
+  // A founding change returns no effects: each node compares its own state with the schema instead. Only the
+  // first founding change counts.
   schema_effects apply(std::uint64_t index, const schema_change& change, node_number from);
-  // Removes what the node's earlier incarnation owned. A node that is promoted has a replica of every group, so none is lost
-  // with the members that go next.
+  // Removes what the node's earlier incarnation owned. A promoted node has a replica of every group, so no
+  // group is lost when the other members are removed next.
   schema_effects on_started(std::uint64_t index, node_number who, schema_member as, bool is_promoted = false);
-  // Removes that too, and the node's queues and claims. Its durable queues begin anew on the successor. A group and what it
-  // holds stay, unless it can only have lived on that node.
+  // Removes what the node's incarnation owned, and also its queues and claims. Its durable queues are
+  // recreated on the successor. A group and its content stay, unless the group can only have existed on that
+  // node.
   schema_effects on_removed(std::uint64_t index, node_number who, std::optional<node_number> successor);
 
   [[nodiscard]] const schema_image& image() const noexcept { return image_; }
   [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
   [[nodiscard]] std::size_t queue_count(node_number home) const;
   [[nodiscard]] std::size_t queue_count(group_id group) const;
-  // Gives the change that lets the groups have their replicas on these nodes, or with no names wherever the cluster likes.
+  // Returns the change that places the replicas of each group on the named nodes. An empty list restores
+  // automatic placement.
   [[nodiscard]] access_change choice_of_replicas(
       const std::map<group_id, std::vector<std::string>>& chosen) const;
-  // Gives those ids of queues and exchanges that were given out, and are in no topology and in no open recovery.
+  // Returns those of the queue and exchange ids that were assigned once, and are now in no topology and in no
+  // open recovery.
   [[nodiscard]] std::vector<mailbox_id> deleted_among(std::vector<mailbox_id> ids) const;
   // Maps the former ids of queues and exchanges to their present ones.
   [[nodiscard]] std::map<mailbox_id, mailbox_id> successors() const;
-  // Says whether a `replication_change` of this node would change anything. It looks at every queue.
+  // Returns true if a `replication_change` from this node would change anything. It scans every queue.
   [[nodiscard]] bool has_to_replicate(node_number home) const;
 
 private:
@@ -188,19 +198,19 @@ private:
 
   void administrate(const access_command& command, schema_effects& out);
   void keep_records(const std::vector<access_record>& records, schema_effects& out);
-  // Every change of a topology passes here, so that what is derived from it stays true.
+  // Every topology change goes through this function, which keeps the derived data up to date.
   void note(shared_vhost& in, const topology::changes& made, schema_effects& out);
   void count_queue(const std::string& vhost, const queue_definition& queue);
 
-  // schema_members.cpp has these.
+  // Defined in schema_members.cpp.
   void change(const protocol_change& asked, node_number from, schema_effects& out);
   void change(const serving_change& asked, node_number from, schema_effects& out);
   void end_incarnation(shared_vhost& in, node_number who, schema_effects& out);
-  // Takes a queue or an exchange away, and puts it back with a new mailbox and its bindings.
+  // Removes a queue or an exchange, and recreates it with a new mailbox and its old bindings.
   void renew(shared_vhost& in, const topology_change& removal, node_number home, schema_effects& out,
              group_id group = {});
 
-  // schema_recovery.cpp has these. `made` is the new group, whose home is the proposing node.
+  // Defined in schema_recovery.cpp. `made` is the new group, whose owner node is the proposing node.
   void change(const recovery_change& asked, node_number from, schema_effects& out);
   bool replace_queue(const recovery_change::mailbox& asked, group_record& old, group_record& made,
                      schema_effects& out);
@@ -211,10 +221,10 @@ private:
   void end_group(const group_record& group, schema_effects& out);
   [[nodiscard]] std::optional<group_record> find_group(group_id id) const;
 
-  // schema_groups.cpp has these.
+  // Defined in schema_groups.cpp.
   void change(const replication_change& asked, node_number from, schema_effects& out);
   void change(const departure_change&, node_number from, schema_effects& out);
-  // Gives a queue that was just added its group, if it is to have one.
+  // Assigns a group to a newly added queue, if it should have one.
   void place(shared_vhost& in, queue_added& declared, const placement& by, schema_effects& out);
   void place(shared_vhost& in, exchange_added& declared, const placement& by, schema_effects& out);
   void place_kinds(node_number home, const std::vector<node_number>& up, schema_effects& out);

@@ -1,4 +1,5 @@
-// Turns the schema's changes and snapshots into bytes and back: shared_schema.capnp. Equal schemas give equal bytes.
+// Serializes and parses the changes and snapshots of the cluster metadata (shared_schema.capnp). Equal
+// schemas produce equal bytes.
 //
 // Errors    `corrupted`: the bytes are damaged, or of a later version.
 // Threads   plain functions.

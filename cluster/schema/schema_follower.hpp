@@ -1,7 +1,9 @@
-// Brings a node's broker to where the schema is. It hands one step at a time to the actor of a virtual host or of the access
-// registry, so that they show the changes in the log's order; the entries that come meanwhile share a step.
+// Applies the cluster metadata (the *schema*) to a node's broker. It hands one step at a time to the actor of
+// a virtual host or of the access registry, so that changes become visible in log order. Entries that arrive
+// meanwhile share a step.
 //
-// At first, after a snapshot, and when too much waits, it passes over the entries and compares the broker with the schema.
+// At startup, after a snapshot, and when the backlog is too long, it skips the entries and compares the
+// broker with the schema instead.
 //
 // Threads   the cluster's.
 #pragma once
@@ -30,26 +32,27 @@ class broker;
 
 namespace cluster {
 
-// Gives all that the broker has, to found the schema with.
+// Returns all definitions of the broker, as the initial content of the schema.
 [[nodiscard]] schema_image image_of(const broker& running);
 
 class schema_follower {
 public:
   struct parts {
     broker& running;
-    const schema& truth;  // is founded, and has all that the broker has ever followed
+    const schema& truth;  // is founded, and includes every change that the broker has applied
     links& network;
     other_followers& others;
     logger log;
-    std::function<void()> on_step;  // a step is done; it is time for `go_on`
+    std::function<void()> on_step;  // called when a step is done, to trigger `go_on`
   };
   explicit schema_follower(parts with) : with_{std::move(with)} {}
 
-  // Says what this node has to do with an entry.
+  // What this node must do with an entry.
   enum class role : std::uint8_t {
     follows,
     tells,  // it also announces and counts the changes
-    // It does that after the other nodes have followed, since a removed queue answers its client as soon as it hears of it.
+    // Like `tells`, but only after the other nodes have applied the entry, because a removed queue replies to
+    // its client as soon as it learns of the removal.
     tells_last,
   };
   // The schema has just applied an entry with these effects.
@@ -57,7 +60,8 @@ public:
   void compare_anew();
   // Removes these queues from the broker before the log does. The caller has to propose their removal.
   void close_queues(const std::string& vhost, const std::vector<queue_ptr>& queues);
-  // Hands the next step over, if it may. Whoever changes something calls it, and so does a timer while it is busy.
+  // Hands over the next step, if possible. It is called after every change, and by a timer while the follower
+  // is busy.
   void go_on();
 
   [[nodiscard]] bool is_busy() const noexcept { return !steps_.empty(); }
@@ -67,7 +71,7 @@ private:
   struct vhost_step {
     std::string vhost;
     std::vector<follow_topology::decided> changes{};
-    bool is_deleted = false;  // the virtual host is emptied, and goes with a later step
+    bool is_deleted = false;  // the virtual host is emptied, and removed by a later step
   };
   struct records_step {
     std::vector<access_record> records;
@@ -76,8 +80,8 @@ private:
   struct step {
     std::variant<vhost_step, records_step> what;
     std::uint64_t completes = 0;         // the broker has followed up to this index afterwards
-    std::uint64_t after_others = 0;      // the other nodes follow up to this index first
-    std::chrono::milliseconds since{0};  // it waits for them since then
+    std::uint64_t after_others = 0;      // the other nodes must reach this index first
+    std::chrono::milliseconds since{0};  // when it began to wait for them
   };
 
   void add_changes(const std::string& vhost, topology::changes changes, role part);
@@ -90,11 +94,12 @@ private:
 
   parts with_;
   std::deque<step> steps_;
-  std::optional<std::chrono::milliseconds> handed_at_;  // an actor has the first step since then
-  bool has_warned_ = false;                             // the log says that this step takes long
+  std::optional<std::chrono::milliseconds> handed_at_;  // when the first step was handed to an actor
+  bool has_warned_ = false;                             // a warning that this step is slow has been logged
   bool has_to_compare_ = true;
   std::optional<replaced_outboxes> replaced_;  // The first step waits for these.
-  // The schema still contains these queues, and the broker does not. The key is the virtual host and the name.
+  // The schema still contains these queues, and the broker does not. The key is the virtual host and the
+  // name.
   std::map<std::pair<std::string, std::string>, mailbox_id> closed_;
   std::uint64_t followed_ = 0;
 };

@@ -1,5 +1,6 @@
-// Every node remembers the messages that pass an exchange with a recent history on any node, so that the node where a binding
-// is made can replay them. A message for which a link has no room is missing from that node's history.
+// Every node remembers the messages that pass through a recent-history exchange on any node, so that the node
+// where a binding is created can replay them. If the link to a node is full, the message is missing from that
+// node's history.
 //
 // Threads   the cluster's.
 #pragma once
@@ -16,7 +17,7 @@ struct remember;
 namespace cluster {
 
 void send_history(links& network, node_number to, const std::string& vhost, const remember& what);
-// `corrupted`: the frame is no history.
+// Returns `corrupted` if the frame is not a valid history frame.
 [[nodiscard]] result<void> take_history(broker& running, const frame& sent);
 
 }  // namespace cluster

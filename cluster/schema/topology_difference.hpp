@@ -1,4 +1,5 @@
-// Lists what clients have made in a topology, in an order that is the same on all nodes, and compares two topologies.
+// Lists what clients have declared in a topology, in an order that is the same on all nodes, and compares two
+// topologies.
 //
 // Threads   plain functions.
 #pragma once
@@ -9,14 +10,14 @@
 
 namespace posthorn::cluster {
 
-// They come by name, without those that every virtual host has.
+// Sorted by name, without the exchanges that every virtual host has.
 [[nodiscard]] std::vector<exchange_definition> declared_exchanges(const topology& where);
-// They come by id, without the mailboxes of durable actors.
+// Sorted by id, without the mailboxes of durable actors.
 [[nodiscard]] std::vector<queue_ptr> declared_queues(const topology& where);
-// They come by id.
+// Sorted by id.
 [[nodiscard]] std::vector<binding_ptr> declared_bindings(const topology& where);
 
-// Gives the changes that `from` has to follow to become `to`. A queue that both have under one id is never removed.
+// Returns the changes that turn `from` into `to`. A queue that has the same id in both is never removed.
 [[nodiscard]] topology::changes difference(topology from, const topology& to);
 
 }  // namespace posthorn::cluster
