@@ -1,11 +1,12 @@
-// Measures how far the standbys of a cluster lag, and judges whether this node may be promoted (docs/standby.md).
+// Measures how far the standbys of a cluster lag, and judges whether this node may be promoted
+// (docs/standby.md).
 //
-// A standby asks every other member ten times a second how much is committed, and tells it in the same frame how much it has. An
-// answer is newer than its question, so the question's time is a mark (recovery_point.hpp) that needs no common clock. Other
-// members only answer.
+// Ten times a second, a standby asks every other member for its commit indices, and reports its own indices
+// in the same frame. A response is newer than its request, so the time of the request is a mark
+// (recovery_point.hpp) that needs no common clock. Other members only respond.
 //
-// A member of the main site that finds a standby in another cluster tells the other members, and notes it in a file, so
-// that the whole site stays fenced until the standby is forgotten.
+// A member of the main site that finds a standby in another cluster notifies the other members and records it
+// in a file, so that the whole site stays fenced until the standby is forgotten.
 //
 // Threads   the cluster's, unless a function says otherwise.
 #pragma once
@@ -23,17 +24,18 @@
 namespace posthorn::cluster {
 
 struct standby_lag {
-  std::optional<std::uint64_t> entries{};  // nothing: the standby has not told this node since its start
-  // The standby has all that was committed so long ago. Nothing: it has not told, or it has no whole copy.
+  std::optional<std::uint64_t> entries{};  // nullopt if the standby has not reported since this node started
+  // The standby has everything that was committed this long ago. nullopt if it has not reported, or has no
+  // full copy.
   std::optional<std::chrono::milliseconds> age{};
   bool is_promoted = false;  // it was seen in another cluster
 };
 
-// A node that may be promoted has this.
+// The result of `judge_promotion` for a node that may be promoted.
 struct promotion_verdict {
   standby_lag lag{};
-  bool has_caught_up = false;            // it has all that was committed before the order
-  std::vector<group_id> empty_groups{};  // it has no whole copy of these
+  bool has_caught_up = false;            // it has everything that was committed before the command
+  std::vector<group_id> empty_groups{};  // groups of which it has no full copy
 };
 
 struct promotion_figures {
@@ -55,16 +57,16 @@ public:
     logger log;
   };
 
-  // It is made before the cluster's thread starts, and reads a file.
+  // Construct it before the cluster thread starts. It reads a file.
   explicit standby_watch(parts with);
   standby_watch(const standby_watch&) = delete;
   standby_watch& operator=(const standby_watch&) = delete;
 
-  // The broker runs until the cluster's thread has stopped.
+  // The broker must keep running until the cluster thread has stopped.
   void serve(broker& running);
-  // `told` is called again and again once another standby of this site is the founder of a cluster, with its address.
+  // Once another standby of this site has founded a cluster, `told` is called repeatedly with its address.
   void on_site_promoted(std::function<void(const std::string&)> told) { on_site_promoted_ = std::move(told); }
-  // Answers within ten seconds. It changes nothing.
+  // Calls `done` within ten seconds. It changes nothing.
   void judge_promotion(bool is_forced, verdict_taker done);
 
   // Any thread may call the following.
@@ -73,7 +75,7 @@ public:
   // Returns the name of a promoted standby, or nullopt if there is none or this node is a standby itself.
   [[nodiscard]] std::optional<std::string> promoted_standby() const;
   void note_promotion(promotion_figures figures);
-  // Nothing: this process has promoted no node.
+  // Returns nullopt if this process has not promoted the node.
   [[nodiscard]] std::optional<promotion_figures> promotion() const;
 
 private:
@@ -106,8 +108,8 @@ private:
 
   recovery_point point_;
   std::set<group_id> defined_, unused_;
-  std::optional<std::uint64_t> unused_at_;  // `unused_` holds for this index of the schema
-  // A member's clock is ahead of this one by so much at least.
+  std::optional<std::uint64_t> unused_at_;  // the metadata index for which `unused_` is valid
+  // For each member, a lower bound on how far its clock is ahead of this node's.
   std::map<node_number, time> clocks_ahead_;
   time kept_ = time::min();
 
