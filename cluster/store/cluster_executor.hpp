@@ -1,4 +1,4 @@
-// The committer answers the cluster's thread by this, also when the cluster is gone.
+// Lets the committer post results to the cluster thread. It stays safe to use after the cluster has stopped.
 //
 // Threads   any.
 #pragma once
