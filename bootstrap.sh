@@ -104,7 +104,7 @@ missing_packages() {
 }
 
 readonly boost_is_new_enough='#include <boost/version.hpp>
-static_assert(BOOST_VERSION >= 108100);'
+static_assert(BOOST_VERSION >= 108100 && __has_include(<boost/url.hpp>));'
 
 # On a system that is not Debian 12 or 13, nothing is installed, but what is there may be enough.
 check_foreign_system() {
@@ -119,7 +119,7 @@ check_foreign_system() {
     done
   fi
   if command -v c++ >/dev/null && ! c++ -x c++ -fsyntax-only - <<<"$boost_is_new_enough" 2>/dev/null; then
-    missing+=("Boost 1.81 (library)")
+    missing+=("Boost 1.81 with Boost.URL (library)")
   fi
   if [[ $purpose == test ]]; then
     local -a tools=(git python3) modules=()

@@ -3,6 +3,7 @@ cluster_schemas = []
 foreach folder : ['links', 'consensus', 'schema', 'actors', 'queues', 'standby', 'clock']
   subdir(folder)
 endforeach
+# Only this layer includes them. Passed on in a dependency, their folders would hide a program's own actors.capnp.h.
 cluster_schema_headers = []
 foreach schema : cluster_schemas
   cluster_schema_headers += schema[1]
@@ -35,11 +36,11 @@ cluster_core = static_library('cluster_core', cluster_schema_headers,
   include_directories: [root_inc, raft_project.get_variable('raft_inc')],
   link_with: [cluster_messages, raft_project.get_variable('raft_core')],
   dependencies: [access_dep, persist_dep, net_dep, xxhash_dep, resolver_dep], cpp_pch: json_pch)
-cluster_core_dep = declare_dependency(link_with: [cluster_core, cluster_messages], sources: cluster_schema_headers,
+cluster_core_dep = declare_dependency(link_with: [cluster_core, cluster_messages],
   include_directories: root_inc, dependencies: [access_dep, persist_dep, net_dep, resolver_dep])
 
 # The parts that connect the broker's actors to them.
-cluster = static_library('cluster',
+cluster = static_library('cluster', cluster_schema_headers,
   'cluster_node.cpp', 'node_environment.cpp',
   'actors/actor_requests.cpp', 'actors/actor_session.cpp', 'actors/remote_actor_proxy.cpp', 'actors/crash_exchange.cpp',
   'actors/hosted_children.cpp', 'actors/kind_leaders.cpp', 'actors/packed_message.cpp', 'actors/remote_actors.cpp',
