@@ -89,8 +89,7 @@ error tls_error(const node_access& access, const net::http_failure& failure, con
                    failure.code.message() + ')');
   }
   if (reason == SSL_R_WRONG_VERSION_NUMBER) {
-    return refused("what answers at " + access.url +
-                   " does not speak TLS: does the address begin with http://?");
+    return refused("the server at " + access.url + " does not use TLS: try an address with http://");
   }
   return refused(node + " refuses TLS: has it a certificate, in tls.certificate? (" + failure.code.message() +
                  ')');
@@ -198,7 +197,7 @@ error refusal_of(const node_access& access, const http_answer& answer) {
 }
 
 error no_posthorn(const node_access& access) {
-  return refused("what answers at " + access.url + " is no Posthorn node");
+  return refused("the server at " + access.url + " is not a Posthorn node");
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ std::string receiver_of(const light_publish& message) {
 void unconfirmed_messages::add(light_publish message, teller tell, time_point now) {
   if (!resends_ && unsent_.size() >= count_max_) {
     return tell(overloaded(std::to_string(count_max_) +
-                           " messages are on their way already: wait until some have come"));
+                           " messages are waiting to be sent: retry when some have been sent"));
   }
   if (resends_ && (all_.size() >= count_max_ || (!all_.empty() && size_ + message.body.size() > size_max_))) {
     return tell(overloaded(std::to_string(all_.size()) + " messages of " + std::to_string(size_) +

@@ -40,7 +40,7 @@ proxy_status parse_line(std::string_view in, proxy_header& out, std::string_view
   const auto searched = in.substr(0, proxy_line_size_max);
   const auto end = searched.find("\r\n");
   if (end == std::string_view::npos) {
-    if (in.size() >= proxy_line_size_max) return malformed("its line has no end within 107 octets");
+    if (in.size() >= proxy_line_size_max) return malformed("its line has no end within 107 bytes");
     return proxy_status::incomplete;
   }
   out = {};
@@ -78,7 +78,7 @@ proxy_status parse_block(bytes in, proxy_header& out, std::string_view& why) {
   }
   if (in.size() < fixed) return proxy_status::incomplete;
   const std::size_t size = fixed + number(in, 14);
-  if (size > proxy_block_size_max) return malformed("it is longer than 4096 octets");
+  if (size > proxy_block_size_max) return malformed("it is longer than 4096 bytes");
   const auto family = octet(in, 13);
   const std::size_t addresses = family == v4_stream ? 12 : family == v6_stream ? 36 : 0;
   const bool is_of_client = octet(in, 12) == of_client;

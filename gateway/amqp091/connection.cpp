@@ -388,7 +388,7 @@ void connection::on_heartbeat(const frame& f) {
     refuse(reply_code::unexpected_frame, "heartbeat on channel " + std::to_string(f.channel));
   } else if (!f.payload.empty()) {
     refuse(reply_code::frame_error,
-           "heartbeat with a payload of " + std::to_string(f.payload.size()) + " octets");
+           "heartbeat with a payload of " + std::to_string(f.payload.size()) + " bytes");
   }
 }
 

@@ -23,7 +23,7 @@ result<content_header> decode_content_header(std::span<const std::byte> payload)
   constexpr std::size_t fixed = 12;
   if (payload.size() < fixed) {
     return corrupted("content header: cut short, " + std::to_string(payload.size()) + " of " +
-                     std::to_string(fixed) + " octets are there");
+                     std::to_string(fixed) + " bytes received");
   }
   return corrupted("content header: the weight is not zero");
 }

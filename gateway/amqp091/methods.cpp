@@ -79,7 +79,7 @@ public:
   bool sound = true;
 };
 
-std::string octets(std::size_t count) { return std::to_string(count) + (count == 1 ? " octet" : " octets"); }
+std::string octets(std::size_t count) { return std::to_string(count) + (count == 1 ? " byte" : " bytes"); }
 
 template <class Method>
 protocol_result<any_method> decode_arguments(std::span<const std::byte> arguments) {
@@ -91,7 +91,7 @@ protocol_result<any_method> decode_arguments(std::span<const std::byte> argument
   detail::argument_reader in{arguments};
   Method::each_field(method, in);
   if (in.in().failed()) return malformed("the arguments do not fit into " + octets(arguments.size()));
-  if (in.in().left() != 0) return malformed(octets(in.in().left()) + " too many behind the arguments");
+  if (in.in().left() != 0) return malformed(octets(in.in().left()) + " too many after the arguments");
   if constexpr (!Method::has_content) {
     text_check text;
     Method::each_field(method, text);

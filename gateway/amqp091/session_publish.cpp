@@ -108,7 +108,7 @@ bool session::on_content_header(channel& c, bytes payload) {
   if (payload.size() < least_header) {
     return connection_.refuse(
         reply_code::frame_error,
-        "a content header of " + std::to_string(payload.size()) + " octets; it has at least 12", {});
+        "a content header of " + std::to_string(payload.size()) + " bytes; the minimum is 12", {});
   }
   if (!decode_content_header(payload, header)) {  // its weight is not 0
     return connection_.refuse(reply_code::unexpected_frame,

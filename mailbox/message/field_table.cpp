@@ -261,7 +261,7 @@ private:
 
   [[nodiscard]] error missing(std::string_view what, std::size_t needed, std::size_t there) const {
     return corrupted("field table: " + std::string{what} + " of " + number_text(needed) +
-                     " octets is cut short, " + number_text(there) + " are left" +
+                     " bytes is cut short, " + number_text(there) + " are left" +
                      (name.empty() ? "" : ", at or after '" + std::string{name} + "'"));
   }
 

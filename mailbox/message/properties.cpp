@@ -50,7 +50,7 @@ error damaged(std::span<const std::byte> properties) {
                      " refer to an unknown property");
   }
   return corrupted("message properties: the " + std::to_string(properties.size()) +
-                   " octets are not what the flags " + std::to_string(flags) + " announce");
+                   " bytes do not match the flags " + std::to_string(flags));
 }
 
 std::optional<std::string> text_of(std::optional<std::string_view> text) {

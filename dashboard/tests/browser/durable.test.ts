@@ -100,10 +100,10 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     await until(async () => /"paid":"7"/.test(await posthorn('actors', 'inside', 'order/ben')));
     assert.doesNotMatch(await posthorn('actors', 'inside', 'cart/ben'), /reminder|timer/);
 
-    await assert.rejects(posthorn('actors', 'send', 'order/1', 'Pay'), /there are Charge/);
+    await assert.rejects(posthorn('actors', 'send', 'order/1', 'Pay'), /it handles Charge/);
     await assert.rejects(
       posthorn('actors', 'send', 'order/1', 'Charge', '{"amuont": 1}'),
-      /do not fit 'Charge': .*amuont/,
+      /do not match 'Charge': .*amuont/,
     );
     await assert.rejects(posthorn('actors', 'send', 'nothing/1', 'Charge'), /lists the kinds/);
     await assert.rejects(posthorn('actors', 'ask', 'order/1', 'Charge', '--within', '20ms'), /did not reply/);

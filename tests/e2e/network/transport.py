@@ -428,9 +428,9 @@ def test_proxies_that_are_not_trusted_or_wrong(t):
                  "yours, add it to amqp.proxy_trusted")
     trusting = t.node("trusting", options=["--amqp-proxy-trusted", "127.0.0.0/8"])
     for header, reason in ((b"PROXY TCP4 1.2.3.4 1.2.3.4 1\r\n", "it contains an invalid port"),
-                           (b"PROXY TCP4 " + b"1" * 200, "no end within 107 octets"),
+                           (b"PROXY TCP4 " + b"1" * 200, "no end within 107 bytes"),
                            (V2 + b"\x31\x11\0\0", "its version is not 2"),
-                           (V2 + b"\x21\x11\xff\xff", "longer than 4096 octets"),
+                           (V2 + b"\x21\x11\xff\xff", "longer than 4096 bytes"),
                            (V2 + b"\x21\x11\0\x05" + bytes(5), "too short for its addresses")):
         equal(ended(proxied(trusting, header)), b"", header)
         logged(trusting, reason)

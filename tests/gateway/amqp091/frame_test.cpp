@@ -129,7 +129,7 @@ TEST_CASE("a content header cut short, or with a weight, is refused", "[frame]")
   for (std::size_t size = 0; size < 12; ++size) {
     CHECK_FALSE(decode_content_header(bytes_of(raw.substr(0, size)), header));
     CHECK(decode_content_header(bytes_of(raw.substr(0, size))).error().text ==
-          "content header: cut short, " + std::to_string(size) + " of 12 octets are there");
+          "content header: cut short, " + std::to_string(size) + " of 12 bytes received");
   }
   CHECK(decode_content_header(bytes_of(raw), header));
   CHECK(decode_content_header(bytes_of("\0\x3C\0\1\0\0\0\0\0\0\0\5\0\0"sv)).error().text ==

@@ -135,8 +135,7 @@ TEST_CASE("octets behind the arguments of a method are refused", "[methods]") {
     const auto received = decode_method(bytes_of(payload));
     REQUIRE(received.has_error());
     CHECK(received.error().code == reply_code::frame_error);
-    CHECK(received.error().explanation ==
-          std::string{method.name} + ": 1 octet too many behind the arguments");
+    CHECK(received.error().explanation == std::string{method.name} + ": 1 byte too many after the arguments");
     CHECK(method.decode_direct(bytes_of(payload)).empty());
   }
 }

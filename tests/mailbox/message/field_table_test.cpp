@@ -203,7 +203,7 @@ TEST_CASE("a table cut short at any octet is refused or a whole smaller table", 
 
 TEST_CASE("a length that reaches beyond the table is refused, whatever it claims", "[field_table]") {
   CHECK(refusal("\1kS\0\0\0\3hi"sv) ==
-        "field table: a value of 3 octets is cut short, 2 are left, at or after 'k'");
+        "field table: a value of 3 bytes is cut short, 2 are left, at or after 'k'");
   for (const char letter : {'S', 'x', 'A', 'F'}) {
     refusal(std::string{"\1k"} + letter + std::string{"\xFF\xFF\xFF\xFF"});
     refusal(std::string{"\1k"} + letter + std::string{"\x7F\xFF\xFF\xFFzz"});
