@@ -34,7 +34,7 @@ struct actors_options {
 // Seen before the node is asked, because they are slips of the command line. Everything else the node knows better.
 std::optional<std::string> fault_of(const std::string& path) {
   if (path.empty()) return "the path is empty: use / for the whole tree, or a path such as /vhosts";
-  if (path.front() != '/') return "a path starts with '/': did you mean /" + printable(path) + '?';
+  if (path.front() != '/') return "a path must start with '/': did you mean /" + printable(path) + '?';
   return std::nullopt;
 }
 

@@ -57,10 +57,10 @@ TEST_CASE("what is no schedule is refused, with the field that is wrong", "[cron
   };
   CHECK(why("").find("0 fields") != std::string::npos);
   CHECK(why("* * * *").find("4 fields") != std::string::npos);
-  CHECK(why("60 * * * *").find("'60' is no minute (0 to 59)") != std::string::npos);
+  CHECK(why("60 * * * *").find("'60' is not a valid minute (0 to 59)") != std::string::npos);
   CHECK(why("* 24 * * *").find("hour") != std::string::npos);
   CHECK(why("* * 0 * *").find("day of the month") != std::string::npos);
-  CHECK(why("* * * foo *").find("'foo' is no month") != std::string::npos);
+  CHECK(why("* * * foo *").find("'foo' is not a valid month") != std::string::npos);
   CHECK(why("* * * * 8").find("day of the week") != std::string::npos);
   for (const auto* text :
        {"5-1 * * * *", "*/0 * * * *", "1,, * * * *", "1-2-3 * * * *", "*/5/5 * * * *", "-1 * * * *"})

@@ -239,7 +239,7 @@ TEST_CASE("a schedule that is none fails its turn, with what is wrong", "[schedu
   }));
   (void)node.send<bank::Ask>("account/anna", [](auto) {});
   node.run();
-  CHECK(why.find("'61' is no minute") != std::string::npos);
+  CHECK(why.find("'61' is not a valid minute") != std::string::npos);
 }
 
 TEST_CASE("a state is an answer as it is, and JSON is published without raw octets", "[reply]") {

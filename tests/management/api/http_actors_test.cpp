@@ -186,7 +186,7 @@ TEST_CASE("a wrong query about actors is 400, and says what is wrong with it", "
   CHECK(refused_with("/api/actors?depth=-1") == "depth must be an integer from 0 to 1000");
   CHECK(refused_with("/api/actors?depth=") == "depth must be an integer from 0 to 1000");
   CHECK(refused_with("/api/actors?children_max=0") == "children_max must be an integer from 1 to 1000000");
-  CHECK(refused_with("/api/actors?children_max=99999999999999999999").starts_with("children_max is"));
+  CHECK(refused_with("/api/actors?children_max=99999999999999999999").starts_with("children_max must be"));
   CHECK(refused_with("/api/actors?deep=1") == "unknown parameter deep: expected path, depth or children_max");
   CHECK(refused_with("/api/actors?path=/&path=/") == "path is given twice");
   CHECK(refused_with("/api/actors?path=%zz").starts_with("the query is not percent-encoded"));
