@@ -215,7 +215,7 @@ def test_a_source_that_answers_with_garbage_or_not_at_all(t):
     class handler(socketserver.StreamRequestHandler):
         def handle(self):
             head = b"".join(iter(lambda: self.rfile.readline().strip(), b""))
-            self.rfile.read(int(head.rsplit(b"Content-Length: ", 1)[1]))
+            self.rfile.read(int(re.search(rb"Content-Length: (\d+)", head)[1]))
             if self.server.answer is None:
                 is_asked.set()
                 is_over.wait()
