@@ -192,7 +192,7 @@ function Links({ member, cluster }: { member: Member; cluster: ClusterState }) {
     <table>
       <thead>
         <tr>
-          {['Link to', 'Round trip', 'Sent', 'Received', 'Disconnects'].map(title => (
+          {['Link to', 'Round trip', 'Sent', 'Received', 'Drops'].map(title => (
             <th key={title}>{title}</th>
           ))}
         </tr>
