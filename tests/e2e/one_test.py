@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 import traceback
 
@@ -24,14 +25,16 @@ class suite:
         self.posthorn = os.path.join(self.prefix, "bin", "posthorn")
         self.peer = harness.peer(options.peer) if options.peer else None
         self.shared = None
+        self.shared_lock = threading.Lock()  # A test's threads may all ask for the node at once.
         harness.node.layers = {"LD_PRELOAD": self.jitter()} if options.jitter else {}
 
     def shared_node(self):
         if self.peer:
             return self.peer
-        if self.shared is None:
-            self.shared = self.node_type(self.posthornd, tempfile.mkdtemp(prefix="shared-", dir=self.directory))
-            self.shared.start()
+        with self.shared_lock:
+            if self.shared is None:
+                self.shared = self.node_type(self.posthornd, tempfile.mkdtemp(prefix="shared-", dir=self.directory))
+                self.shared.start()
         return self.shared
 
     def close(self):

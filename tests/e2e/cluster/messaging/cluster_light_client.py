@@ -79,17 +79,21 @@ def test_the_sample_survives_a_drain_and_the_kill_of_its_node(t):
     sample = piped(t, built(t, "failover", "steady"), "--pause", "2", "2000", *addresses)
     equal(sample.line(), f"connected to {addresses[0]}")
 
+    def next_line():
+        """A consumer that subscribes during an election says so, and retries."""
+        return next(line for line in iter(sample.line, None) if "was interrupted and is retrying" not in line)
+
     def goes_on_after(failure, number):
         poll("messages flow", lambda: any(each.get("message_stats", {}).get("ack") for each in group[number].api("GET", "channels")
                                           if each["node"] == group[number].name), WITHIN)
         since = time.monotonic()
         failure()
-        lost = sample.line()
+        lost = next_line()
         require(lost.startswith(f"lost {addresses[number]}: "), lost)
-        equal(sample.line(), f"connected to {addresses[number + 1]}")
+        equal(next_line(), f"connected to {addresses[number + 1]}")
         return time.monotonic() - since
     goes_on_after(lambda: group[0].api("POST", "cluster/nodes/mq1/drain?close=true"), 0)
-    moved, last = goes_on_after(group[1].kill, 1), sample.line()
+    moved, last = goes_on_after(group[1].kill, 1), next_line()
     require(last.startswith("confirmed 2000 received 2000 twice "), last)
     equal(sample.line(), "it ended with 0")
     t.note(f"at the next node {moved:.2f} s after the kill; {last}")
