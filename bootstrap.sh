@@ -420,7 +420,7 @@ build() {
 
 run_node() {
   if [[ ! -f $build_dir/build.ninja ]]; then
-    say "Building; this takes five to fifteen minutes on two processors, the first time only"
+    say "Building; this takes 5 to 20 minutes on two CPU cores, the first time only"
   fi
   configure "$build_dir" -Dtests=false
   build "$build_dir" >&2

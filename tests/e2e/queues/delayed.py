@@ -159,7 +159,7 @@ def test_list_and_cancel(t):
                                 ((exchange, "soon"), "is not the id of a delayed message"),
                                 (("nothing", found[1]["id"]), "there is no exchange 'nothing'"),
                                 (("amq.direct", found[1]["id"]), "does not delay messages"), ((exchange,), "or --all"),
-                                ((exchange, "--all", found[1]["id"]), "leave out"),
+                                ((exchange, "--all", found[1]["id"]), "give either ids or --all"),
                                 ((exchange, "--all", "--vhost", "none"), "there is no virtual host 'none'")):
             wrong = admin(t, node, "delayed", "cancel", *arguments)
             require(wrong.returncode != 0 and text in wrong.stderr, f"{arguments}: {wrong.returncode} {wrong.stderr}")
