@@ -237,9 +237,10 @@ def test_a_silent_node_is_named_and_holds_up_no_list(t):
     declare_on(mq2, "far")
     equal(fetched(mq1, "/api/queues")[1], "")
     mq2.freeze()
-    for path in ("queues", "nodes", "connections"):
+    for path, reason in (("queues", "does not answer"), ("nodes", "did not reply in time"), ("connections", "does not answer")):
         began = time.monotonic()
-        require("'mq2' does not answer" in fetched(mq1, "/api/" + path)[1], path)
+        warnings = fetched(mq1, "/api/" + path)[1]
+        require(f"'mq2' {reason}" in warnings, f"{path}: {warnings}")
         require(time.monotonic() - began < 5, f"{path} took longer than the command line waits")
     mq2.thaw()
     poll("it answers again", lambda: fetched(mq1, "/api/queues")[1] == "")
