@@ -328,8 +328,8 @@ set_policy -p lab ha ^test$ {"max-length":1} | ha
 clear_policy -p lab ha | ha
 set_operator_policy caps ^q {"max-length":5} | caps
 clear_operator_policy caps | caps
-close_all_user_connections ben maintenance | asked them to go
-close_all_connections --vhost lab maintenance | asked them to go
+close_all_user_connections ben maintenance | closing the connections
+close_all_connections --vhost lab maintenance | closing the connections
 delete_vhost lab | lab
 delete_user ben | ben
 cluster_status | node
