@@ -157,12 +157,12 @@ rabbitmqadmin permissions declare --user anna --configure a --write b --read c |
 rabbitmqadmin -u anna -p secret queues list | 0 | test
 rabbitmqadmin export all.json | 0 | wrote all.json
 rabbitmqadmin definitions import --file all.json | 0 | imported
-rabbitmqadmin rebalance queues | 0 | nothing to spread
+rabbitmqadmin rebalance queues | 0 | nothing to rebalance
 rabbitmqadmin show memory_breakdown_in_bytes --node rabbit@localhost | 0 | bytes (
-rabbitmqadmin show memory_breakdown_in_bytes --node x | 1 | and not 'x'
+rabbitmqadmin show memory_breakdown_in_bytes --node x | 1 | not 'x'
 rabbitmqctl import_definitions all.json --skip-if-unchanged | 0 | imported
 rabbitmqctl add_user ben HASH --pre-hashed-password | 0 | ben
-rabbitmqctl authenticate_user ben hashed | 0 | right
+rabbitmqctl authenticate_user ben hashed | 0 | is correct
 rabbitmqctl add_usr x y | 64 | did you mean 'add_user'
 rabbitmqctl help add_user | 0 | PASSWORD
 rabbitmqctl status --unit mb | 0 | memory
@@ -170,14 +170,14 @@ rabbitmqctl environment | 0 | [amqp]
 rabbitmqctl set_parameter -p shop shovel x {} | 69 | shovel
 rabbitmqctl clear_parameter -p shop shovel x | 69 | parameter
 rabbitmqctl close_connection nobody bye | 70 | no connection 'nobody'
-rabbitmqctl close_all_connections bye | 0 | asked them
-rabbitmqctl close_all_connections --global bye | 0 | those of shop
+rabbitmqctl close_all_connections bye | 0 | closing the connections
+rabbitmqctl close_all_connections --global bye | 0 | connections of shop
 rabbitmq-diagnostics list_node_auth_attempts | 0 | amqp091
 rabbitmq-diagnostics check_if_any_deprecated_features_are_used | 0 | ok
 rabbitmq-diagnostics check_for_quorum_queues_without_an_elected_leader --across-all-vhosts .* | 0 | ok
 rabbitmq-diagnostics log_tail -N 5 | 64 | journalctl
 rabbitmq-queues peek bills 1 | 64 | posthorn messages list
-rabbitmq-queues grow rabbit@b all | 70 | no member is called 'rabbit@b'
+rabbitmq-queues grow rabbit@b all | 70 | no member is named 'rabbit@b'
 rabbitmqadmin health_check local_alarms | 0 | ok
 rabbitmqadmin alarms raise disk | 0 |
 rabbitmq-diagnostics -q check_alarms | 69 | alarm
