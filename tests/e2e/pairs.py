@@ -24,6 +24,7 @@ LEFT_OUT = {
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
     "they make the actors of one process throw; cluster_exceptions.py has those of several": ["exceptions."],
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
+    "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
     "their node is a part of an example's program": ["bank.", "examples."],
     "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls."],
 }
