@@ -20,7 +20,7 @@ struct open_recovery {
   std::string vhost{}, name{};
   std::set<node_number> awaited{};  // these have not reported yet
   group_id filling{};               // the new group that is being filled from the mailbox; 0 if none
-  // What another queue has already taken over: the committed messages with these sequences, and all that
+  // Messages that another queue has taken over: the committed ones with these sequences, and all that
   // remains of the log entries up to this index.
   sequence_set taken{};
   std::uint64_t taken_index = 0;

@@ -19,7 +19,7 @@
 
 namespace posthorn {
 
-// What a node knows about itself while it is stopped and its store is closed.
+// A node's own state, as known while it is stopped and its store is closed.
 struct node_standing {
   access_registry_ptr access;
   std::optional<cluster::cluster_id> shared_cluster{};  // nullopt if there are no other members

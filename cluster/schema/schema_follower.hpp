@@ -47,7 +47,7 @@ public:
   };
   explicit schema_follower(parts with) : with_{std::move(with)} {}
 
-  // What this node must do with an entry.
+  // The action that this node must take for an entry.
   enum class role : std::uint8_t {
     follows,
     tells,  // it also announces and counts the changes

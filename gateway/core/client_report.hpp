@@ -1,4 +1,4 @@
-// What a gateway reports about its clients: connections, channels and consumers.
+// A gateway's report about its clients: connections, channels and consumers.
 //
 // Threads   plain values.
 #pragma once

@@ -20,7 +20,7 @@ using trash_id = strong_id<struct bin_tag>;
 // These values are stored on disk.
 enum class trash_reason : std::uint8_t { emptied = 0, moved = 1, deleted = 2 };
 
-// What is needed to declare and bind a deleted queue again.
+// The definitions needed to declare and bind a deleted queue again.
 struct deleted_queue {
   struct binding {
     std::string exchange, routing_key, arguments;

@@ -42,7 +42,7 @@ struct link_summary {
 // A virtual host, and a name in it.
 using scoped_name = std::pair<std::string, std::string>;
 
-// What a node reports about itself in a survey.
+// A node's report about itself in a survey.
 struct member_report {
   node_summary totals{};  // counts its own queues and clients
   std::uint64_t schema_index = 0, outbox = 0;

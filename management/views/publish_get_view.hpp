@@ -23,7 +23,7 @@ struct publish_order {
 };
 
 struct fetch_order {
-  // What happens to the messages after they are fetched.
+  // The action taken on the messages after they are fetched.
   enum class fate : std::uint8_t {
     returned,         // requeued at their old positions
     taken,            // removed
