@@ -159,7 +159,7 @@ rabbitmqadmin export all.json | 0 | wrote all.json
 rabbitmqadmin definitions import --file all.json | 0 | imported
 rabbitmqadmin rebalance queues | 0 | nothing to rebalance
 rabbitmqadmin show memory_breakdown_in_bytes --node rabbit@localhost | 0 | bytes (
-rabbitmqadmin show memory_breakdown_in_bytes --node x | 1 | not 'x'
+rabbitmqadmin show memory_breakdown_in_bytes --node x | 1 | ', not 'x': use that node's management port
 rabbitmqctl import_definitions all.json --skip-if-unchanged | 0 | imported
 rabbitmqctl add_user ben HASH --pre-hashed-password | 0 | ben
 rabbitmqctl authenticate_user ben hashed | 0 | is correct
