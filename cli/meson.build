@@ -19,7 +19,7 @@ cli = static_library('cli',
   'terminal/ending_signals.cpp', 'terminal/human_time.cpp', 'terminal/password_prompt.cpp', 'terminal/progress_line.cpp',
   'terminal/terminal.cpp', 'terminal/text_table.cpp', 'terminal/work_progress.cpp',
   include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep, cli11_dep, toml_dep, spdlog_dep],
-  cpp_pch: command_pch)
+  override_options: cold_code, cpp_pch: command_pch)
 cli_dep = declare_dependency(link_with: cli, include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep])
 
 posthorn_program = executable('posthorn', 'posthorn.cpp', include_directories: root_inc, dependencies: cli_dep,

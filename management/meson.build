@@ -16,7 +16,7 @@ management_api = static_library('management_api',
   'live/live_tree.cpp', 'live/live_subscription.cpp',
   'views/audit.cpp', 'views/rated_counter.cpp', 'views/json_body.cpp', 'views/message_filter.cpp',
   include_directories: root_inc, cpp_args: version_args,
-  dependencies: [dashboard_assets_dep, access_dep, net_dep], cpp_pch: json_pch)
+  dependencies: [dashboard_assets_dep, access_dep, net_dep], override_options: cold_code, cpp_pch: json_pch)
 management_api_dep = declare_dependency(link_with: management_api, include_directories: root_inc,
   dependencies: [dashboard_assets_dep, access_dep, net_dep])
 
@@ -30,6 +30,7 @@ management = static_library('management', management_capnp[1],
   'peers/peer_requests.cpp', 'peers/queue_updates.cpp', 'peers/surveys.cpp', 'peers/wire_values.cpp',
   'repair/background_jobs.cpp', 'repair/browse_job.cpp', 'repair/moved_copy.cpp', 'repair/move_job.cpp', 'repair/queue_handle.cpp',
   'repair/undo_job.cpp',
-  include_directories: root_inc, dependencies: [management_api_dep, gateway_dep, cluster_dep], cpp_pch: broker_pch)
+  include_directories: root_inc, dependencies: [management_api_dep, gateway_dep, cluster_dep],
+  override_options: cold_code, cpp_pch: broker_pch)
 management_dep = declare_dependency(link_with: [management, management_schema], include_directories: root_inc,
   dependencies: [management_api_dep, gateway_dep, cluster_dep])

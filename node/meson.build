@@ -11,7 +11,7 @@ node_base = static_library('node_base',
   'config/rabbitmq_formation.cpp', 'config/setting_faults.cpp', 'config/setting_table.cpp', 'config/setting_value.cpp',
   'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp',
   include_directories: root_inc, cpp_args: version_args,
-  dependencies: [cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep])
+  dependencies: [cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code)
 node_base_dep = declare_dependency(link_with: node_base, include_directories: root_inc, compile_args: version_args,
   dependencies: [cluster_core_dep, amqp091_codec_dep])
 
@@ -20,7 +20,7 @@ node = static_library('node',
   'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_server.cpp', 'stopped_node.cpp',
   'store_change.cpp',
   'config/part_settings.cpp',
-  include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep])
+  include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code)
 node_dep = declare_dependency(link_with: node, include_directories: root_inc, dependencies: [node_base_dep, management_dep])
 
 posthornd_program = executable('posthornd', 'posthornd.cpp', include_directories: root_inc, dependencies: node_dep,
