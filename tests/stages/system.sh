@@ -24,7 +24,7 @@ scheduler() {
 # schedule ARGUMENT...: runs the scheduler against the tree of install_tree, and counts what its last line says.
 schedule() {
   local tests=$build_dir/tests log=${install_root:?}/scheduler.log status=0 passed failed
-  scheduler "$@" --prefix "${installed:?}" \
+  scheduler "$@" --prefix "${installed:?}" --times "${POSTHORN_TEST_TIMES:-$build_dir/test-times.tsv}" \
     --examples "$build_dir/examples" --faulty-node "$build_dir/node/faulty_node" --loader "$tests/e2e/loader" \
     --stored-actors "$tests/stores/stored_actors" --clockshift "$tests/clockshift/clockshift.so" \
     --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" 2>&1 | tee "$log" || status=$?
