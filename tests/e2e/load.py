@@ -23,6 +23,9 @@ SETTLED_SAFELY = 0.2  # an acknowledgement this old at the kill must hold
 # It waits for the commit that is under way and for its own. A disk that takes as long as this for one sync leaves the
 # broker no way to keep that time, nor does a machine that stands still: such a round says nothing of late acknowledgements, and another one is run for it.
 DISK_STOOD_STILL = SETTLED_SAFELY / 2
+# Shorter stalls add up: if its mailbox already has a batch waiting, an acknowledgement is in the third commit, and a commit
+# into the tables syncs twice. A sync or a delay of the probe counts as a stall from this length on.
+STALL_MIN = SETTLED_SAFELY / 10
 POOL = random.Random(7).randbytes(1 << 20)
 
 QUEUES = ["plain", "direct", "topic", "headers", "backlog"]
@@ -87,7 +90,7 @@ class crash_rules(ledger):
         self.dropped = {queue: set() for queue in QUEUES}  # promised to nobody, and not there after a restart
         self.delivered = {queue: set() for queue in QUEUES}
         self.undecided = 0  # messages that only the note of a tried acknowledgement excuses
-        self.late = []  # acknowledgements that should have held, of the check under way
+        self.late = []  # acknowledgements that should have held, of the check under way: their times, and descriptions
         self.logged = 0  # commits in the logs that were damaged on purpose
         self.repeated = 0  # rounds with late acknowledgements in which the disk stood still
         self.stop_asked_at = math.inf  # when SIGTERM was sent in the round under way
@@ -306,11 +309,10 @@ class disk_probe(threading.Thread):
         os.close(file)
 
     def finish(self, killed_at):
-        """Seconds of the slowest sync or delay of the last second before the kill; what it took after the kill does not count."""
+        """Returns the begin and end of each sync and delay before the kill; what one took after the kill does not count."""
         self.stopping.set()
         self.join(30)
-        return max((min(ended, killed_at) - began for began, ended in self.syncs + self.delays
-                    if ended > killed_at - 1 and began < killed_at), default=0.0)
+        return [(began, min(ended, killed_at)) for began, ended in self.syncs + self.delays if began < killed_at]
 
 
 def describe(book, queue, lost, found, killed_at):
@@ -350,7 +352,7 @@ def check_queue(book, connection, channel_id, queue, killed_at, order_seen=(), e
             problem(f"{queue}: {name} was never published there")
         settled_at = book.settled[queue].get(name)
         if settled_at is not None and settled_at < killed_at - SETTLED_SAFELY:
-            book.late.append(f"{queue}: {name} came back, acknowledged {killed_at - settled_at:.3f} s before the end")
+            book.late.append((settled_at, f"{queue}: {name} came back, acknowledged {killed_at - settled_at:.3f} s before the end"))
         if name in book.dropped[queue]:
             problem(f"{queue}: {name} was gone after an earlier restart and is there again")
     lost = []
@@ -422,14 +424,20 @@ class run_of_load:
         return {each.queue: each.seen for each in self.consumers if each.alone}
 
 
-def judge_late(book, killed_at, slowest_sync):
-    """Late acknowledgements are problems, unless the disk itself took too many seconds for a sync: then the round is repeated."""
+def judge_late(book, killed_at, waits):
+    """Late acknowledgements are problems, unless the probe's `waits` show that the disk delayed them: then the round is repeated."""
     late, book.late = book.late, []
-    if late and slowest_sync >= DISK_STOOD_STILL:
+    if not late:
+        return
+    oldest = min(at for at, _ in late)
+    slowest = max((ended - began for began, ended in waits if ended > killed_at - 1), default=0.0)
+    stalled = sum(ended - max(began, oldest) for began, ended in waits if ended > oldest and ended - began >= STALL_MIN)
+    if slowest >= DISK_STOOD_STILL or killed_at - oldest - stalled <= SETTLED_SAFELY:
         book.repeated += 1
-    elif late:
-        book.problems += [f"(the last commit that a producer saw was {last_commit(book, killed_at):.3f} s before the end; the "
-                          f"disk took up to {slowest_sync:.3f} s to sync 4 KiB beside the store)"] + late
+        return
+    book.problems.append(f"(the last commit that a producer saw was {last_commit(book, killed_at):.3f} s before the end; the disk "
+                         f"took up to {slowest:.3f} s to sync 4 KiB beside the store, and stalled for {stalled:.3f} s in total)")
+    book.problems += [text for _, text in late]
 
 
 LOG_ENTRY, SECTOR = struct.Struct("<QQII"), 512  # checksum, epoch, number and size: persist/store/commit_log.cpp
@@ -463,12 +471,12 @@ def damaged_logs(t, node, into):
     return entries
 
 
-def check_all(book, node, killed_at, order_seen=None, empty=False, slowest_sync=0.0):
-    """Checks all queues. `slowest_sync`: the seconds that the disk itself took, if that was measured."""
+def check_all(book, node, killed_at, order_seen=None, empty=False, waits=()):
+    """Checks all queues. `waits` is the result of a disk probe, if there was one."""
     with node.connect() as connection:
         found = sum(check_queue(book, connection, 1 + at, queue, killed_at, (order_seen or {}).get(queue, ()), empty)
                     for at, queue in enumerate(QUEUES))
-    judge_late(book, killed_at, slowest_sync)
+    judge_late(book, killed_at, waits)
     return found
 
 
@@ -477,7 +485,7 @@ def judged_rounds(book, count):
     number, before = 0, book.repeated
     while number - (book.repeated - before) < count:
         if book.repeated > 2 + count // 4:
-            raise AssertionError(f"the disk stood still for over {DISK_STOOD_STILL} s in {book.repeated} rounds in which "
+            raise AssertionError(f"the disk stalled in {book.repeated} rounds in which "
                                  "acknowledgements were late: they cannot be judged on it")
         number += 1
         yield number

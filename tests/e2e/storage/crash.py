@@ -36,12 +36,12 @@ def one_round(t, node, book, number, consume=True, empty=None, at_confirm=None, 
     if killed_at is None:
         killed_at = time.monotonic()
     node.kill()
-    slowest_sync = probe.finish(killed_at)
+    waits = probe.finish(killed_at)
     running.finish()
     if number % 10 == 0:
         book.logged += load.damaged_logs(t, node, os.path.join(t.directory, "damaged"))
     took = node.start()
-    load.check_all(book, node, killed_at, running.order_seen(), chance.random() < 0.6 if empty is None else empty, slowest_sync)
+    load.check_all(book, node, killed_at, running.order_seen(), chance.random() < 0.6 if empty is None else empty, waits)
     return took
 
 
@@ -107,8 +107,8 @@ def test_a_disk_that_stands_still_is_no_excuse_for_long(t):
     rounds = load.judged_rounds(book, 8)
     for number in range(1, 5):
         equal(next(rounds), number)
-        book.late.append("late")
-        load.judge_late(book, 0.0, load.DISK_STOOD_STILL)
+        book.late.append((-0.5, "late"))
+        load.judge_late(book, 0.0, [(-load.DISK_STOOD_STILL, 0.0)])
         equal((book.problems, book.repeated), ([], number))
     equal(len(list(rounds)), 8, "rounds that count")
     rounds = load.judged_rounds(book, 8)
@@ -119,9 +119,24 @@ def test_a_disk_that_stands_still_is_no_excuse_for_long(t):
         raise ValueError("a fifth repetition was allowed")
     except AssertionError as refusal:
         require("cannot be judged" in str(refusal), str(refusal))
-    book.late.append("late")
-    load.judge_late(book, 0.0, 0.9 * load.DISK_STOOD_STILL)
+    book.late.append((-0.5, "late"))
+    load.judge_late(book, 0.0, [(-0.9 * load.DISK_STOOD_STILL, 0.0)])
     equal(book.problems[1:], ["late"])
+
+
+def test_short_stalls_excuse_only_their_own_time(t):
+    def is_a_problem(age, waits):
+        book = load.crash_rules()
+        book.late += [(-0.201, "the newest"), (-age, "the oldest")]
+        load.judge_late(book, 0.0, waits)
+        equal(book.repeated, 0 if book.problems else 1)
+        return bool(book.problems)
+
+    stalls = [(-0.2, -0.14), (-0.12, -0.06)]
+    require(not is_a_problem(0.31, stalls), "two stalls of 60 ms do not excuse a delay of 110 ms")
+    require(is_a_problem(0.33, stalls), "they excuse a delay of 130 ms")
+    require(is_a_problem(0.21, [(-0.5, -0.44)]), "a stall before the acknowledgement excuses it")
+    require(is_a_problem(0.21, [(-0.02 * n, -0.02 * n + 0.005) for n in range(1, 10)]), "normal syncs excuse it")
 
 
 def test_the_faulty_node_without_its_fault_is_sound(t):

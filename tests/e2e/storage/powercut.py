@@ -101,7 +101,7 @@ def cut_round(t, node, book, number, **options):
     ended_at = time.monotonic()
     told = power.cut()
     poll("the cut has ended the node, which lets go of its directory", node.exited)
-    slowest_sync = probe.finish(ended_at)
+    waits = probe.finish(ended_at)
     if number % 10 == 0:
         book.logged += load.damaged_logs(t, node, os.path.join(t.directory, "damaged"))
     order = None
@@ -112,7 +112,7 @@ def cut_round(t, node, book, number, **options):
     if before.returncode != 0:
         book.problem(f"verify after the cut: {before.stdout}{before.stderr}")
     node.start()
-    load.check_all(book, node, ended_at, order, chance.random() < 0.6, slowest_sync)
+    load.check_all(book, node, ended_at, order, chance.random() < 0.6, waits)
     node.terminate()
     return told
 
