@@ -36,7 +36,7 @@ std::int64_t node_streams::age_at(const queue_port& port, std::uint64_t offset) 
 }
 
 std::optional<http::stream_report> node_streams::describe(const queue_definition& queue,
-                                                          std::size_t readers_max) const {
+                                                          std::size_t listed_max) const {
   if (queue.of_actor || !queue.port || !port_of(queue).stream) return std::nullopt;
   const working_port working{queue};
   if (working->is_proxy()) return std::nullopt;
@@ -52,7 +52,7 @@ std::optional<http::stream_report> node_streams::describe(const queue_definition
     out.publish_rate =
         figures->rates(port.origin->node.now())[static_cast<std::size_t>(queue_event::published)];
   for (const auto& one : port.stream->readers()) {
-    if (out.readers.size() == readers_max) break;
+    if (out.readers.size() == listed_max) break;
     out.readers.push_back({one.id.value, one.offset, one.lag, one.lag == 0 ? 0 : age_at(port, one.offset)});
   }
   return out;

@@ -7,6 +7,7 @@
 #include "broker/durable/router.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/cluster_node.hpp"
+#include "mailbox/message/properties.hpp"
 #include "management/local/http_door.hpp"
 #include "posthorn/supervision.hpp"
 
