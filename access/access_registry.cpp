@@ -341,28 +341,6 @@ result<access_answer> access_registry::apply(const keep_unread& c, touched& out)
   return access_answer::changed;
 }
 
-result<access_answer> access_registry::apply(const claim_kind& c, touched& out) {
-  if (home_of_kind(c.kind)) return access_answer::changed;
-  kind_homes_.set(c.kind, c.home);
-  out.insert(record_name(record_kind::node, ""));
-  return access_answer::created;
-}
-
-result<access_answer> access_registry::apply(const forget_kinds& c, touched& out) {
-  const auto before = kind_homes_;
-  before.for_each([&](const std::string& kind, node_number home) {
-    if (home != c.home || group_of_kind(kind) != group_id{}) return;
-    kind_homes_.erase(kind);
-    out.insert(record_name(record_kind::node, ""));
-  });
-  return access_answer::removed;
-}
-
-std::optional<node_number> access_registry::home_of_kind(std::string_view kind) const {
-  const auto* found = kind_homes_.find(kind);
-  return found != nullptr ? std::optional{*found} : std::nullopt;
-}
-
 result<access_answer> access_registry::apply(const begin_passes& c, touched& out) {
   if (!passes_->key().empty()) return access_answer::changed;
   auto next = *passes_;

@@ -21,6 +21,7 @@
 #include "access/definitions/unread_definitions.hpp"
 #include "access/policy.hpp"
 #include "access/session_token.hpp"
+#include "access/shard_rule.hpp"
 #include "access/user_accounts.hpp"
 #include "base/persistent_map.hpp"
 #include "mailbox/message/ids.hpp"
@@ -29,6 +30,7 @@
 #include <boost/json/value.hpp>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -140,6 +142,12 @@ struct claim_kind {
   std::string kind;
   node_number home{};
 };
+// Claims several kinds in one step, and stores their shard rules. A standalone node names no home, and its
+// rules take effect when it founds a cluster.
+struct claim_kinds {
+  std::map<std::string, shard_rule> kinds;
+  std::optional<node_number> home{};
+};
 // The node has left the cluster, and those of its kinds that no group holds have no home.
 struct forget_kinds {
   node_number home{};
@@ -149,7 +157,7 @@ using access_command =
     std::variant<put_user, remove_user, put_permissions, remove_permissions, put_topic_permissions,
                  remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
-                 keep_unread, begin_passes, end_passes, claim_kind, forget_kinds>;
+                 keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -165,6 +173,17 @@ struct vhost_entry {
 using vhost_entry_ptr = std::shared_ptr<const vhost_entry>;
 
 struct group_record;
+
+// The Raft groups that hold the actors of a kind.
+struct kind_placement {
+  std::string service{};  // empty if the kind is not sharded, and so has one group
+  shard_key key{};
+  std::map<std::uint32_t, group_id> groups{};  // by the first position of each
+
+  [[nodiscard]] bool is_sharded() const noexcept { return !service.empty(); }
+  // Returns the entry of `groups` that owns the position.
+  [[nodiscard]] std::pair<std::uint32_t, group_id> shard_at(std::uint32_t position) const;
+};
 
 class access_registry {
 public:
@@ -198,8 +217,19 @@ public:
 
   // Nothing: no node has claimed this kind of durable actors.
   [[nodiscard]] std::optional<node_number> home_of_kind(std::string_view kind) const;
-  // 0: the kind is not replicated. The home of one that is may have left the cluster.
+  // 0: the kind is not replicated. The home of one that is may have left the cluster. For a sharded kind, it returns
+  // the first shard.
   [[nodiscard]] group_id group_of_kind(std::string_view kind) const;
+  // Returns the group of "kind/id", or 0 if the kind is not replicated.
+  [[nodiscard]] group_id group_of_actor(std::string_view name) const;
+  // These two return null if there is none. The result lives until this value changes.
+  [[nodiscard]] const kind_placement* placement_of(std::string_view kind) const;
+  [[nodiscard]] const group_record* find_group(group_id group) const;
+  // Returns the rule from which the kind's shards are created. Routing uses only `placement_of`.
+  [[nodiscard]] shard_rule shard_rule_of(std::string_view kind) const;
+  [[nodiscard]] bool has_shard_rules() const noexcept { return !shard_rules_.empty(); }
+  // Returns `refused` if the kind has shards with another key.
+  [[nodiscard]] result<void> check_shard_key(const std::string& kind, shard_key key) const;
   [[nodiscard]] std::vector<std::string> kinds_of(group_id group) const;
   // They come by name.
   [[nodiscard]] std::vector<std::string> kinds_without_group(node_number home) const;
@@ -240,6 +270,9 @@ private:
   result<access_answer> apply(const end_passes& c, touched& out);
   result<access_answer> apply(const claim_kind& c, touched& out);
   result<access_answer> apply(const forget_kinds& c, touched& out);
+  result<access_answer> apply(const claim_kinds& c, touched& out);
+  void add_placements(const group_record& group);
+  void remove_placements(const group_record& group);
   void end_passes_of(const std::string& user, touched& out);
   // Each says how many entries were taken, and adds what was not to the report.
   std::size_t import_vhosts(const definitions& all, import_report& report, touched& out);
@@ -257,8 +290,9 @@ private:
   user_accounts users_;
   persistent_map<vhost_entry_ptr> vhosts_;
   persistent_map<node_number> kind_homes_;
-  persistent_map<std::shared_ptr<const group_record>> groups_;  // by the names of their records
-  persistent_map<group_id> kind_groups_;                        // derived from the groups
+  persistent_map<shard_rule> shard_rules_;
+  persistent_map<std::shared_ptr<const group_record>> groups_;        // by the names of their records
+  persistent_map<std::shared_ptr<const kind_placement>> placements_;  // derived from the groups
   boost::json::array global_parameters_;
   std::shared_ptr<const boost::json::object> unread_ = std::make_shared<const boost::json::object>();
   std::shared_ptr<const session_token_registry> passes_ = std::make_shared<const session_token_registry>();

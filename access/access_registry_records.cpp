@@ -3,6 +3,7 @@
 #include "access/access_registry.hpp"
 #include "access/definitions/definitions_entry.hpp"
 #include "access/group_record.hpp"
+#include "access/shard_json.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 
@@ -22,7 +23,7 @@ namespace json = boost::json;
 // A record has these beside what every file of definitions has.
 constexpr std::string_view closing_key = "posthorn-closing", unread_key = "posthorn-unread",
                            later_key = "posthorn-later", passes_key = "posthorn-passes",
-                           kinds_key = "posthorn-kinds";
+                           kinds_key = "posthorn-kinds", shards_key = "posthorn-shards";
 
 // Takes out what the versions before this would call damage: policies with keys, and users with hashes, that mean nothing
 // here. The record has them as a text under a name that those versions pass over, and they open the store as ever.
@@ -56,6 +57,16 @@ json::object taken_text(json::object& from, std::string_view key) {
                                                        : result<json::value>{json::value{}};
   from.erase(key);
   return parsed && parsed->is_object() ? std::move(parsed->get_object()) : json::object{};
+}
+
+result<persistent_map<shard_rule>> shard_rules_in(const json::object& all) {
+  persistent_map<shard_rule> out;
+  try {
+    for (const auto& one : all) out.set(std::string{one.key()}, shard_rule_in(one.value()));
+  } catch (const std::exception& e) {
+    return corrupted(std::string{"a shard rule is invalid: "} + e.what());
+  }
+  return out;
 }
 
 }  // namespace
@@ -126,25 +137,6 @@ definitions access_registry::exported(std::optional<std::string_view> vhost) con
 
 // --- journal groups ----------------------------------------------------------------------------------------
 
-group_id access_registry::group_of_kind(std::string_view kind) const {
-  const auto* found = kind_groups_.find(kind);
-  return found != nullptr ? *found : group_id{};
-}
-
-std::vector<std::string> access_registry::kinds_of(group_id group) const {
-  const auto* found = groups_.find(group_record{group}.name());
-  return found != nullptr ? (*found)->kinds : std::vector<std::string>{};
-}
-
-std::vector<std::string> access_registry::kinds_without_group(node_number home) const {
-  std::vector<std::string> out;
-  kind_homes_.for_each([&](const std::string& kind, node_number its_home) {
-    if (its_home == home && group_of_kind(kind) == group_id{}) out.push_back(kind);
-  });
-  std::sort(out.begin(), out.end());
-  return out;
-}
-
 std::vector<std::shared_ptr<const group_record>> access_registry::groups() const {
   std::vector<std::shared_ptr<const group_record>> out;
   groups_.for_each([&](const std::string&, const auto& group) { out.push_back(group); });
@@ -190,6 +182,13 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
     kind_homes_.for_each([&](const std::string& kind, node_number home) { homes.emplace(kind, home.value); });
     out.emplace(kinds_key, json_text(homes));
   }
+  if (name.front() == record_kind::node && has_shard_rules()) {
+    json::object rules;
+    shard_rules_.for_each([&](const std::string& kind, const shard_rule& rule) {
+      rules.emplace(kind, shard_rule_as_json(rule));
+    });
+    out.emplace(shards_key, json_text(rules));
+  }
   if (!later.policies.empty() || !later.users.empty()) out.emplace(later_key, json_text(to_json(later, "")));
   return json_text(out);
 }
@@ -207,7 +206,7 @@ result<void> access_registry::replace(std::string_view name, const std::optional
   if (name.starts_with(record_kind::vhost)) vhosts_.erase(name.substr(1));
   if (name.starts_with(record_kind::node)) passes_ = std::make_shared<const session_token_registry>();
   if (const auto* group = groups_.find(name)) {
-    for (const auto& kind : (*group)->kinds) kind_groups_.erase(kind);
+    remove_placements(**group);
     groups_.erase(name);
   }
   return text ? restore(name, *text) : result<void>{};
@@ -221,7 +220,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   if (name.starts_with(record_kind::group)) {
     auto group = group_record::of_text(text);
     if (!group) return damaged(group.error().text);
-    for (const auto& its_kind : group->kinds) kind_groups_.set(its_kind, group->id);
+    add_placements(*group);
     groups_.set(name, std::make_shared<const group_record>(std::move(*group)));
     return {};
   }
@@ -234,6 +233,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   const auto later = taken_text(fields, later_key);
   const auto passes = taken_text(fields, passes_key);
   const auto homes = taken_text(fields, kinds_key);
+  const auto shards = taken_text(fields, shards_key);
   auto content = definitions_in(fields);
   put_back_later(content, definitions_in(later));
   if (!content.report.left_out.empty()) return damaged(content.report.left_out.front());
@@ -256,6 +256,9 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       if (!home.is_int64()) return damaged("the owner node of a kind is not a number");
       kind_homes_.set(std::string{its_kind}, node_number{static_cast<std::uint64_t>(home.get_int64())});
     }
+    auto rules = shard_rules_in(shards);
+    if (!rules) return damaged(rules.error().text);
+    shard_rules_ = std::move(*rules);
     unread_ = std::make_shared<const json::object>(std::move(unread));
     if (auto book = session_token_registry::of_text(json_text(passes)))
       passes_ = std::make_shared<const session_token_registry>(std::move(*book));

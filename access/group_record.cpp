@@ -2,6 +2,7 @@
 
 #include "access/access_record.hpp"
 #include "access/access_registry.hpp"
+#include "access/shard_json.hpp"
 #include "base/json_text.hpp"
 
 #include <algorithm>
@@ -38,6 +39,24 @@ void read_recoveries(const boost::json::object& from, group_record& group) {
   }
 }
 
+void put_shard(const group_record& group, boost::json::object& to) {
+  if (!group.is_shard()) return;
+  to["service"] = json_of_text(group.service);
+  to["range"] = boost::json::array{group.range.first, group.range.last};
+  auto& keys = to["keys"].emplace_array();
+  for (const auto& kind : group.kinds) keys.emplace_back(shard_key_as_json(group.keys.at(kind)));
+}
+
+void read_shard(const boost::json::object& from, group_record& group) {
+  const auto* service = from.if_contains("service");
+  if (service == nullptr) return;
+  group.service = std::string_view{service->as_string()};
+  const auto& range = from.at("range");
+  group.range = {range.at(0).to_number<std::uint32_t>(), range.at(1).to_number<std::uint32_t>()};
+  for (std::size_t i = 0; i < group.kinds.size(); ++i)
+    group.keys[group.kinds[i]] = shard_key_in(from.at("keys").at(i));
+}
+
 }  // namespace
 
 // A successor lies in a younger group, and the groups come by id.
@@ -71,6 +90,7 @@ std::string group_record::text() const {
   out["only-at-home"] = is_only_at_home;
   out["kinds"] = std::move(names);
   put_recoveries(*this, out);
+  put_shard(*this, out);
   if (!chosen.empty()) {
     auto& nodes = out["chosen"].emplace_array();
     for (const auto& node : chosen) nodes.emplace_back(json_of_text(node));
@@ -92,6 +112,7 @@ result<group_record> group_record::of_text(std::string_view text) {
     for (const auto& kind : parsed->at("kinds").as_array())
       out.kinds.emplace_back(std::string_view{kind.as_string()});
     read_recoveries(parsed->as_object(), out);
+    read_shard(parsed->as_object(), out);
     if (const auto* nodes = parsed->as_object().if_contains("chosen")) {
       for (const auto& node : nodes->as_array()) out.chosen.emplace_back(std::string_view{node.as_string()});
     }

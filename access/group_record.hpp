@@ -5,6 +5,7 @@
 #pragma once
 
 #include "access/recovery_record.hpp"
+#include "access/shard_rule.hpp"
 #include "base/result.hpp"
 #include "mailbox/message/ids.hpp"
 
@@ -33,6 +34,12 @@ struct group_record {
   std::map<mailbox_id, filled_mailbox> fills{};      // former mailboxes of `filled_from`; immutable
   group_id filled_from{};
 
+  // A shard holds only those actors of its kinds whose keys hash into its range.
+  std::string service{};
+  shard_range range{};
+  std::map<std::string, shard_key> keys{};  // one for each kind
+
+  [[nodiscard]] bool is_shard() const noexcept { return !service.empty(); }
   [[nodiscard]] std::string name() const;
   [[nodiscard]] std::string text() const;
   [[nodiscard]] static result<group_record> of_text(std::string_view text);

@@ -2,6 +2,7 @@
 
 #include "actors/supervisor.hpp"
 #include "broker/access_registry.hpp"
+#include "broker/durable/activity_calls.hpp"
 #include "broker/durable/actor_owners.hpp"
 #include "broker/durable/crash_log.hpp"
 #include "broker/durable/durable_actor.hpp"
@@ -28,8 +29,8 @@ std::function<bool(queue_message&)> way_to(node_context& node, const std::string
 
 // The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
 handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_stats& figures,
-                                actor_state first) {
-  return [kind = std::move(kind), figures,
+                                actor_state first, std::shared_ptr<activity_threads> threads) {
+  return [kind = std::move(kind), figures, threads = std::move(threads),
           unused = std::make_shared<actor_state>(std::move(first))](queue_port& port) mutable {
     auto& node = port.origin->node;
     actor_state state;
@@ -42,7 +43,7 @@ handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const ki
     } else if (*stored) {
       state = std::move(**stored);
     }
-    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state));
+    return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state), threads);
   };
 }
 
@@ -94,6 +95,10 @@ actor_registry::~actor_registry() = default;
 
 namespace {
 
+error kind_exists(const std::string& name) {
+  return refused("a kind of actors named '" + name + "' already exists");
+}
+
 result<void> check_kind(const actor_kind& kind) {
   const auto& name = kind.name;
   if (name.empty() || name.find('/') != std::string::npos || path_part(name) != name || name == "reminders" ||
@@ -106,20 +111,22 @@ result<void> check_kind(const actor_kind& kind) {
   if (kind.handlers.empty()) {
     return refused("the kind '" + name + "' has no handlers: add one with on<Message>(…)");
   }
-  return {};
+  return kind.shards.is_sharded() ? check_shard_rule(name, kind.shards) : result<void>{};
 }
 
 }  // namespace
 
 result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> kinds) {
   std::vector<std::shared_ptr<supervisor>> members;
+  std::map<std::string, shard_rule> rules;
   for (const auto& kind : kinds) {
     if (auto checked = check_kind(*kind); !checked) return checked;
-    if (auto claimed = homes_ ? homes_->claim(kind->name) : result<void>{}; !claimed) return claimed;
+    if (!rules.emplace(kind->name, kind->shards).second) return kind_exists(kind->name);
     auto made = supervisor::make(node_.system, {.how = strategy::dynamic}, {}, node_.on_supervision_event);
     if (!made) return made.error();
     members.push_back(std::move(*made));
   }
+  if (auto claimed = homes_ ? homes_->claim(rules) : result<void>{}; !claimed) return claimed;
   std::function<void()> tell;
   {
     // Nobody finds an actor of theirs before those that have messages are awake with them.
@@ -131,8 +138,11 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
           name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(), kind_stats{node_.system, name}});
       if (!is_new) {
         for (const auto* earlier : added) kinds_.erase(kinds_.find(earlier->kind->name));
-        return refused("a kind of actors named '" + name + "' already exists");
+        return kind_exists(name);
       }
+      // A test node has one thread, so its calls run inside their turns.
+      if (kinds[n]->activity.run && node_.simulated == nullptr)
+        entry->second.threads = std::make_shared<activity_threads>(node_, kinds[n]->activity, crashes_);
       added.push_back(&entry->second);
     }
     for (const auto* entry : added) {
@@ -145,6 +155,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     tell = on_kinds_added_;
   }
   if (tell) tell();
+  if (!homes_) store_shard_rules(node_, std::move(rules));
   reminders_->post(leads_changed{});
   return {};
 }
@@ -188,7 +199,7 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   auto port = add_actor(node_, *of.members,
                         {state.mailbox, name, path, of.rules, of.kind->supervision, true,
                          of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead},
-                        recovered, handler_maker_for(of.kind, of.figures, state));
+                        recovered, handler_maker_for(of.kind, of.figures, state, of.threads));
   port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
   if (is_new) {
     // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,
@@ -367,6 +378,24 @@ std::string actor_registry::print_state(const actor_state& of, bool with_journal
   return printed(kind->print_state, with_later_events(node_, *kind, of).state);
 }
 
+std::string actor_registry::address_of_activity(std::string_view activity, std::uint32_t position) const {
+  const auto access = node_.access->snapshot();
+  if (const auto* placed = access->placement_of(activity);
+      placed != nullptr && placed->key.from == shard_key::part::position)
+    return std::string{activity} + '/' + std::to_string(placed->shard_at(position).first);
+  const auto kind = find_kind(activity);
+  return kind && kind->activity.run ? kind->name + "/0" : "routers/" + std::string{activity};
+}
+
+std::vector<std::shared_ptr<activity_threads>> actor_registry::activities() const {
+  std::vector<std::shared_ptr<activity_threads>> out;
+  const std::lock_guard guard{mutex_};
+  for (const auto& [name, entry] : kinds_) {
+    if (entry.threads) out.push_back(entry.threads);
+  }
+  return out;
+}
+
 std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() const {
   std::vector<std::string> names;
   {
@@ -388,12 +417,12 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::dead_letter_queues() co
 
 std::optional<node_number> actor_registry::home_of_kind(std::string_view kind) const {
   if (const auto group = group_of(kind); group != group_id{}) return node_.groups->leader_of(group);
-  return homes_ ? node_.access->snapshot()->home_of_kind(kind) : std::nullopt;
+  return homes_ ? node_.access->snapshot()->home_of_kind(kind_in_name(kind)) : std::nullopt;
 }
 
 std::optional<node_number> actor_registry::home_of_actor(std::string_view name) const {
   const auto home = homes_ ? homes_->home_of(name) : std::nullopt;
-  return !home || is_name_of_client(name) ? home : home_of_kind(kind_in_name(name));
+  return !home || is_name_of_client(name) ? home : home_of_kind(name);
 }
 
 std::shared_ptr<const actor_kind> actor_registry::find_kind(std::string_view kind) const {

@@ -1,7 +1,7 @@
 // Where the durable actors of a node live: it knows their kinds, wakes the one that a message is for, and lets those
 // sleep that have nothing to do. Who sleeps costs nothing but its state in the store.
 //
-// In a cluster, a kind belongs to a journal group, and its actors are awake only where that leads: actor_registry_leads.cpp.
+// In a cluster, an actor belongs to a journal group, and is awake only where that leads: actor_registry_leads.cpp.
 //
 // Owns      the kinds, the ports of the actors that are awake, and the supervisor of each kind, under /actors.
 // Threads   any. Waking an actor reads its state from the store on the thread that asks.
@@ -25,6 +25,7 @@
 namespace posthorn {
 
 class supervisor;
+class activity_threads;
 class actor_owners;
 class crash_log;
 struct reminder_port;
@@ -86,6 +87,10 @@ public:
   // With the journal, the events that came since the state was written are applied first.
   [[nodiscard]] std::string print_state(const actor_state& of, bool with_journal = true) const;
 
+  // Returns the activity's queue in the shard that owns the position, or its router if it is not part of a service.
+  [[nodiscard]] std::string address_of_activity(std::string_view activity, std::uint32_t position) const;
+  [[nodiscard]] std::vector<std::shared_ptr<activity_threads>> activities() const;
+
   // The queues where the kinds' dead letters are kept, as far as they are there.
   [[nodiscard]] std::vector<std::shared_ptr<queue_port>> dead_letter_queues() const;
 
@@ -96,7 +101,7 @@ public:
   void wake_led_actors();
   // The led port of "kind/id", awake. Null: this node does not lead its group, or lacks the kind.
   [[nodiscard]] std::shared_ptr<queue_port> find_led(std::string_view name);
-  // The name is that of a kind, or of one of its actors. 0: the kind is not replicated.
+  // The name is that of an actor, or of a kind, which stands for any of its shards. 0: the kind is not replicated.
   [[nodiscard]] group_id group_of(std::string_view name) const;
   // Null: this node has no open lead of the group.
   [[nodiscard]] std::shared_ptr<journal> lead_of(group_id group) const;
@@ -104,6 +109,12 @@ public:
   [[nodiscard]] std::map<group_id, std::shared_ptr<journal>> leads_with_kinds() const;
   // `told` is called on the program's thread, each time that it has added kinds.
   void on_kinds_added(std::function<void()> told);
+  // `told` is called on a handler's thread, when an actor has a state of a newer schema version than its kind.
+  using newer_state_listener = std::function<void(group_id, const std::string& kind, std::uint64_t version)>;
+  void on_newer_state(newer_state_listener told);
+  void report_newer_state(group_id group, const std::string& kind, std::uint64_t version) const;
+  // Returns how many groups with actors of the kind this node leads.
+  [[nodiscard]] std::size_t led_shard_count(std::string_view kind) const;
   [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
 
   // The node of the cluster where the actors of a kind run now, or the actor of a name. Nothing: no node has the kind, its group
@@ -128,15 +139,18 @@ private:
     std::shared_ptr<supervisor> members;
     mailbox_rules rules;  // of its actors' mailboxes
     kind_stats figures;
+    std::shared_ptr<activity_threads> threads{};  // null unless it is an activity of a service
   };
   struct lead_entry {
     std::shared_ptr<journal> writes;
-    mailbox_id last_mailbox{};  // the next new actor gets the id behind it; 0: it is not read yet
+    mailbox_id last_mailbox{};    // the next new actor gets the id behind it; 0: it is not read yet
+    std::size_t woken_kinds = 0;  // this many kinds existed when its actors with messages were woken
   };
   [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
   [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
                                                                const std::string& name);
   [[nodiscard]] mailbox_id next_mailbox_in(group_id group);
+  void wake_actors_of(const std::shared_ptr<journal>& lead);
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
   void wake_all(const kind_entry& of);
   std::shared_ptr<queue_port> wake(const kind_entry& of, const std::string& name, recovered_mailbox recovered,
@@ -156,6 +170,9 @@ private:
   std::map<mailbox_id, recovered_mailbox> mailboxes_;
   std::map<group_id, lead_entry> leads_;
   std::function<void()> on_kinds_added_;
+
+  mutable std::mutex listener_mutex_;
+  newer_state_listener on_newer_state_;
 };
 
 }  // namespace posthorn

@@ -36,13 +36,26 @@ void actor_registry::on_lead_ended(group_id group) {
 }
 
 void actor_registry::wake_led_actors() {
-  for (const auto& [group, lead] : leads_with_kinds()) {
-    const auto all = node_.store.replicas().mailboxes_of(group);
-    if (!all) node_.on_fatal("cannot read the actors from the store: " + all.error().text);
-    for (const auto& one : *all) {
-      if (one.may_have_messages && !one.path.empty()) (void)find_in(lead.get(), name_of(one.path));
-    }
+  for (const auto& [group, lead] : leads_with_kinds()) wake_actors_of(lead);
+}
+
+// Reading all mailboxes of a group is slow, so a change of one shard's leader does not repeat it for the others.
+void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
+  const auto entry = [&]() -> lead_entry* {
+    const auto found = leads_.find(lead->group());
+    return found != leads_.end() && found->second.writes == lead ? &found->second : nullptr;
+  };
+  std::unique_lock held{mutex_};
+  const auto kind_count = kinds_.size();
+  if (entry() == nullptr || entry()->woken_kinds == kind_count) return;
+  held.unlock();
+  const auto all = node_.store.replicas().mailboxes_of(lead->group());
+  if (!all) node_.on_fatal("cannot read the actors from the store: " + all.error().text);
+  for (const auto& one : *all) {
+    if (one.may_have_messages && !one.path.empty()) (void)find_in(lead.get(), name_of(one.path));
   }
+  held.lock();
+  if (auto* const own = entry()) own->woken_kinds = kind_count;
 }
 
 // Under the lock. A group counts the ids of its actors itself, under a home that no node has. When a lead opens, its store has
@@ -85,7 +98,7 @@ std::function<bool(queue_message&)> actor_registry::way_within(const std::shared
 }
 
 group_id actor_registry::group_of(std::string_view name) const {
-  return homes_ ? node_.access->snapshot()->group_of_kind(kind_in_name(name)) : group_id{};
+  return homes_ ? node_.access->snapshot()->group_of_actor(name) : group_id{};
 }
 
 std::shared_ptr<journal> actor_registry::lead_of(group_id group) const {
@@ -98,11 +111,36 @@ std::map<group_id, std::shared_ptr<journal>> actor_registry::leads_with_kinds() 
   std::map<group_id, std::shared_ptr<journal>> out;
   if (!homes_) return out;
   const std::lock_guard guard{mutex_};
+  const auto access = node_.access->snapshot();
   for (const auto& [name, entry] : kinds_) {
-    if (const auto own = leads_.find(group_of(name)); own != leads_.end())
-      out.emplace(own->first, own->second.writes);
+    const auto* const placed = access->placement_of(name);
+    if (placed == nullptr) continue;
+    for (const auto& [first, group] : placed->groups) {
+      if (const auto own = leads_.find(group); own != leads_.end()) out.emplace(group, own->second.writes);
+    }
   }
   return out;
+}
+
+std::size_t actor_registry::led_shard_count(std::string_view kind) const {
+  const auto access = node_.access->snapshot();
+  const auto* const placed = access->placement_of(kind);
+  if (placed == nullptr) return 0;
+  const std::lock_guard guard{mutex_};
+  return static_cast<std::size_t>(
+      std::count_if(placed->groups.begin(), placed->groups.end(),
+                    [this](const auto& one) { return leads_.contains(one.second); }));
+}
+
+void actor_registry::on_newer_state(newer_state_listener told) {
+  const std::lock_guard guard{listener_mutex_};
+  on_newer_state_ = std::move(told);
+}
+
+void actor_registry::report_newer_state(group_id group, const std::string& kind,
+                                        std::uint64_t version) const {
+  const std::lock_guard guard{listener_mutex_};
+  if (on_newer_state_) on_newer_state_(group, kind, version);
 }
 
 void actor_registry::on_kinds_added(std::function<void()> told) {

@@ -10,6 +10,7 @@
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker_events.hpp"
+#include "broker/durable/activity_calls.hpp"
 #include "broker/event_exchange.hpp"
 #include "broker/former_member.hpp"
 #include "broker/health_history.hpp"
@@ -365,6 +366,7 @@ void broker::stop(std::string_view how) {
     expects(simulated->advance_until(stop_timeout, is_finished), "a node that is told to stop stops");
   }
   finished.wait();
+  for (const auto& threads : runtime_->context.actors->activities()) threads->stop();
   if (auto kept = store_->write_clock(runtime_->context.clock.to_keep()); !kept) {
     settings_.log(
         node_context::severity::warning,

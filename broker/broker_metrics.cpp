@@ -70,6 +70,15 @@ broker_totals broker::totals() const {
 
 namespace {
 
+void add_led_shards(const actor_registry& actors, metrics_text& lines) {
+  std::vector<std::string> kinds;
+  actors.each_kind([&kinds](const actor_kind& kind, const kind_stats&) { kinds.push_back(kind.name); });
+  if (kinds.empty()) return;
+  lines.begin("posthorn_actor_shards_led", "gauge",
+              "Shards of a kind of durable actors that this node leads.");
+  for (const auto& kind : kinds) lines.add(actors.led_shard_count(kind), {{"kind", kind}});
+}
+
 class metric_lines {
 public:
   explicit metric_lines(metrics_text& out) : out_{out} {}
@@ -224,6 +233,7 @@ std::string broker::metrics() const {
   add_publishes(shared(), lines);
   add_bin(shared().bin, lines);
   add_kinds(shared(), out);
+  add_led_shards(*shared().actors, out);
   shared().quotas->add_metrics(out);
   const auto s = store_->space(false);
   lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);

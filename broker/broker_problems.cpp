@@ -3,6 +3,7 @@
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/activity_calls.hpp"
 #include "broker/durable/poison_problems.hpp"
 #include "broker/failure_streak.hpp"
 #include "broker/queue_problems.hpp"
@@ -139,6 +140,9 @@ std::vector<problem> broker::actor_problems() const {
     }
   }
   auto out = node.problems.by_reason();
+  for (const auto& threads : node.actors->activities()) {
+    for (auto& one : threads->overdue()) out.push_back(std::move(one));
+  }
   for (auto& one : find_poison_problems(node, *node.actors->crashes())) out.push_back(std::move(one));
   for (const auto& port : node.actors->dead_letter_queues()) {
     const working_port queue{*port};

@@ -7,6 +7,7 @@
 // Threads     handlers run in the actor's own handlers, one at a time for each actor, on any of the node's threads.
 #pragma once
 
+#include "access/shard_rule.hpp"
 #include "actors/supervisor_rules.hpp"
 #include "mailbox/queue/mailbox_rules.hpp"
 
@@ -61,6 +62,19 @@ struct state_migration {
 // `given`, with what `known` says for all that it leaves as a new child_spec has it.
 [[nodiscard]] child_spec completed(child_spec given, const child_spec& known);
 
+// The calls of an activity that is part of a service: see broker/durable/activity_calls.hpp.
+struct activity_work {
+  // Sends the result of a call, in a turn.
+  using reply = std::function<void(raw_turn&)>;
+
+  // Runs one call, and may block. Throws to fail it.
+  std::function<reply(std::string idempotency_key, std::uint32_t attempts, std::span<const std::byte> body,
+                      body_format format)>
+      run{};
+  unsigned threads = 0;
+  std::chrono::milliseconds time_limit{0};
+};
+
 struct actor_kind {
   // Throws to fail the turn.
   using handler = std::function<void(raw_turn&, std::span<const std::byte> body, body_format format)>;
@@ -108,6 +122,10 @@ struct actor_kind {
       .back_off = {.minimum = std::chrono::milliseconds{5}, .maximum = std::chrono::minutes{10}},
       // However often its messages fail: those limits are theirs.
       .budget = restart_intensity{std::numeric_limits<std::uint32_t>::max(), std::chrono::seconds{1}}};
+
+  shard_rule shards{};
+  std::uint32_t release = 0;  // the release of its service
+  activity_work activity{};   // `run` is null for all other kinds
 
   // The rules of its actors' mailboxes: those above, with the retries and the dead letters that follow from the rest.
   [[nodiscard]] mailbox_rules mailbox() const;

@@ -4,13 +4,47 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/port_factory.hpp"
+#include "broker/schema_log.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <charconv>
 #include <future>
+#include <thread>
 
 namespace posthorn {
+
+namespace {
+
+// A new cluster raises its protocol when all listed nodes have joined, or after ten seconds.
+result<void> wait_for_sharding(const node_context& node, const std::string& kind) {
+  const auto give_up_at = std::chrono::steady_clock::now() + std::chrono::seconds{15};
+  while (node.schema->protocol() < sharding_protocol) {
+    if (std::chrono::steady_clock::now() >= give_up_at) {
+      return overloaded(
+          "cannot create the shards of the kind '" + kind +
+          "': upgrade all members of the cluster to this version first, and run a majority of them");
+    }
+    std::this_thread::sleep_for(lease_poll_interval);
+  }
+  return {};
+}
+
+void log_other_shard_counts(const node_context& node, const std::map<std::string, shard_rule>& kinds) {
+  const auto access = node.access->snapshot();
+  for (const auto& [kind, rule] : kinds) {
+    const auto* const placed = access->placement_of(kind);
+    if (!rule.is_sharded() || placed == nullptr) continue;
+    if (placed->service == rule.service && placed->groups.size() == rule.count) continue;
+    const auto place = placed->is_sharded() ? "the " + std::to_string(placed->groups.size()) +
+                                                  " shards of the service '" + placed->service + "'"
+                                            : "its one Raft group";
+    node.log(node_context::severity::warning, "the kind '" + kind + "' stays in " + place +
+                                                  ", because shards are chosen when a kind is created");
+  }
+}
+
+}  // namespace
 
 // The hash fills the bits of the home, too: a connection tells its actors apart by this id alone.
 mailbox_id id_of_actor(std::string_view name) noexcept {
@@ -26,17 +60,44 @@ actor_owners::actor_owners(node_context& node, supervisor& tree,
   }
 }
 
-result<void> actor_owners::claim(const std::string& kind) {
-  if (node_.access->snapshot()->home_of_kind(kind)) return {};
-  const auto answered = std::make_shared<std::promise<result<access_answer>>>();
-  auto answer = answered->get_future();
-  node_.access->post(
-      access_request{claim_kind{kind, node_.number},
-                     [answered](const result<access_answer>& how) { answered->set_value(how); }});
-  const auto claimed = answer.get();
-  if (claimed) return {};
-  return error{claimed.error().code,
-               "the kind '" + kind + "' has no owner node in the cluster yet: " + claimed.error().text};
+result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds) {
+  const auto known = node_.access->snapshot();
+  std::string unowned;
+  for (const auto& [kind, rule] : kinds) {
+    if (auto same = known->check_shard_key(kind, rule.key); !same) return same;
+    if (known->home_of_kind(kind)) continue;
+    if (auto ready = rule.is_sharded() ? wait_for_sharding(node_, kind) : result<void>{}; !ready)
+      return ready;
+    unowned = kind;
+  }
+  if (!unowned.empty()) {
+    const auto answered = std::make_shared<std::promise<result<access_answer>>>();
+    auto answer = answered->get_future();
+    node_.access->post(
+        access_request{claim_kinds{kinds, node_.number},
+                       [answered](const result<access_answer>& how) { answered->set_value(how); }});
+    if (const auto claimed = answer.get(); !claimed) {
+      if (claimed.error().code == errc::refused) return claimed.error();
+      return error{claimed.error().code, "the kind '" + unowned + "' has no owner node in the cluster yet: " +
+                                             claimed.error().text};
+    }
+  }
+  log_other_shard_counts(node_, kinds);
+  return {};
+}
+
+void store_shard_rules(node_context& node, std::map<std::string, shard_rule> kinds) {
+  std::erase_if(kinds, [known = node.access->snapshot()](const auto& kind) {
+    return known->shard_rule_of(kind.first) == (kind.second.is_sharded() ? kind.second : shard_rule{});
+  });
+  if (kinds.empty()) return;
+  const auto log_failure = [&node](const result<access_answer>& how) {
+    if (how) return;
+    node.log(node_context::severity::warning,
+             "cannot store the number of shards, so restart this node before it founds a cluster: " +
+                 how.error().text);
+  };
+  node.access->post(access_request{claim_kinds{std::move(kinds)}, log_failure});
 }
 
 std::optional<node_number> actor_owners::home_of(std::string_view name) const {

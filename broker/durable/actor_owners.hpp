@@ -1,5 +1,5 @@
 // Locates durable actors in a cluster, and provides proxies for them. The first node to add a kind becomes
-// its owner (*home*), and the cluster metadata gives the kind a Raft group that starts there. A client's
+// its owner (*home*), and the cluster metadata gives the kind shards, or one Raft group that starts there. A client's
 // mailbox stays on the client's node.
 //
 // Owns      the outboxes for the clients of other nodes, and for their kinds that have no group yet.
@@ -26,8 +26,11 @@ public:
   actor_owners(node_context& node, supervisor& tree,
                const std::map<mailbox_id, recovered_mailbox>& recovered);
 
-  // Makes this node the kind's owner, unless it already has one. Blocks until the cluster has decided.
-  result<void> claim(const std::string& kind);
+  // Makes this node the owner of those kinds that have none, in one step. Blocks until the cluster has decided.
+  result<void> claim(const std::map<std::string, shard_rule>& kinds);
+  result<void> claim(const std::string& kind) {
+    return claim(std::map<std::string, shard_rule>{{kind, shard_rule{}}});
+  }
   // Returns the owner node of an actor ("kind/id") or of a client's mailbox; nullopt if it has no owner, or
   // the name is of neither form.
   [[nodiscard]] std::optional<node_number> home_of(std::string_view name) const;
@@ -52,6 +55,9 @@ private:
 
 // Returns an id that is the same on every node.
 [[nodiscard]] mailbox_id id_of_actor(std::string_view name) noexcept;
+
+// A standalone node stores the rules for the time when it founds a cluster. This does not wait for the disk.
+void store_shard_rules(node_context& node, std::map<std::string, shard_rule> kinds);
 
 // Makes a formerly standalone node the owner of the kinds that have actors in its store.
 result<void> claim_stored_kinds(const node_context& node, access_registry& access,

@@ -1,6 +1,7 @@
 #include "broker/durable/durable_actor.hpp"
 
 #include "broker/actor_registry.hpp"
+#include "broker/durable/activity_calls.hpp"
 #include "broker/durable/crash_log.hpp"
 #include "broker/durable/history.hpp"
 #include "broker/durable/known_senders.hpp"
@@ -17,6 +18,7 @@
 #include <chrono>
 #include <cstdio>
 #include <exception>
+#include <map>
 #include <optional>
 
 namespace posthorn {
@@ -25,6 +27,9 @@ namespace {
 
 // Events that are read from the store at once.
 constexpr std::size_t page_max = 256;
+// An unchanged state up to this size is written anyway. That touches one page, as the record of the mailbox
+// would, and keeps the actor's count of turns exact.
+constexpr std::size_t rewritten_size_max = 1024;
 
 std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message) {
   const auto words = capnp::messageToFlatArray(message);
@@ -66,6 +71,7 @@ public:
   span_teller(const span_teller&) = delete;
   span_teller& operator=(const span_teller&) = delete;
 
+  void began_earlier(std::chrono::nanoseconds by) noexcept { began_ -= by.count(); }
   void failed(const std::string& why) { failure_ = why; }
 
 private:
@@ -100,11 +106,13 @@ private:
 class durable_actor final : public message_handler {
 public:
   durable_actor(node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind,
-                kind_stats figures, std::string name, actor_state state)
+                kind_stats figures, std::string name, actor_state state,
+                std::shared_ptr<activity_threads> threads)
       : node_{node},
         port_{port},
         crashes_{node.actors->crashes()},
         kind_{std::move(kind)},
+        threads_{std::move(threads)},
         figures_{figures},
         name_{std::move(name)},
         state_{std::move(state)},
@@ -113,6 +121,7 @@ public:
 
   result<void> begin() override {
     if (state_.schema_version > kind_->schema_version) {
+      node_.actors->report_newer_state(port_.group, kind_->name, state_.schema_version);
       return refused("the state of actor '" + name_ + "' was written by version " +
                      std::to_string(state_.schema_version) + " of its schema; this program knows " +
                      std::to_string(kind_->schema_version) + ": start a newer program");
@@ -148,7 +157,34 @@ public:
     return deadline;
   }
 
+  [[nodiscard]] bool prepares() const override { return threads_ != nullptr; }
+
+  bool prepare(const delivery& message) override {
+    if (const auto found = calls_.find(message.at); found != calls_.end()) return found->second->has_ended;
+    const auto type = text_property(message.message->properties(), property::type).value_or("");
+    auto name = name_of_type(type);
+    // The turn rejects or keeps such a message, and needs no call for that.
+    if (kind_->find_handler(type) == nullptr ||
+        crashes_->find_poison({nullptr, port_.described, name, *message.message, message.at},
+                              message.attempts))
+      return true;
+    const auto call = calls_[message.at] = std::make_shared<running_call>();
+    call->queue = port_.weak_from_this();
+    call->request = message;
+    call->type = std::move(name);
+    call->idempotency_key = idempotency_key_of(state_.path, state_.mailbox, message.at);
+    call->format = body_format_of(*message.message);
+    threads_->start(call);
+    return false;
+  }
+
   answer take(const delivery& message, outgoing& sent, const occasion& when) override {
+    auto out = take_once(message, sent, when);
+    if (const auto call = calls_.extract(message.at)) out.prepared_for = call.mapped()->took;
+    return out;
+  }
+
+  answer take_once(const delivery& message, outgoing& sent, const occasion& when) {
     if (!has_headers(message.message->properties())) return take_new(message, sent, when);
     const auto numbered = sender_number_of(message.message->properties());
     if (!numbered) return of(verdict::rejected, numbered.error().text);
@@ -196,7 +232,11 @@ public:
     try {
       const turn_mark mark{port_, type_name};
       const message_in_progress in_case_of_crash{handling};
-      (*handle)(turn, envelope.body(), turn.format());
+      if (threads_) {
+        end_call(message.at, turn, tell);
+      } else {
+        (*handle)(turn, envelope.body(), turn.format());
+      }
       direct = kind_->journal.on() && changed_directly(turn);
     } catch (const unreadable_message& e) {
       return ended(tell, verdict::rejected, e.what());
@@ -246,7 +286,7 @@ public:
     ++state_.turn;
     changed_ = true;
     last_event_ = event;
-    to_be_written_ = to_be_written_ || direct;
+    to_be_written_ = to_be_written_ || direct || (!kind_->journal.on() && next && *next != state_.state);
     if (next) state_.state = std::move(*next);
     return out;
   }
@@ -254,7 +294,7 @@ public:
   void save(outgoing& to, sequence used) override {
     if (!std::exchange(changed_, false)) return;
     state_.used = used;
-    if (kind_->journal.on() && !wants_snapshot()) {
+    if (!wants_snapshot()) {
       auto& uses = to.writes.uses;
       if (uses.empty() || uses.back().path != state_.path) uses.push_back({state_.path, state_.mailbox, {}});
       uses.back().used = used;
@@ -276,7 +316,10 @@ public:
 
   [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
   // Who waits for the end of a turn that takes long is not to wait for the next one, too.
-  [[nodiscard]] std::size_t turns_at_once() const override { return kind_->may_wait ? 1 : 256; }
+  [[nodiscard]] std::size_t turns_at_once() const override {
+    if (kind_->activity.run) return kind_->activity.threads;
+    return kind_->may_wait ? 1 : 256;
+  }
   [[nodiscard]] const kind_stats* figures() const override { return &figures_; }
   [[nodiscard]] std::string name_of_type(std::string_view type) const override {
     const auto known = kind_->type_names.find(type);
@@ -302,7 +345,21 @@ private:
     return of(what, why);
   }
 
+  void end_call(sequence at, raw_turn& turn, span_teller& span) {
+    const auto found = calls_.find(at);
+    if (found == calls_.end())
+      throw turn_error{"the call was not started, because it had crashed a node before"};
+    auto& call = *found->second;
+    span.began_earlier(call.took);
+    if (call.failure) std::rethrow_exception(std::exchange(call.failure, nullptr));
+    call.reply(turn);
+  }
+
   [[nodiscard]] bool wants_snapshot() const {
+    if (!kind_->journal.on()) {
+      return to_be_written_ || state_.state.size() <= rewritten_size_max ||
+             state_.schema_version != kind_->schema_version || state_.type != kind_->state_type;
+    }
     const auto every = kind_->journal.snapshot_every;
     return to_be_written_ || (every != 0 && last_event_ - state_.last_event >= every);
   }
@@ -416,12 +473,14 @@ private:
   queue_port& port_;  // of its mailbox
   std::shared_ptr<crash_log> crashes_;
   std::shared_ptr<const actor_kind> kind_;
+  std::shared_ptr<activity_threads> threads_;  // null unless this is the queue of an activity
   kind_stats figures_;
   std::string name_;
 
   actor_state state_;         // last_event is what the store will have with the state that was saved last
   known_senders senders_;     // they are written among the state's questions
   std::uint64_t last_event_;  // of the journal
+  std::map<sequence, std::shared_ptr<running_call>> calls_;
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has
@@ -431,9 +490,10 @@ private:
 
 std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
                                                     std::shared_ptr<const actor_kind> kind,
-                                                    kind_stats figures, std::string name, actor_state state) {
+                                                    kind_stats figures, std::string name, actor_state state,
+                                                    std::shared_ptr<activity_threads> threads) {
   return std::make_unique<durable_actor>(node, port, std::move(kind), figures, std::move(name),
-                                         std::move(state));
+                                         std::move(state), std::move(threads));
 }
 
 }  // namespace posthorn

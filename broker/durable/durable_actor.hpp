@@ -11,9 +11,10 @@
 
 namespace posthorn {
 
-[[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(node_context& node, queue_port& port,
-                                                                  std::shared_ptr<const actor_kind> kind,
-                                                                  kind_stats figures, std::string name,
-                                                                  actor_state state);
+class activity_threads;
+
+[[nodiscard]] std::unique_ptr<message_handler> make_durable_actor(
+    node_context& node, queue_port& port, std::shared_ptr<const actor_kind> kind, kind_stats figures,
+    std::string name, actor_state state, std::shared_ptr<activity_threads> threads = nullptr);
 
 }  // namespace posthorn

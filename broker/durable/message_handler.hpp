@@ -46,11 +46,16 @@ public:
     bool changed = true;   // of one that is set aside: something is to be written all the same
     bool unstash = false;  // what was set aside before this turn comes again
     std::vector<timer_change> timers{};
+    std::chrono::nanoseconds prepared_for{0};  // counts as part of the turn
   };
 
   virtual ~message_handler() = default;
   // A new actor starts. An error: it cannot, and must not take messages.
   virtual result<void> begin() = 0;
+  // Returns true if each message needs `prepare` before its turn. Turns then run in any order.
+  [[nodiscard]] virtual bool prepares() const { return false; }
+  // Starts the work that precedes the message's turn, unless it has started already. Returns true if it has ended.
+  virtual bool prepare(const delivery&) { return true; }
   // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.
   virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
   // Puts what the turns have changed since the last call into `to`. `used`: the last sequence that its mailbox ever used.

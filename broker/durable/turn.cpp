@@ -86,7 +86,15 @@ std::string raw_turn::idempotency_key() const {
     return p_.path + "#" + std::to_string(p_.mailbox.value) + ".timer." + std::to_string(p_.number) + "." +
            std::to_string(p_.when.timer_due) + "." + std::string{p_.when.timer};
   }
-  return p_.path + "#" + std::to_string(p_.mailbox.value) + "." + std::to_string(p_.message.at.value);
+  return idempotency_key_of(p_.path, p_.mailbox, p_.message.at);
+}
+
+std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at) {
+  return path + "#" + std::to_string(mailbox.value) + "." + std::to_string(at.value);
+}
+
+std::string raw_turn::address_of_activity(std::string_view activity) const {
+  return p_.node.actors->address_of_activity(activity, shard_position(p_.kind.shards.key, id()));
 }
 
 std::optional<std::string_view> raw_turn::reply_to() const { return reply_to_of(message().properties()); }
@@ -94,8 +102,10 @@ std::optional<std::string_view> raw_turn::correlation_id() const {
   return correlation_id_of(message().properties());
 }
 
-body_format raw_turn::format() const {
-  const auto content = text_property(message().properties(), property::content_type);
+body_format raw_turn::format() const { return body_format_of(message()); }
+
+body_format body_format_of(const envelope& message) {
+  const auto content = text_property(message.properties(), property::content_type);
   return is_json(content.value_or("")) ? body_format::json : body_format::capnp;
 }
 

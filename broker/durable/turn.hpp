@@ -54,6 +54,10 @@ struct typed_message {
 inline constexpr std::string_view schedule_header = "x-schedule";
 // The correlation ids of this actor's questions begin with this.
 [[nodiscard]] std::string question_prefix(mailbox_id asker);
+// Returns the idempotency key of a message in an actor's mailbox.
+[[nodiscard]] std::string idempotency_key_of(const std::string& path, mailbox_id mailbox, sequence at);
+// Returns the format that the message's content type declares.
+[[nodiscard]] body_format body_format_of(const envelope& message);
 
 class raw_turn {
 public:
@@ -97,6 +101,8 @@ public:
 
   // To an actor ("kind/id") or a queue.
   void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});
+  // Returns the address to which this actor sends the calls of an activity.
+  [[nodiscard]] std::string address_of_activity(std::string_view activity) const;
   // To wherever the exchange leads now; nowhere is no error.
   void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m);
   // To the message's reply_to, with its correlation id. `wants_reply` says whether there is one.

@@ -74,9 +74,23 @@ void turn_runner::begin(worker_actor::pointer self, effects& fx) {
 }
 
 void turn_runner::keep(effects& from) {
-  for (auto& d : from.deliveries) to_take_.push_back(std::move(d));
+  if (handler_->prepares()) {
+    keep_prepared(from);
+  } else {
+    for (auto& d : from.deliveries) to_take_.push_back(std::move(d));
+  }
   node_.counters.delivered->inc(static_cast<std::int64_t>(from.deliveries.size()));
   from.deliveries.clear();
+}
+
+void turn_runner::keep_prepared(effects& from) {
+  for (auto& d : from.deliveries) preparing_.push_back(std::move(d));
+  if (unable_ || node_.now() < from_) return;
+  std::erase_if(preparing_, [this](const delivery& message) {
+    const bool is_prepared = handler_->prepare(message);
+    if (is_prepared) to_take_.push_back(delivery{message});
+    return is_prepared;
+  });
 }
 
 bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
@@ -97,7 +111,7 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
     const bool went_well = timer ? take_timer(fx, to, now) : take_message(fx, to, now);
     // The end of one turn is the begin of the next.
     const auto ended = clock();
-    const auto took = ended - std::exchange(begun, ended);
+    const auto took = ended - std::exchange(begun, ended) + prepared_for_.count();
     port_.response.note(took);
     if (const auto* figures = handler_->figures())
       figures->on_turn(std::chrono::nanoseconds{took}, !went_well);
@@ -132,6 +146,7 @@ message_handler::answer turn_runner::run(const delivery& message, outgoing& sent
   node_.reached("turn.taken");
   auto answer = message.message->trace_mark() == 0 ? handler_->take(message, sent, when)
                                                    : run_traced(message, sent, when);
+  prepared_for_ = answer.prepared_for;
   node_.reached("turn.handled");
   return answer;
 }
@@ -246,6 +261,8 @@ void turn_runner::give_back_unknown(effects& fx) {
 }
 
 void turn_runner::give_back_untaken(effects& fx) {
+  // The work on these messages is done, and they have no order to keep.
+  if (handler_->prepares()) return;
   std::vector<sequence_range> behind;
   for (std::size_t i = 0; i < to_take_.size(); ++i) behind.push_back({to_take_[i].at, to_take_[i].at});
   to_take_.clear();

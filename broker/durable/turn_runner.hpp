@@ -28,6 +28,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace posthorn {
 
@@ -85,6 +86,7 @@ private:
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
   void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
+  void keep_prepared(effects& from);
   void give_back_untaken(effects& fx);
   void wait_after_failure(std::int64_t now, std::uint32_t attempts);
   [[nodiscard]] std::chrono::milliseconds pause_after(std::uint32_t failures,
@@ -102,9 +104,11 @@ private:
   const consumer_id aside_;    // holds those that are set aside
   const consumer_id unknown_;  // holds those of unknown types
 
-  worker_actor::pointer self_ = nullptr;  // the actor of now
-  ring<delivery> to_take_;                // messages that wait for their turns
-  std::size_t stashed_ = 0;               // messages that are set aside
+  worker_actor::pointer self_ = nullptr;      // the actor of now
+  ring<delivery> to_take_;                    // messages that wait for their turns
+  std::vector<delivery> preparing_;           // see `message_handler::prepare`
+  std::chrono::nanoseconds prepared_for_{0};  // the last turn was prepared for this long
+  std::size_t stashed_ = 0;                   // messages that are set aside
   volatile_timers timers_;
   std::int64_t armed_ = 0;  // when the next timer_tick is due; 0: none is
   bool changed_ = false;    // the message_handler has something to save

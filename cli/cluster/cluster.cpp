@@ -113,8 +113,8 @@ exit_code transfer_a_lead(const command_context& context, const lead_transfer& g
   } else {
     body["queue"] = given.queue;
   }
-  const auto what = given.group != 0 ? "group " + std::to_string(given.group)
-                                     : given.queue + " and the other queues of its group";
+  const auto what =
+      given.group != 0 ? "group " + std::to_string(given.group) : given.queue + " and the rest of its group";
   return order(context, "POST", "/api/cluster/transfer", body, given.to + " leads " + what);
 }
 
@@ -132,10 +132,11 @@ void add_cluster(CLI::App& app, command_context& context) {
   add_cluster_recover(*group, context);
   add_cluster_care(*group, context);
 
-  const auto [transfer, lead] = add_verb(*group, context, "transfer",
-                                         "Move a replicated queue's leader to another node", transfer_a_lead);
+  const auto [transfer, lead] = add_verb(
+      *group, context, "transfer", "Move the leader of a queue or actor to another node", transfer_a_lead);
   auto* const queue =
-      transfer->add_option("QUEUE", lead->queue, "The other queues in its Raft group move with it")
+      transfer
+          ->add_option("QUEUE", lead->queue, "A queue, or an actor as KIND/ID; its whole Raft group moves")
           ->option_text(" ");
   transfer->add_option("--to", lead->to, "New leader; must have a replica of the queue")
       ->required()

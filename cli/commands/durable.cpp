@@ -49,6 +49,19 @@ void print_durable(const command_context& c, const json::array& rows, const char
   c.out << table.to_string(c.screen);
 }
 
+// Returns an empty text for a kind without shards.
+std::string shards_line(const json::value& kind) {
+  const auto count = number_at(kind, "shards");
+  if (count == 0) return {};
+  std::string nodes;
+  for (const auto& one : items_at(kind, "nodes"))
+    nodes += (nodes.empty() ? "" : ", ") + std::to_string(number_at(one, "shards_led")) + " on " +
+             text_at(one, "node");
+  return printable(text_at(kind, "name") + " has " + std::to_string(count) +
+                   (count == 1 ? " shard: " : " shards: ") + nodes) +
+         '\n';
+}
+
 exit_code show_kinds(const command_context& c, const durable_options&) {
   const auto kinds = http_get_list(c.access, "/api/actors/kinds");
   if (!kinds) return c.fail(kinds.error());
@@ -61,7 +74,7 @@ exit_code show_kinds(const command_context& c, const durable_options&) {
   for (const auto& kind : *kinds) {
     const auto& forms = part(kind, "messages");
     if (!forms.is_object()) continue;
-    c.out << '\n' << printable(text_at(kind, "name")) << " handles\n";
+    c.out << '\n' << shards_line(kind) << printable(text_at(kind, "name")) << " handles\n";
     for (const auto& form : forms.get_object()) {
       std::string fields;
       for (const auto& field : items_at(forms, form.key()))

@@ -39,6 +39,7 @@ struct Counter { sum @0 :Int64; }
 
 inline auto counters() {
   return posthorn::durable<messages::Counter>("counter")
+      .shards(12)  // spreads the counters over the nodes of a cluster
       .on<messages::Add>([](posthorn::turn<messages::Counter>& turn, messages::Add::Reader add) {
         turn.state().setSum(turn.state().getSum() + add.getAmount());
       })

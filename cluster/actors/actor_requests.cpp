@@ -15,8 +15,7 @@ error node_is_down(const std::string& node) {
   return {errc::unreachable, "node '" + node + "' is down: try again when it is back"};
 }
 
-result<void> check_leads_kind(const node_context& node, std::string_view name) {
-  const auto group = node.actors->group_of(name);
+result<void> check_leads_group(const node_context& node, group_id group, std::string_view name) {
   if (group == group_id{} || node.actors->lead_of(group)) return {};
   return error{errc::unreachable,
                "the group of '" + std::string{name} + "' currently has no leader: try again later"};
@@ -25,15 +24,19 @@ result<void> check_leads_kind(const node_context& node, std::string_view name) {
 }  // namespace
 
 result<actor_state> led_state(const node_context& node, std::string_view name) {
-  if (const auto leads = check_leads_kind(node, name); !leads) return leads.error();
+  if (const auto leads = check_leads_group(node, node.actors->group_of(name), name); !leads)
+    return leads.error();
   auto found = node.store.read_state(actor_registry::path_of(name));
   if (!found) return found.error();
   return std::move(*found).value_or(actor_state{});
 }
 
 result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
-                                           std::string_view after, std::size_t count_max) {
-  if (const auto leads = check_leads_kind(node, prefix); !leads) return leads.error();
+                                           std::string_view after, std::size_t count_max,
+                                           const std::vector<group_id>& shards) {
+  for (const auto group : shards.empty() ? std::vector<group_id>(1, node.actors->group_of(prefix)) : shards) {
+    if (const auto leads = check_leads_group(node, group, prefix); !leads) return leads.error();
+  }
   return node.actors->names(prefix, after, count_max);
 }
 
@@ -68,15 +71,18 @@ result<actor_state> actor_requests::state(const std::string& node, const std::st
 }
 
 result<std::vector<std::string>> actor_requests::names(const std::string& node, const std::string& prefix,
-                                                       std::string after, std::size_t count_max) {
+                                                       std::string after, std::size_t count_max,
+                                                       const std::vector<group_id>& shards) {
   std::vector<std::string> all;
   while (all.size() < count_max) {
     const auto count = std::min(names_max, count_max - all.size());
-    const auto given = ask(node, [prefix, after, count](auto out) {
+    const auto given = ask(node, [prefix, after, count, shards](auto out) {
       auto question = out.initAskNames();
       question.setPrefix(as_data(prefix));
       question.setAfter(as_data(after));
       question.setCountMax(static_cast<std::uint32_t>(count));
+      auto led = question.initShards(static_cast<unsigned>(shards.size()));
+      for (unsigned index = 0; index < led.size(); ++index) led.set(index, shards[index].value);
     });
     if (!given) return given.error();
     all.insert(all.end(), given->names.begin(), given->names.end());
@@ -156,14 +162,16 @@ void actor_requests::on_ask_state(actor_session& from, std::uint64_t id, const s
 
 void actor_requests::on_ask_names(actor_session& from, std::uint64_t id,
                                   wire::PlainFrame::AskNames::Reader question) {
-  read_for(
-      from, id,
-      [&node = network_->node, prefix = text_of(question.getPrefix()), after = text_of(question.getAfter()),
-       count = std::min<std::size_t>(question.getCountMax(), names_max)]() -> result<answer> {
-        auto found = led_names(node, prefix, after, count);
-        if (!found) return found.error();
-        return answer{.names = std::move(*found)};
-      });
+  std::vector<group_id> shards;
+  for (const auto shard : question.getShards()) shards.push_back({shard});
+  read_for(from, id,
+           [&node = network_->node, shards, prefix = text_of(question.getPrefix()),
+            after = text_of(question.getAfter()),
+            count = std::min<std::size_t>(question.getCountMax(), names_max)]() -> result<answer> {
+             auto found = led_names(node, prefix, after, count, shards);
+             if (!found) return found.error();
+             return answer{.names = std::move(*found)};
+           });
 }
 
 }  // namespace posthorn::cluster

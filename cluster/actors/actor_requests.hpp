@@ -15,10 +15,12 @@
 namespace posthorn::cluster {
 
 // Both functions read this node's store. They return `unreachable` if this node is not the leader of the
-// kind's group, because its store may then be stale.
+// actor's group, or of all `shards`, because its store may then be stale. The names may include actors of
+// shards that this node only follows.
 [[nodiscard]] result<actor_state> led_state(const node_context& node, std::string_view name);
 [[nodiscard]] result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
-                                                         std::string_view after, std::size_t count_max);
+                                                         std::string_view after, std::size_t count_max,
+                                                         const std::vector<group_id>& shards = {});
 
 class actor_requests {
 public:
@@ -28,7 +30,8 @@ public:
   // The result has the state and its type, and nothing else. The state is empty if there is none.
   [[nodiscard]] result<actor_state> state(const std::string& node, const std::string& name);
   [[nodiscard]] result<std::vector<std::string>> names(const std::string& node, const std::string& prefix,
-                                                       std::string after, std::size_t count_max);
+                                                       std::string after, std::size_t count_max,
+                                                       const std::vector<group_id>& shards = {});
 
   void on_ask_path(actor_session& from, std::uint64_t id, const std::string& path);
   void on_ask_state(actor_session& from, std::uint64_t id, const std::string& name);

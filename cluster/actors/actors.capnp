@@ -66,6 +66,7 @@ struct PlainFrame {
       prefix @28 :Data;
       after @29 :Data;
       countMax @30 :UInt32;
+      shards @39 :List(UInt64);  # The receiver must lead these groups. Empty if the kind is not sharded.
     }
     answer :group {
       errorCode @31 :UInt8;  # 0: none
@@ -78,6 +79,13 @@ struct PlainFrame {
 
     kinds @37 :List(Data);  # The sender's program has these kinds of durable actors by now.
   }
+
+  kindVersions @38 :List(KindVersion);  # one for each of `kinds`; version 0.2 sends none
+}
+
+struct KindVersion {
+  schemaVersion @0 :UInt32;
+  release @1 :UInt32;
 }
 
 struct CrashRecords {  # node -> node on the topic `crashes`, no answer. The receiver merges them with its own.

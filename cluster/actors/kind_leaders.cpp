@@ -1,5 +1,6 @@
 #include "cluster/actors/kind_leaders.hpp"
 
+#include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 
 #include <algorithm>
@@ -10,34 +11,66 @@ namespace posthorn::cluster {
 namespace {
 
 constexpr std::chrono::milliseconds kinds_look_interval{50};
-// A program that has some of the kinds gets so long to add the rest.
+// A program that has some of the kinds, or that leads a new shard, gets this long to add the rest.
 constexpr std::chrono::milliseconds kinds_grace{1000};
+// The founding entry has index 1.
+constexpr std::uint64_t first_epoch = 2;
+
+const char* reason_in_words(leader_choice::reason why) {
+  switch (why) {
+    case leader_choice::reason::newer_state: return "its program can read states that this one cannot";
+    case leader_choice::reason::newer_release: return "a majority of the replicas runs a newer release";
+    case leader_choice::reason::more_kinds: break;
+  }
+  return "its program has kinds of actors that this one lacks";
+}
 
 }  // namespace
 
-void kind_leaders::on_lead_begun(group_id group) {
-  leads_[group] = {};
+void kind_leaders::on_lead_begun(group_id group, std::uint64_t epoch) {
+  leads_[group] = {.is_first = epoch == first_epoch};
   look();
 }
 
 void kind_leaders::on_own_kinds() {
   if (is_closed_) return;
   own_.clear();
-  network_->node.actors->each_kind(
-      [this](const actor_kind& kind, const kind_stats&) { own_.push_back(kind.name); });
+  network_->node.actors->each_kind([this](const actor_kind& kind, const kind_stats&) {
+    own_[kind.name] = kind_version{kind.schema_version, kind.release};
+  });
   // A kind has no group while a member runs an older version, which would not know the frame.
-  const auto is_early = [this](const std::string& kind) {
-    return network_->node.actors->group_of(kind) == group_id{};
+  const auto is_early = [this](const auto& kind) {
+    return network_->node.actors->group_of(kind.first) == group_id{};
   };
   if (std::erase_if(own_, is_early) != 0) network_->way.after(kinds_grace, [this] { on_own_kinds(); });
   for (const auto& [name, session] : network_->sessions) tell(*session);
+  on_programs_changed();
+}
+
+void kind_leaders::on_kinds(const actor_session& from, wire::PlainFrame::Reader announced) {
+  const auto names = announced.getKinds();
+  const auto versions = announced.getKindVersions();
+  auto& known = others_[from.peer()];
+  known.clear();
+  for (unsigned index = 0; index < names.size(); ++index) {
+    auto& version = known[text_of(names[index])];
+    if (index < versions.size())
+      version = kind_version{versions[index].getSchemaVersion(), versions[index].getRelease()};
+  }
+  on_programs_changed();
+}
+
+void kind_leaders::on_newer_state(group_id group, const std::string& kind, std::uint64_t version) {
+  const auto found = leads_.find(group);
+  if (found == leads_.end() || found->second.newer_states[kind] >= version) return;
+  found->second.newer_states[kind] = version;
   look();
 }
 
-void kind_leaders::on_kinds(const actor_session& from, capnp::List<capnp::Data>::Reader names) {
-  auto& known = others_[from.peer()];
-  known.clear();
-  for (const auto name : names) known.push_back(text_of(name));
+void kind_leaders::on_programs_changed() {
+  groups_.restrict_shards([this](group_id shard, node_number leader, node_number target) {
+    return is_shard_target(shard, leader, target);
+  });
   look();
 }
 
@@ -49,17 +82,33 @@ void kind_leaders::close() {
 void kind_leaders::tell(actor_session& whom) const {
   if (own_.empty()) return;
   whom.send(0, [this](wire::PlainFrame::Builder out) {
-    auto list = out.initKinds(is_closed_ ? 0 : static_cast<unsigned>(own_.size()));
-    for (unsigned index = 0; index < list.size(); ++index) list.set(index, as_data(own_[index]));
+    auto names = out.initKinds(is_closed_ ? 0 : static_cast<unsigned>(own_.size()));
+    auto versions = out.initKindVersions(names.size());
+    auto kind = own_.begin();
+    for (unsigned index = 0; index < names.size(); ++index, ++kind) {
+      names.set(index, as_data(kind->first));
+      versions[index].setSchemaVersion(kind->second->schema_version);
+      versions[index].setRelease(kind->second->release);
+    }
   });
 }
 
 void kind_leaders::look() {
-  if (is_closed_ || leads_.empty()) return;
-  // Another node may tell of a kind before this one has followed the schema so far.
-  bool looks_again = std::any_of(others_.begin(), others_.end(),
-                                 [this](const auto& other) { return count_in({}, other.second) != 0; });
-  for (auto& [group, own] : leads_) looks_again = look_at(group, own) || looks_again;
+  if (is_closed_ || leads_.empty() || (own_.empty() && others_.empty())) return;
+  const auto access = network_->node.access->snapshot();
+  // Another node may announce a kind before this one has applied its metadata.
+  bool looks_again = false;
+  for (const auto& other : others_) {
+    for (const auto& kind : other.second)
+      looks_again = looks_again || access->placement_of(kind.first) == nullptr;
+  }
+  std::map<group_id, group_figures> figures;
+  for (const auto& one : groups_.figures()) figures[one.id] = one;
+  for (auto& [id, own] : leads_) {
+    const auto* const group = access->find_group(id);
+    if (group != nullptr && !group->kinds.empty())
+      looks_again = look_at(*group, figures[id], own) || looks_again;
+  }
   if (!looks_again || std::exchange(is_armed_, true)) return;
   network_->way.after(kinds_look_interval, [this] {
     is_armed_ = false;
@@ -67,54 +116,79 @@ void kind_leaders::look() {
   });
 }
 
-bool kind_leaders::look_at(group_id group, lead& own) {
-  const auto own_count = count_in(group, own_);
-  bool lacks = false;
-  auto most = own_count;
-  std::optional<node_number> best;
+bool kind_leaders::look_at(const group_record& group, const group_figures& figures, lead& own) {
+  const auto kinds = restricted_to(own_, group.kinds);
+  const auto others = candidates_for(group, figures);
+  bool lacks = false, is_behind = false;
   std::vector<node_number> able, heirs;
-  for (const auto& [node, kinds] : others_) {
-    const auto count = count_in(group, kinds);
-    if (count != 0) able.push_back(node);
-    if (count >= own_count) heirs.push_back(node);
-    lacks = lacks || count > own_count;
-    if (count <= most || !can_lead(group, node)) continue;
-    most = count;
-    best = node;
+  if (group.is_shard() && !kinds.empty()) able.push_back(network_->node.number);
+  for (const auto& other : others) {
+    able.push_back(other.node);
+    if (can_replace(other.kinds, kinds)) heirs.push_back(other.node);
+    lacks = lacks || other.kinds.size() > kinds.size();
+    is_behind = is_behind || !is_up_to_date(kinds, other.kinds);
   }
-  groups_.prefer(group, std::move(able));
-  groups_.name_heirs(group, own_count != 0 ? std::optional{std::move(heirs)} : std::nullopt);
+  groups_.prefer(group.id, std::move(able));
+  groups_.name_heirs(group.id, kinds.empty() ? std::nullopt : std::optional{std::move(heirs)});
   const auto now = network_->way.now();
   own.lacks_since = lacks ? std::optional{own.lacks_since.value_or(now)} : std::nullopt;
-  if (!best || own.is_handed_over || (own_count != 0 && now < *own.lacks_since + kinds_grace)) return lacks;
+  const auto voter_count = std::count_if(figures.replicas.begin(), figures.replicas.end(),
+                                         [](const auto& one) { return one.votes; });
+  const auto choice = choose_leader(kinds, own.newer_states, others, static_cast<std::size_t>(voter_count));
+  if (!choice || own.is_handed_over) return is_behind;
+  const bool may_add_kinds = !kinds.empty() || (group.is_shard() && own.is_first);
+  if (choice->why == leader_choice::reason::more_kinds && may_add_kinds &&
+      now < *own.lacks_since + kinds_grace)
+    return true;
   own.is_handed_over = true;
-  groups_.hand_over(group, best, [this, group, to = *best](const result<void>& how) {
-    if (const auto found = leads_.find(group); found != leads_.end()) found->second = {};
-    if (!how || is_closed_) return;
-    auto& node = network_->node;
-    node.log(node_context::severity::info,
-             "node '" + node.others->name_of(to) + "' leads group " + std::to_string(group.value) +
-                 " now, because its program has kinds of actors that this one lacks");
-  });
+  transfer(group.id, *choice);
   return true;
 }
 
-std::size_t kind_leaders::count_in(group_id group, const kind_names& kinds) const {
-  const auto& actors = *network_->node.actors;
-  return static_cast<std::size_t>(
-      std::count_if(kinds.begin(), kinds.end(),
-                    [&actors, group](const std::string& kind) { return actors.group_of(kind) == group; }));
+void kind_leaders::transfer(group_id group, leader_choice to) {
+  groups_.hand_over(group, to.node, [this, group, to](const result<void>& how) {
+    if (const auto found = leads_.find(group); found != leads_.end()) {
+      found->second.is_handed_over = false;
+      found->second.lacks_since.reset();
+    }
+    if (!how || is_closed_) return;
+    auto& node = network_->node;
+    node.log(node_context::severity::info, "node '" + node.others->name_of(to.node) + "' leads group " +
+                                               std::to_string(group.value) + " now, because " +
+                                               reason_in_words(to.why));
+  });
 }
 
-bool kind_leaders::can_lead(group_id group, node_number node) const {
-  if (!groups_.hears(node)) return false;
-  for (const auto& one : groups_.figures()) {
-    if (one.id != group) continue;
-    return std::any_of(one.replicas.begin(), one.replicas.end(), [node](const auto& replica) {
-      return replica.node == node && replica.votes && replica.answers && !replica.gets_copy;
-    });
+std::vector<leader_candidate> kind_leaders::candidates_for(const group_record& group,
+                                                           const group_figures& figures) const {
+  std::vector<leader_candidate> out;
+  for (const auto& [node, all] : others_) {
+    leader_candidate one{
+        .node = node, .kinds = restricted_to(all, group.kinds), .is_fit = groups_.is_fit(node)};
+    for (const auto& replica : figures.replicas) {
+      if (replica.node != node) continue;
+      one.votes = replica.votes;
+      one.can_lead = replica.votes && replica.answers && !replica.gets_copy && groups_.hears(node);
+    }
+    if (!one.kinds.empty()) out.push_back(std::move(one));
   }
-  return false;
+  // Shards begin at different candidates, so that a node's leaderships do not all go to the same one.
+  if (group.is_shard() && !out.empty())
+    std::rotate(out.begin(), out.begin() + static_cast<std::ptrdiff_t>(group.id.value % out.size()),
+                out.end());
+  return out;
+}
+
+bool kind_leaders::is_shard_target(group_id shard, node_number leader, node_number target) const {
+  if (is_closed_) return false;
+  const auto kinds = network_->node.access->snapshot()->kinds_of(shard);
+  const auto program_of = [&](node_number node) {
+    if (node == network_->node.number) return restricted_to(own_, kinds);
+    const auto found = others_.find(node);
+    return found != others_.end() ? restricted_to(found->second, kinds) : program_kinds{};
+  };
+  const auto its = program_of(target);
+  return !its.empty() && is_up_to_date(its, program_of(leader));
 }
 
 }  // namespace posthorn::cluster

@@ -4,6 +4,8 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/actor_owners.hpp"
+#include "broker/replication.hpp"
 #include "cluster/actors/actor_requests.hpp"
 #include "cluster/actors/crash_exchange.hpp"
 #include "cluster/actors/hosted_children.hpp"
@@ -13,6 +15,8 @@
 #include "cluster/consensus/schema_group.hpp"
 
 #include <algorithm>
+#include <iterator>
+#include <set>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -115,7 +119,8 @@ public:
   }
 
   result<std::optional<actor_state>> state(std::string_view name) override {
-    auto found = at_leader<actor_state>(name, [&](const std::optional<std::string>& other) {
+    auto found = despite_elections<actor_state>([&] {
+      const auto other = if_other(network_->node.actors->home_of_kind(name));
       return other ? questions_.state(*other, std::string{name}) : led_state(network_->node, name);
     });
     if (!found) return found.error();
@@ -125,10 +130,8 @@ public:
   result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
                                          std::size_t count_max) override {
     const auto of_one_kind = [&](const std::string& begin) {
-      return at_leader<std::vector<std::string>>(begin, [&](const std::optional<std::string>& other) {
-        return other ? questions_.names(*other, begin, std::string{after}, count_max)
-                     : led_names(network_->node, begin, after, count_max);
-      });
+      return despite_elections<std::vector<std::string>>(
+          [&] { return names_at_leaders(begin, after, count_max); });
     };
     if (prefix.find('/') != std::string_view::npos) return of_one_kind(std::string{prefix});
     std::vector<std::string> all;
@@ -147,10 +150,15 @@ public:
 
   // The links keep this object as long as their thread runs.
   void follow_kinds(journal_groups& groups) {
-    groups.listen({.on_begun = [this](group_id group, std::uint64_t) { leaders_.on_lead_begun(group); },
-                   .on_ended = [this](group_id group) { leaders_.on_lead_ended(group); }});
+    groups.listen(
+        {.on_begun = [this](group_id group, std::uint64_t epoch) { leaders_.on_lead_begun(group, epoch); },
+         .on_ended = [this](group_id group) { leaders_.on_lead_ended(group); }});
     network_->node.actors->on_kinds_added(
         [this, network = network_] { network->post([this] { leaders_.on_own_kinds(); }); });
+    network_->node.actors->on_newer_state(
+        [this, network = network_](group_id group, const std::string& kind, std::uint64_t version) {
+          network->post([this, group, kind, version] { leaders_.on_newer_state(group, kind, version); });
+        });
     leaders_.on_own_kinds();
   }
 
@@ -216,7 +224,7 @@ private:
       case kind::ASK_STATE: return questions_.on_ask_state(from, id, text_of(in.getAskState()));
       case kind::ASK_NAMES: return questions_.on_ask_names(from, id, in.getAskNames());
       case kind::ANSWER: return questions_.on_answer(id, in.getAnswer());
-      case kind::KINDS: return leaders_.on_kinds(from, in.getKinds());
+      case kind::KINDS: return leaders_.on_kinds(from, in);
     }
     network_->way.drop(from.peer(), "it has sent a frame about actors that this version does not know");
   }
@@ -231,25 +239,50 @@ private:
     return out;
   }
 
-  [[nodiscard]] std::vector<std::string> all_kinds() const {
+  [[nodiscard]] std::set<std::string> all_kinds() const {
     const auto access = network_->node.access->snapshot();
     const auto members = group_.members();
-    std::vector<std::string> out;
-    for (const auto& group : access->groups())
-      out.insert(out.end(), group->kinds.begin(), group->kinds.end());
+    std::set<std::string> out;
+    for (const auto& group : access->groups()) out.insert(group->kinds.begin(), group->kinds.end());
     for (const auto& one : members->members) {
-      for (auto& kind : access->kinds_without_group(one.number)) out.push_back(std::move(kind));
+      for (auto& kind : access->kinds_without_group(one.number)) out.insert(std::move(kind));
     }
     return out;
   }
 
-  // Reads at the leader of the actor's group, and goes on trying for the time that an election may take.
+  // The prefix names one kind. Each node that leads some of its shards is asked once.
+  [[nodiscard]] result<std::vector<std::string>> names_at_leaders(const std::string& prefix,
+                                                                  std::string_view after,
+                                                                  std::size_t count_max) {
+    const auto& node = network_->node;
+    const auto access = node.access->snapshot();
+    std::map<std::optional<std::string>, std::vector<group_id>> leaders;
+    if (const auto* placed = access->placement_of(kind_in_name(prefix));
+        placed != nullptr && placed->is_sharded()) {
+      for (const auto& [first, shard] : placed->groups)
+        leaders[if_other(node.groups->leader_of(shard))].push_back(shard);
+    } else {
+      leaders.try_emplace(if_other(node.actors->home_of_kind(prefix)));
+    }
+    std::vector<std::string> all;
+    for (const auto& [other, shards] : leaders) {
+      const auto some = other ? questions_.names(*other, prefix, std::string{after}, count_max, shards)
+                              : led_names(node, prefix, after, count_max, shards);
+      if (!some) return some.error();
+      const auto before = std::exchange(all, {});
+      std::set_union(before.begin(), before.end(), some->begin(), some->end(), std::back_inserter(all));
+      all.resize(std::min(all.size(), count_max));
+    }
+    return all;
+  }
+
+  // Retries a read at a leader for the time that an election may take.
   template <class T, class Read>
-  [[nodiscard]] result<T> at_leader(std::string_view actor, const Read& read) const {
+  [[nodiscard]] static result<T> despite_elections(const Read& read) {
     constexpr int tries_max = 150;
     constexpr std::chrono::milliseconds pause{20};
     for (int tries = 1;; ++tries) {
-      result<T> found = read(other_home_of(actor));
+      result<T> found = read();
       if (found || found.error().code != errc::unreachable) return found;
       if (tries == tries_max)
         return error{errc::unreachable, found.error().text + ", or see `posthorn cluster status`"};
@@ -257,9 +290,8 @@ private:
     }
   }
 
-  // Nothing: the kind of this durable actor runs here, or nowhere.
-  [[nodiscard]] std::optional<std::string> other_home_of(std::string_view actor) const {
-    const auto home = network_->node.actors->home_of_kind(actor.substr(0, actor.find('/')));
+  // Returns the node's name, unless it is this node or none.
+  [[nodiscard]] std::optional<std::string> if_other(std::optional<node_number> home) const {
     const auto members = group_.members();
     const auto* who = home && *home != members->self ? members->find(*home) : nullptr;
     return who == nullptr ? std::nullopt : std::optional{who->name};

@@ -78,7 +78,7 @@ void adoptions::take_step(group_id group) {
   std::erase_if(one.old_ports, [](const auto& old) { return old->retires == retirement::over; });
   if (!one.old_ports.empty()) return look_again(one.is_home ? look_interval : quiet_time);
   if (one.is_home && with_.groups.awaits_adoption(group)) {
-    if (const auto listed = list_actors(one); !listed)
+    if (const auto listed = list_actors(group, one); !listed)
       return with_.node.on_fatal("cannot read from the store: " + listed.error().text);
     if (!one.kinds.empty()) return look_again({});
     const auto news = "Raft group " + std::to_string(group.value) + " has adopted " +
@@ -107,13 +107,15 @@ bool adoptions::is_calm(adoption& one) const {
 }
 
 // In a cluster, no actor runs before its kind has a lead, so nobody writes to these mailboxes.
-result<void> adoptions::list_actors(adoption& one) const {
+result<void> adoptions::list_actors(group_id group, adoption& one) const {
   if (one.kinds.empty()) return {};
   const auto& store = with_.node.store;
   const auto paths =
       store.actor_paths(actor_registry::path_of(one.kinds.back()) + "/", one.listed, listed_at_once_max);
   if (!paths) return paths.error();
+  const auto access = broker_->access();
   for (const auto& path : *paths) {
+    if (access->group_of_actor(actor_registry::name_of(path)) != group) continue;
     const auto state = store.read_state(path);
     if (!state) return state.error();
     if (*state) one.mailboxes.push_back((*state)->mailbox);

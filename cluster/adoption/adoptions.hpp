@@ -66,7 +66,7 @@ private:
   void take_step(group_id group);
   void enter(adoption& one, phase next) const;
   [[nodiscard]] bool is_calm(adoption& one) const;
-  result<void> list_actors(adoption& one) const;
+  result<void> list_actors(group_id group, adoption& one) const;
 
   parts with_;
   broker* broker_ = nullptr;

@@ -23,6 +23,7 @@ struct group_context : group_parts {
   std::vector<journal_groups::listener> listeners;
   std::map<group_id, std::vector<node_number>> preferred;
   std::map<group_id, std::optional<std::vector<node_number>>> heirs;
+  journal_groups::shard_target_rule is_shard_target;
   // Schedules the group's work for the next iteration of the event loop.
   std::function<void(group_id)> wake;
   std::vector<group_write> writes;  // written to the log together

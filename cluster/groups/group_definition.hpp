@@ -26,6 +26,7 @@ struct group_definition {
   // Nodes that have not yet reported what their replicas contain of recovered queues. They keep their
   // replicas while they are running.
   std::set<node_number> awaited{};
+  bool is_shard = false;  // its leader and replicas are spread over the nodes that run its service
 
   friend bool operator==(const group_definition&, const group_definition&) = default;
 };

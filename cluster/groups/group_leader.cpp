@@ -14,6 +14,10 @@ constexpr std::chrono::milliseconds hand_over_rest{2000};
 // A replica that has not got on for so long holds up nobody.
 constexpr std::chrono::milliseconds laggard_wait_max{250};
 
+// A node that has just started gets this long to add its kinds before its replica of a shard moves away. The
+// second time applies while the shard is unavailable, because its leader lacks the kinds too.
+constexpr std::chrono::milliseconds misplaced_time_max{10'000}, misplaced_leader_time_max{2000};
+
 // Every standby is a learner, whatever the plan does. Nothing: the replicas stay as they are.
 std::optional<replica_set> with_standbys(std::optional<replica_set> planned, const replica_set& now,
                                          const roster& all) {
@@ -350,7 +354,8 @@ std::vector<planned_store> group_leader::planned_stores() const {
   };
   const auto stays = [&](store_id store) {
     // A program keeps its replica while it starts anew.
-    const bool is_wanted = is_preferred(store) || (group_.size == 0 && is_among(raft_.replicas(), store));
+    const bool is_wanted =
+        is_preferred(store) || ((group_.size == 0 || group_.is_shard) && is_among(raft_.replicas(), store));
     if (const auto number = nodes.number_of(store))
       return (all.find(*number)->keeps_queues || is_wanted) && !nodes.condition_of(store).is_leaving;
     // The roster may lag behind the group.
@@ -380,8 +385,17 @@ std::optional<replica_set> group_leader::plan_replicas() {
   auto stores = planned_stores();
   if (move_ && (!group_.chosen.empty() || !goes_on(*move_, stores))) move_.reset();
   if (move_) return next_replicas_of_move(std::move(stores), *move_);
-  if (group_.chosen.empty()) return next_replicas(std::move(stores), group_.size);
-  return next_chosen_replicas(std::move(stores), group_.chosen.size());
+  if (!group_.chosen.empty()) return next_chosen_replicas(std::move(stores), group_.chosen.size());
+  if (!group_.is_shard) return next_replicas(std::move(stores), group_.size);
+  const auto now = node_.nodes.awake_time();
+  misplaced_since_ =
+      has_misplaced_replica(stores) ? std::optional{misplaced_since_.value_or(now)} : std::nullopt;
+  const bool is_available = std::any_of(stores.begin(), stores.end(),
+                                        [](const auto& one) { return one.leads && one.is_preferred; });
+  const bool replaces =
+      misplaced_since_ &&
+      now - *misplaced_since_ >= (is_available ? misplaced_time_max : misplaced_leader_time_max);
+  return next_shard_replicas(std::move(stores), group_.size, replaces);
 }
 
 void group_leader::follow_roster() {

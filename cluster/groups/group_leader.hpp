@@ -103,6 +103,7 @@ private:
 
   std::map<store_id, follower> followers_;
   std::optional<replica_move> move_;
+  std::optional<time> misplaced_since_;  // see `has_misplaced_replica`
   store_id successor_{};
   time give_up_at_{0}, rests_until_{0};
 };

@@ -120,6 +120,14 @@ public:
     node_.heirs[group] = std::move(nodes);
   }
 
+  void restrict_shards(shard_target_rule rule) override {
+    node_.is_shard_target = std::move(rule);
+    if (std::any_of(defined_.begin(), defined_.end(), [](const auto& one) { return one.second.is_shard; }))
+      spreading_.on_change();
+  }
+
+  bool is_fit(node_number node) const override { return node_.nodes.is_fit(node_.nodes.store_of(node)); }
+
   void set_standings(std::map<node_number, node_standing> all) override {
     node_.nodes.set_standings(std::move(all));
     wake_all();

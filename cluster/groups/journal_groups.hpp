@@ -106,11 +106,18 @@ public:
   // or before the lead's first lease.
   [[nodiscard]] virtual std::chrono::milliseconds lease_end(group_id group) const = 0;
   // Names the nodes that can run the group's durable actors. While this node is the leader, they become
-  // voters even if they keep no queues, or if that raises three voters to four.
+  // voters even if they keep no queues, or if that raises three voters to four. A shard keeps its number of
+  // replicas, and moves them to these nodes.
   virtual void prefer(group_id group, std::vector<node_number> nodes) = 0;
   // Names the only nodes that run all of the group's durable actors that this node runs. A drain transfers
   // leadership to no other node.
   virtual void name_heirs(group_id group, std::optional<std::vector<node_number>> nodes) = 0;
+  // Rebalancing gives a shard's leadership or replica only to a node for which `rule` returns true. Call it
+  // again when the answers have changed, which schedules a rebalancing if there are shards.
+  using shard_target_rule = std::function<bool(group_id shard, node_number leader, node_number target)>;
+  virtual void restrict_shards(shard_target_rule rule) = 0;
+  // Returns true if the node is running, has free space, and is neither drained nor leaving.
+  [[nodiscard]] virtual bool is_fit(node_number node) const = 0;
   // A drained node transfers its leaderships and lets the others win elections. `all` includes this node.
   virtual void set_standings(std::map<node_number, node_standing> all) = 0;
   // Makes all nodes start rebalancing leaders and replicas. `figures` shows this when the call returns.

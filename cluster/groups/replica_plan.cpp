@@ -98,21 +98,49 @@ std::optional<replica_set> step_towards(std::vector<planned_store> stores, const
   return std::nullopt;
 }
 
-}  // namespace
-
-std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size) {
+std::optional<replica_set> first_step(std::vector<planned_store> stores, unsigned size) {
   const auto count = count_stores(stores);
   if (count.all == 0) return std::nullopt;
-  order_by_zones(stores);
-  for (const auto& one : stores) {
-    if (size == 0 && count.all > 2 && one.is_preferred && one.stays && one.has != role::voter)
-      size = count.all;
-  }
   for (auto& changed : stores) {
     const auto next = next_role(changed, count, size);
     if (std::exchange(changed.has, next) != next) return replicas_among(stores);
   }
   return std::nullopt;
+}
+
+bool is_idle_voter(const planned_store& one) {
+  return one.has == role::voter && one.stays && one.answers && !one.is_preferred;
+}
+
+}  // namespace
+
+std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size) {
+  const auto count = count_stores(stores);
+  order_by_zones(stores);
+  for (const auto& one : stores) {
+    if (size == 0 && count.all > 2 && one.is_preferred && one.stays && one.has != role::voter)
+      size = count.all;
+  }
+  return first_step(std::move(stores), size);
+}
+
+bool has_misplaced_replica(const std::vector<planned_store>& stores) {
+  return std::any_of(stores.begin(), stores.end(), is_idle_voter) &&
+         std::any_of(stores.begin(), stores.end(), [](const planned_store& one) {
+           return one.has != role::voter && one.stays && one.answers && one.is_preferred;
+         });
+}
+
+std::optional<replica_set> next_shard_replicas(std::vector<planned_store> stores, unsigned size,
+                                               bool replaces) {
+  order_by_zones(stores);
+  // The first store that can take a step takes it.
+  std::stable_partition(stores.begin(), stores.end(), [](const planned_store& one) {
+    return (one.has == role::voter) != one.is_preferred;
+  });
+  if (replaces && has_misplaced_replica(stores))
+    std::find_if(stores.begin(), stores.end(), is_idle_voter)->stays = false;
+  return first_step(std::move(stores), size);
 }
 
 std::optional<replica_set> next_chosen_replicas(std::vector<planned_store> stores, std::size_t count) {

@@ -30,6 +30,12 @@ struct replica_move {
 // New replicas are chosen from the zones that have the fewest, and then in the order of `stores`. A step that
 // removes the leader needs a leadership transfer first.
 [[nodiscard]] std::optional<replica_set> next_replicas(std::vector<planned_store> stores, unsigned size);
+// Returns true if a running voter of a shard is not preferred, and a preferred node could replace it.
+[[nodiscard]] bool has_misplaced_replica(const std::vector<planned_store>& stores);
+// Like `next_replicas`, but preferred nodes get a replica first and lose it last. If `replaces`, a misplaced
+// replica moves.
+[[nodiscard]] std::optional<replica_set> next_shard_replicas(std::vector<planned_store> stores, unsigned size,
+                                                             bool replaces);
 // For a group whose replicas an operator has placed on `count` nodes, which may be an even number. Other
 // nodes replace chosen ones that do not stay.
 [[nodiscard]] std::optional<replica_set> next_chosen_replicas(std::vector<planned_store> stores,

@@ -15,6 +15,15 @@ const spread_node* node_with(const std::vector<spread_node>& nodes, store_id sto
   return found != nodes.end() ? &*found : nullptr;
 }
 
+bool is_target_of(const spread_group& group, store_id store) {
+  return !group.targets || std::count(group.targets->begin(), group.targets->end(), store) != 0;
+}
+
+bool may_get_replica(const spread_group& group, const spread_node& node) {
+  return (group.targets ? node.is_fit && is_target_of(group, node.store) : node.keeps_queues) &&
+         std::count(group.voters.begin(), group.voters.end(), node.store) == 0;
+}
+
 // Counts the voters that would share a zone with `node`, were it one of them instead of `replaced`.
 std::int64_t zone_mates(const std::vector<spread_node>& nodes, const spread_group& group,
                         const spread_node& node, store_id replaced) {
@@ -42,7 +51,7 @@ std::optional<spread_step> next_replica_step(const std::vector<spread_node>& nod
       const auto* from = node_with(nodes, voter);
       if (from == nullptr || voter == group.leader) continue;
       for (const auto& to : nodes) {
-        if (!to.keeps_queues || std::count(group.voters.begin(), group.voters.end(), to.store) != 0) continue;
+        if (!may_get_replica(group, to)) continue;
         const std::pair gain{zone_mates(nodes, group, *from, voter) - zone_mates(nodes, group, to, voter),
                              counts[voter] - counts[to.store]};
         if (gain <= best_gain) continue;
@@ -66,12 +75,13 @@ std::optional<spread_step> next_lead_step(const std::vector<spread_node>& nodes,
                                           const std::vector<spread_group>& groups) {
   store_loads loads;
   std::vector<lead_move> moves;
-  for (const auto& [id, leader, voters, mobility] : groups) {
+  for (const auto& group : groups) {
+    const auto& [id, leader, voters, mobility, targets] = group;
     loads[leader] += mobility.weight;
     if (!mobility.lead_may_move || mobility.is_changing || mobility.weight == 0) continue;
     for (const auto voter : voters) {
       const auto* to = node_with(nodes, voter);
-      if (voter != leader && to != nullptr && to->is_fit)
+      if (voter != leader && to != nullptr && to->is_fit && is_target_of(group, voter))
         moves.push_back({{spread_step::kind::lead, id, leader, voter}, mobility.weight});
     }
   }

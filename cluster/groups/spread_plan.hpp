@@ -24,6 +24,8 @@ struct spread_group {
   store_id leader{};
   std::vector<store_id> voters{};
   group_mobility mobility{};
+  // If set, only these nodes may get the leadership or a replica, whether or not they keep queues.
+  std::optional<std::vector<store_id>> targets{};
 };
 
 struct spread_step {

@@ -120,6 +120,7 @@ void spreading::plan(const std::vector<spread_node>& nodes) {
     for (const auto& [store, votes] : one.claim().replicas) {
       if (votes) seen.voters.push_back(store);
     }
+    if (one.definition().is_shard) seen.targets = targets_of(seen, nodes);
     picture.insert(picture.end(), seen.voters.begin(), seen.voters.end());
     is_changing = is_changing || seen.mobility.is_changing;
     is_steady = is_steady && !seen.mobility.is_handing_over;
@@ -147,7 +148,23 @@ void spreading::take(const spread_step& step) {
   group.leading()->move_replica(step.from, step.to);
 }
 
+std::vector<store_id> spreading::targets_of(const spread_group& shard,
+                                            const std::vector<spread_node>& nodes) const {
+  std::vector<store_id> out;
+  const auto leader = node_.nodes.number_of(shard.leader);
+  if (!leader || !node_.is_shard_target ||
+      !(shard.mobility.lead_may_move || shard.mobility.replicas_may_move))
+    return out;
+  for (const auto& one : nodes) {
+    const auto target = node_.nodes.number_of(one.store);
+    if (target && node_.is_shard_target(shard.id, *leader, *target)) out.push_back(one.store);
+  }
+  return out;
+}
+
+// A shard weighs as much as one queue.
 std::uint32_t spreading::queue_count(group_id group) const {
+  if (groups_.at(group).definition().is_shard) return 1;
   return node_.queue_count ? static_cast<std::uint32_t>(node_.queue_count(group)) : 0;
 }
 
@@ -163,7 +180,7 @@ group_mobility spreading::mobility_of(const group_replica& group) const {
   const auto& defined = group.definition();
   const auto found = watches_.find(defined.id);
   const auto watch = found != watches_.end() ? found->second : group_watch{};
-  // The lead of durable actors, which has no queues, follows the programs that have their kinds.
+  // The leader of unsharded actors, whose group has no queues, only follows the programs that have their kinds.
   const bool may_move = queue_count(defined.id) != 0 && watch.step_count < spread_steps_max;
   // The schema founds a group without regard to zones, so a new one is mended while it is still small.
   const bool wants_zones = node_.settings.spread_after && shares_zone(group.claim().replicas);

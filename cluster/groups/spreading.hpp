@@ -50,6 +50,8 @@ private:
   void plan(const std::vector<spread_node>& nodes);
   void take(const spread_step& step);
   [[nodiscard]] std::vector<spread_node> nodes_now() const;
+  [[nodiscard]] std::vector<store_id> targets_of(const spread_group& shard,
+                                                 const std::vector<spread_node>& nodes) const;
   [[nodiscard]] std::uint32_t queue_count(group_id group) const;
   [[nodiscard]] bool shares_zone(const replica_set& replicas) const;
 

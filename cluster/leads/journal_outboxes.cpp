@@ -1,5 +1,6 @@
 #include "cluster/leads/journal_outboxes.hpp"
 
+#include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
 #include "broker/port_factory.hpp"
@@ -30,7 +31,11 @@ mailbox_id journal_outboxes::outbox_for_queue(mailbox_id queue) const {
 
 mailbox_id journal_outboxes::outbox_for_actor(std::string_view name) const {
   std::string to{name.substr(0, name.find('/'))};
-  if (is_name_of_client(name)) {
+  const auto access = node_.access->snapshot();
+  if (const auto* placed = access->placement_of(to); placed != nullptr && placed->is_sharded()) {
+    // An outbox stalls at a kind that the leader lacks, which must not hold up the other kinds of the shard.
+    to += '/' + std::to_string(access->group_of_actor(name).value);
+  } else if (is_name_of_client(name)) {
     const auto home = node_.actors->home_of_actor(name);
     to += '/' + (home ? std::to_string(home->value) : std::string{});
   }

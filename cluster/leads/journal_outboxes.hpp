@@ -1,5 +1,5 @@
 // The outboxes of one journal for mailboxes of other journals: one for each queue, one for each kind of
-// actor, and one for the clients of each node. Their messages carry their addresses, so the next leader needs
+// actor in each shard, and one for the clients of each node. Their messages carry their addresses, so the next leader needs
 // nothing else to forward them.
 //
 // Threads   one at a time.

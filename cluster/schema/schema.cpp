@@ -86,8 +86,12 @@ void schema::change(const access_change& asked, node_number from, schema_effects
   }
   // New kinds are adopted together with the node's older ones, if those still wait for that.
   const bool has_older_kinds = !access_.kinds_without_group(from).empty();
+  auto new_kinds = next.kinds_without_group(from);
+  std::erase_if(new_kinds,
+                [this](const std::string& kind) { return access_.home_of_kind(kind).has_value(); });
   access_ = std::move(next);
   keep_records(asked.records, out);
+  place_sharded_kinds(new_kinds, from, asked.up, /*adopts=*/false, out);
   if (!has_older_kinds) place_kinds(from, asked.up, out);
 }
 

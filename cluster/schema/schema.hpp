@@ -26,7 +26,7 @@
 namespace posthorn::cluster {
 
 // The newest member protocol that a `protocol_change` of this version may name.
-inline constexpr std::uint16_t schema_protocol_max = 4;
+inline constexpr std::uint16_t schema_protocol_max = 5;
 // From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
 inline constexpr std::uint16_t leasing_protocol = 4;
 
@@ -163,6 +163,7 @@ public:
 
   [[nodiscard]] const schema_image& image() const noexcept { return image_; }
   [[nodiscard]] bool is_founded() const noexcept { return image_.access_version != 0; }
+  [[nodiscard]] bool has_shard_rules() const noexcept { return access_.has_shard_rules(); }
   [[nodiscard]] std::size_t queue_count(node_number home) const;
   [[nodiscard]] std::size_t queue_count(group_id group) const;
   // Returns the change that places the replicas of each group on the named nodes. An empty list restores
@@ -242,6 +243,13 @@ private:
   // Returns the exchanges of this node that keep state and have no group, with their virtual hosts.
   [[nodiscard]] std::vector<std::pair<std::string, exchange_definition>> unreplicated_exchanges(
       node_number home) const;
+
+  // Defined in schema_shards.cpp. Kinds without a shard rule are left alone. If `adopts`, the actors are
+  // already in the store of `home`.
+  void place_sharded_kinds(const std::vector<std::string>& kinds, node_number home,
+                           const std::vector<node_number>& up, bool adopts, schema_effects& out);
+  [[nodiscard]] group_record plan_shard(const shard_rule& rule, std::uint32_t index, node_number home,
+                                        std::vector<node_number> up, bool adopts) const;
 
   schema_image image_;
 

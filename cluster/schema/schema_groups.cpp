@@ -126,7 +126,7 @@ void schema::place_kinds(node_number home, const std::vector<node_number>& up, s
   if (kinds.empty() || !image_.replicates || !image_.members.contains(home)) return;
   auto group = plan_group(home, on_all_nodes, up);
   for (const auto& one : access_.groups()) {
-    if (one->home == home && !one->kinds.empty()) group = *one;
+    if (one->home == home && !one->kinds.empty() && !one->is_shard()) group = *one;
   }
   group.kinds.insert(group.kinds.end(), kinds.begin(), kinds.end());
   keep_group(group, out);
@@ -192,6 +192,7 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
     exchange.group = next_group(exchange_replica_count);
     image_.vhosts.at(vhost).where.follow(exchange_added{std::move(exchange)}, out.topologies[vhost]);
   }
+  place_sharded_kinds(access_.kinds_without_group(from), from, {}, /*adopts=*/true, out);
   if (auto kinds = access_.kinds_without_group(from); !kinds.empty())
     adopting_group(on_all_nodes, std::move(kinds));
 }

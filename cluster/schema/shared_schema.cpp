@@ -54,6 +54,7 @@ std::vector<group_definition> groups_in(const access_registry& access) {
     out.push_back({one->id, one->home, one->size, {}, one->adopts});
     out.back().is_filled = !one->fills.empty();
     out.back().chosen = one->chosen;
+    out.back().is_shard = one->is_shard();
     for (const auto& [id, open] : one->recoveries)
       out.back().awaited.insert(open.awaited.begin(), open.awaited.end());
     for (const auto store : one->founders) out.back().founders.push_back({store});
@@ -559,13 +560,17 @@ private:
 
   void propose_protocol() {
     if (protocol_ticket_ != 0 || protocol_ == schema_protocol_max) return;
+    // A founder with sharded kinds does not wait for older nodes, because they could not route to its actors.
+    const auto awaited_count = truth_.has_shard_rules() ? 0 : listed_count_;
     const auto change =
-        protocol_to_propose(truth_.image(), *group_->members(), listed_count_, network_.now() - current_at_);
+        protocol_to_propose(truth_.image(), *group_->members(), awaited_count, network_.now() - current_at_);
     if (change) protocol_ticket_ = group_->propose(encode_change(*change));
   }
 
   // Each node asks for the adoption of its own mailboxes, so that none gets a group whose only founder is away.
   void propose_replication() {
+    // The protocol decides whether stored actors are adopted by shards.
+    if (protocol_ticket_ != 0 && truth_.has_shard_rules()) return;
     if (replication_ticket_ != 0 || !std::exchange(may_replicate_more_, false)) return;
     const auto all = group_->members();
     replication_change change;

@@ -92,6 +92,17 @@ std::optional<response> why_not_sent(const std::variant<bool, refusal>& outcome)
   return std::nullopt;
 }
 
+std::int64_t shards_led_here(const cluster_view& cluster, const std::string& kind,
+                             const kind_placement* placed) {
+  if (placed == nullptr || !placed->is_sharded())
+    return cluster.home_of_actor(kind + "/0") == cluster.self() ? 1 : 0;
+  const auto now = cluster.summary();
+  return std::count_if(placed->groups.begin(), placed->groups.end(), [&](const auto& one) {
+    const auto* const shard = now.find(one.second);
+    return shard != nullptr && shard->leader == cluster.self();
+  });
+}
+
 }  // namespace
 
 json::object kind_as_json(const kind_summary& kind) {
@@ -110,13 +121,20 @@ response list_actor_kinds(const call& asked) {
   if (asked.node.durable == nullptr) return nothing_here(asked);
   json::array out;
   for (const auto& kind : asked.node.durable->list_kinds()) {
-    // Several programs of a cluster may know a kind, and only its home lists it.
+    // Several programs of a cluster may know a kind, and only those that run some of its actors list it.
     const auto* const cluster = if_member(asked.node.cluster);
-    if (cluster != nullptr && cluster->home_of_actor(kind.name + "/0") != cluster->self()) continue;
+    const auto* const placed = asked.access->placement_of(kind.name);
+    const auto led = cluster != nullptr ? shards_led_here(*cluster, kind.name, placed) : 1;
+    if (led == 0) continue;
     json::object forms;
     for (const auto& form : asked.node.durable->list_forms(kind.name))
       forms[form.type] = printed_value(form.json);
     auto one = kind_as_json(kind);
+    if (cluster != nullptr) one["shards_led"] = led;
+    if (placed != nullptr && placed->is_sharded()) {
+      one["service"] = text_of(placed->service);
+      one["shards"] = placed->groups.size();
+    }
     one["messages"] = std::move(forms);
     out.push_back(std::move(one));
   }

@@ -35,9 +35,14 @@ result<group_id> group_in(const json::object& fields, const call& asked) {
       exchange != nullptr && exchange->definition.group != group_id{} &&
       (queue == nullptr || (*queue)->group == group_id{}))
     return exchange->definition.group;
-  if (queue == nullptr || (*queue)->of_actor)
+  if (queue == nullptr || (*queue)->of_actor) {
+    const bool may_be_actor = vhost == "/" && name->find('/') != std::string::npos;
+    if (const auto group = may_be_actor ? asked.access->group_of_actor(*name) : group_id{};
+        group != group_id{})
+      return group;
     return error{errc::unreachable,
                  "there is no queue " + in_quotes(*name) + " in virtual host " + in_quotes(vhost)};
+  }
   if ((*queue)->group == group_id{}) {
     return refused("the queue " + in_quotes(*name) +
                    " has one replica, which stays on its node: a policy with ha-mode makes it replicated");

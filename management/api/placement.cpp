@@ -1,11 +1,14 @@
 #include "management/api/placement.hpp"
 
 #include "access/directory_admin.hpp"
+#include "access/group_record.hpp"
 #include "base/readable_text.hpp"
+#include "management/api/given_values.hpp"
 #include "management/api/groups.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
+#include "management/api/shard_lists.hpp"
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/query.hpp"
@@ -17,6 +20,7 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -128,7 +132,7 @@ found_home home_named_by(const call& asked) {
   if (const auto* name = asked.find("exchange")) return home_of_exchange(asked, asked["vhost"], *name);
   const auto& query = asked.request.query;
   if (const auto path = parameter_in(query, "path")) return home_of_path(asked, *path);
-  // All actors of a kind have one home.
+  // All actors of a kind without shards have one home.
   if (const auto prefix = parameter_in(query, "prefix"))
     return asked.node.cluster->home_of_actor(*prefix + '0');
   const auto name = asked.request.is_read() ? parameter_in(query, "name") : text_in_body(asked, "name");
@@ -238,6 +242,7 @@ response joined_lists(const route& line, const std::string& query, const std::ve
     }
   }
   std::stable_sort(entries.begin(), entries.end(), is_listed_before);
+  if (line.pattern == "/api/actors/kinds") entries = joined_kinds(std::move(entries));
   auto out = object_list(query, entries);
   add_warnings(out, missing);
   return out;
@@ -260,21 +265,18 @@ response weightiest_answer(const std::vector<part_of_answer>& parts) {
   return out;
 }
 
-void run_on_all(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
+// Runs the request `whole` on each of the nodes, and answers with the result of `join`.
+void run_on_each(std::vector<member_summary> nodes, const route& line, const call& asked,
+                 const request& whole, std::function<response(const std::vector<part_of_answer>&)> join,
+                 const responder& answer) {
   struct gathering {
     std::vector<part_of_answer> parts;  // each is written once, by the thread that brings it
     std::atomic<std::size_t> left{0};
   };
   const auto all = std::make_shared<gathering>();
-  for (auto& one : cluster.summary().members) all->parts.push_back({std::move(one)});
+  for (auto& one : nodes) all->parts.push_back({std::move(one)});
   all->left = all->parts.size();
-  const bool is_list = line.where == answered::joined;
-  const auto conclude = [all, &line, is_list, query = asked.request.query, answer] {
-    answer(is_list ? joined_lists(line, query, all->parts) : weightiest_answer(all->parts));
-  };
-  // Lists are chosen from, sorted and paged when they are one.
-  auto whole = asked.request;
-  if (is_list) whole.query.clear();
+  const auto conclude = [all, joined = std::move(join), answer] { answer(joined(all->parts)); };
   for (auto& part : all->parts) {
     const auto take = [all, &part, conclude, later = asked.later](result<response> told) {
       part.told = std::move(told);
@@ -291,6 +293,66 @@ void run_on_all(cluster_view& cluster, const route& line, const call& asked, con
   }
 }
 
+void run_on_all(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
+  if (line.where != answered::joined)
+    return run_on_each(cluster.summary().members, line, asked, asked.request, weightiest_answer, answer);
+  // Lists are chosen from, sorted and paged when they are one.
+  auto whole = asked.request;
+  whole.query.clear();
+  const auto join = [&line, query = asked.request.query](const auto& parts) {
+    return joined_lists(line, query, parts);
+  };
+  run_on_each(cluster.summary().members, line, asked, whole, join, answer);
+}
+
+// --- the leaders of shards ----------------------------------------------------------------------------------------
+
+// A page with a gap would look complete, so the request fails if any leader does.
+response joined_pages(const cluster_view& cluster, const request& asked,
+                      const std::vector<part_of_answer>& parts) {
+  constexpr std::size_t count_default = 100;
+  pages_of_nodes pages;
+  for (const auto& [from, told] : parts) {
+    if (!told) return error_response(503, told.error().text);
+    if (told->status != 200) return *told;
+    boost::system::error_code failed;
+    pages[from.number] = json::parse(told->body, failed);
+    if (failed) return error_response(503, "the node " + in_quotes(from.name) + " sent an invalid list");
+  }
+  auto given = given_values::in_query(asked);
+  const auto count = given.number("count", 1, SIZE_MAX).value_or(count_default);
+  if (pages.begin()->second.is_array()) return json_response(joined_actor_names(pages, count));
+  return json_response(
+      joined_actor_pages(pages, count, given.text("first").value_or(""),
+                         [&cluster](const std::string& actor) { return cluster.home_of_actor(actor); }));
+}
+
+void run_at_shard_leaders(cluster_view& cluster, const route& line, const call& asked,
+                          const responder& answer) {
+  const auto prefix = parameter_in(asked.request.query, "prefix").value_or("");
+  const auto is_selected = [&prefix](const std::string& kind) {
+    return kind.starts_with(prefix) || prefix.starts_with(kind + '/');
+  };
+  auto now = cluster.summary();
+  std::set<node_number> leaders;
+  for (const auto& group : asked.access->groups()) {
+    if (!group->is_shard() || std::none_of(group->kinds.begin(), group->kinds.end(), is_selected)) continue;
+    const auto* const shard = now.find(group->id);
+    if (shard == nullptr || now.find(shard->leader) == nullptr) {
+      return answer(error_response(503, "a shard of " + in_quotes(group->service) + " (group " +
+                                            std::to_string(group->id.value) +
+                                            ") has no leader: try again, or see `posthorn cluster status`"));
+    }
+    leaders.insert(*shard->leader);
+  }
+  if (leaders.empty()) return run_at(home_named_by(asked), line, asked, answer);
+  std::erase_if(now.members, [&leaders](const auto& one) { return !leaders.contains(one.number); });
+  const auto join = [&cluster, kept = asked.request](const auto& parts) {
+    return joined_pages(cluster, kept, parts);
+  };
+  run_on_each(std::move(now.members), line, asked, asked.request, join, answer);
+}
+
 }  // namespace
 
 void run_in_its_place(const route& line, const call& asked, const responder& answer) {
@@ -305,6 +367,7 @@ void run_in_its_place(const route& line, const call& asked, const responder& ans
     case answered::named_node: return run_at_named_node(line, asked, answer);
     case answered::everywhere:
     case answered::joined: return run_on_all(*cluster, line, asked, answer);
+    case answered::shards: return run_at_shard_leaders(*cluster, line, asked, answer);
   }
 }
 

@@ -75,6 +75,7 @@ enum class answered : std::uint8_t {
   named_node,    // by the node that the path or the body names
   everywhere,    // by all nodes; an answer other than 404 counts
   joined,        // by all nodes, whose lists become one
+  shards,        // by the leaders of the shards that the prefix selects; like `home` if it selects none
 };
 
 struct route {

@@ -25,6 +25,8 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,15 +38,18 @@ namespace posthorn {
 class activity_call {
 public:
   // Called by the code that runs the activity.
-  explicit activity_call(const raw_turn& of) : of_{of} {}
+  explicit activity_call(const raw_turn& of) : activity_call{of.idempotency_key(), of.attempts()} {}
+  // The same.
+  activity_call(std::string key, std::uint32_t failures) : key_{std::move(key)}, attempts_{failures} {}
   // A key that is unique to this call and the same for each attempt. Pass it to external systems that must
   // not act twice.
-  [[nodiscard]] std::string idempotency_key() const { return of_.idempotency_key(); }
+  [[nodiscard]] std::string idempotency_key() const { return key_; }
   // The number of earlier failed attempts.
-  [[nodiscard]] std::uint32_t attempts() const noexcept { return of_.attempts(); }
+  [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
 
 private:
-  const raw_turn& of_;
+  std::string key_;
+  std::uint32_t attempts_;
 };
 
 template <class Request, class Result>
@@ -55,6 +60,7 @@ public:
   template <class Run>
   activity(std::string name, Run run)
       : name_{name},
+        run_{run},
         kind_{durable<Request>(std::move(name))
                   .template on<Request>(
                       [run = std::move(run)](turn<Request>& turn, typename Request::Reader wanted) {
@@ -65,7 +71,7 @@ public:
                       })
                   .may_wait(std::chrono::minutes{1})} {}
 
-  // How many of its calls may run at a time, each on a thread of its own. Default: 8.
+  // How many of its calls may run at a time, each on a thread of its own; in a `service`, on each node. Default: 8.
   activity&& at_once(unsigned count) && {
     count_ = count == 0 ? 1 : count;
     return std::move(*this);
@@ -94,9 +100,28 @@ public:
     for (unsigned n = 1; n <= count_; ++n) all.push_back({name_ + "/" + std::to_string(n)});
     return router{name_, routing::smallest_mailbox}.over(std::move(all));
   }
+  // The kind whose mailboxes are the activity's queues in a `service`.
+  [[nodiscard]] actor_kind queues() const {
+    auto out = *kind_.kind();
+    out.may_wait = false;
+    out.shards.key.from = shard_key::part::position;
+    out.activity.threads = count_;
+    out.activity.time_limit = out.supervision.handler_limit;
+    out.activity.run = [run = run_](std::string key, std::uint32_t attempts, std::span<const std::byte> body,
+                                    body_format format) -> activity_work::reply {
+      activity_call call{std::move(key), attempts};
+      const auto made = std::make_shared<capnp::MallocMessageBuilder>();
+      detail::with_body<Request>(body, format, [&](typename Request::Reader wanted) {
+        run(call, wanted, made->initRoot<Result>());
+      });
+      return [made](raw_turn& raw) { turn<Request>{raw}.reply(made->getRoot<Result>()); };
+    };
+    return out;
+  }
 
 private:
   std::string name_;
+  std::function<void(activity_call&, typename Request::Reader&, typename Result::Builder)> run_;
   durable<Request> kind_;
   unsigned count_ = 8;
 };

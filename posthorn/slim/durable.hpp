@@ -45,7 +45,26 @@ void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capn
 [[nodiscard]] std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(capnp::StructSchema schema,
                                                                        const kj::Array<capnp::word>& words);
 
+// Calls `use(Message::Reader)` with the decoded body.
+template <class Message, class Use>
+void with_body(std::span<const std::byte> body, body_format format, const Use& use) {
+  if (format == body_format::json) {
+    capnp::MallocMessageBuilder builder;
+    read_json(capnp::Schema::from<Message>(), body, builder);
+    use(builder.getRoot<Message>().asReader());
+  } else {
+    const auto words = aligned_words(body);
+    auto reader = read_flat(capnp::Schema::from<Message>(), words);
+    use(reader->template getRoot<Message>());
+  }
+}
+
 }  // namespace detail
+
+// A shard key for `durable::shard_by`: the id up to the first `separator`, or the whole id if it has none.
+[[nodiscard]] constexpr shard_key before_first(char separator) noexcept {
+  return {shard_key::part::before_separator, separator};
+}
 
 template <class State>
 class durable {
@@ -61,15 +80,8 @@ public:
     const actor_kind::handler run = [handler = std::move(handler)](
                                         raw_turn& raw, std::span<const std::byte> body, body_format format) {
       turn<State> t{raw};
-      if (format == body_format::json) {
-        capnp::MallocMessageBuilder builder;
-        detail::read_json(capnp::Schema::from<Message>(), body, builder);
-        handler(t, builder.getRoot<Message>().asReader());
-      } else {
-        const auto words = detail::aligned_words(body);
-        auto reader = detail::read_flat(capnp::Schema::from<Message>(), words);
-        handler(t, reader->template getRoot<Message>());
-      }
+      detail::with_body<Message>(body, format,
+                                 [&](typename Message::Reader message) { handler(t, std::move(message)); });
       t.finish();
     };
     detail::add_handler(*kind_, type_of<Message>(), capnp::Schema::from<Message>(), run);
@@ -209,6 +221,19 @@ public:
   // Default: later messages may overtake it.
   durable&& strict_order() && {
     kind_->is_strictly_ordered = true;
+    return std::move(*this);
+  }
+  // Spreads the actors over 1 to 256 Raft groups, and so over the nodes of a cluster. The number is fixed when
+  // the cluster first gets the kind. In a `service`, the service's number applies. Default: no shards.
+  durable&& shards(std::uint32_t count) && {
+    kind_->shards.service = kind_->name;
+    kind_->shards.count = count;
+    return std::move(*this);
+  }
+  // Chooses the part of the id that selects the shard: with `before_first('.')`, "booking/s7.12" is in the same
+  // shard as "show/s7" of the same service. The key cannot change later. Default: the whole id.
+  durable&& shard_by(shard_key key) && {
+    kind_->shards.key = key;
     return std::move(*this);
   }
 

@@ -63,6 +63,12 @@ result<void> node::add_kinds(std::initializer_list<std::shared_ptr<const actor_k
   return broker_->context().actors->add(kinds);
 }
 
+result<void> node::add(const service& all) {
+  auto kinds = all.kinds();
+  if (!kinds) return kinds.error();
+  return broker_->context().actors->add(std::move(*kinds));
+}
+
 result<void> node::add(const router& which) {
   return broker_->context().actors->routers().add(which.definition());
 }

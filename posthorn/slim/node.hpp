@@ -23,6 +23,7 @@
 #include "posthorn/slim/answer.hpp"
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/router.hpp"
+#include "posthorn/slim/service.hpp"
 
 #include <chrono>
 #include <functional>
@@ -74,12 +75,16 @@ public:
 
   // Adds actor kinds. Their actors with pending messages wake as soon as all of these kinds are added. Add
   // kinds that send to each other in one call, or the first actors to wake will not find the others. If one
-  // kind is invalid, none is added. In a cluster, a kind is replicated, and runs on one of the nodes that
-  // have added it.
+  // kind is invalid, none is added. In a cluster, a kind is replicated, and each of its shards runs on one of
+  // the nodes that have added it.
   template <class... States>
   requires(sizeof...(States) > 0) [[nodiscard]] result<void> add(const durable<States>&... kinds) {
     return add_kinds({kinds.kind()...});
   }
+
+  // Adds all kinds and activities of a service, or none. The first node to do so creates its shards, which
+  // requires that all members of the cluster support them.
+  [[nodiscard]] result<void> add(const service& all);
 
   // Adds an activity, which turns may then start.
   template <class Request, class Result>

@@ -21,6 +21,7 @@
 #include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/durable.hpp"
 #include "posthorn/slim/router.hpp"
+#include "posthorn/slim/service.hpp"
 
 #include <chrono>
 #include <memory>
@@ -146,6 +147,13 @@ public:
   template <class Request, class Result>
   test_node& add(const activity<Request, Result>& what) {
     return add(what.kind()).add(what.shares());
+  }
+  // Adds the kinds and activities of a service, in the same way. A test node is standalone, and has no shards.
+  test_node& add(const service& all) {
+    const auto kinds = all.kinds();
+    if (!kinds) throw test_failure{kinds.error().text};
+    for (const auto& kind : *kinds) raw_test_node::add(kind);
+    return *this;
   }
   // Adds a router. It is added again after each crash.
   test_node& add(const router& which) {

@@ -169,7 +169,7 @@ public:
   // message to this actor.
   template <class Request, class Fill>
   void start(std::string_view activity, Fill&& fill, std::string_view correlation = {}) {
-    send<Request>("routers/" + std::string{activity}, std::forward<Fill>(fill), correlation);
+    send<Request>(raw_.address_of_activity(activity), std::forward<Fill>(fill), correlation);
   }
   // Publishes to an exchange. An unroutable message is not an error. Throws if the exchange does not exist.
   template <class Message, class Fill>

@@ -119,6 +119,24 @@ caf::error next_down(const caf::scoped_actor& self) {
 
 }  // namespace
 
+TEST_CASE_METHOD(two_nodes, "a program without a sharded kind reaches all of its shards", "[cluster]") {
+  REQUIRE(why_not(b->add(durable<bank::Account>("account")
+                             .shards(4)
+                             .on<bank::Deposit>([](auto& t, auto m) { t.state().setBalance(m.getAmount()); })
+                             .on<bank::Ask>([](auto& t, auto) { t.reply(t.state()); }))) == "");
+  REQUIRE(a->declare_exchange("gifts", exchange_type::fanout));
+  std::vector<std::string> names;
+  for (char id = 'a'; id <= 'j'; ++id)
+    REQUIRE(why_not(a->bind(names.emplace_back(std::string{"account/"} + id), "gifts")) == "");
+  REQUIRE(why_not(a->publish<bank::Deposit>("gifts", "", [](auto m) { m.setAmount(7); }).get()) == "");
+  for (const auto& name : names) {
+    CHECK(a->ask<bank::Ask, bank::Account>(name, patience, [](auto) {}).value()->get().getBalance() == 7);
+    CHECK(a->state_of<bank::Account>(name).value()->get().getBalance() == 7);
+  }
+  CHECK(a->find_actors("").value() == names);
+  CHECK(b->find_actors("account/", 2, "account/c").value() == std::vector{names[3], names[4]});
+}
+
 TEST_CASE_METHOD(two_nodes, "a program uses the queues and durable actors of another node", "[cluster]") {
   REQUIRE(why_not(b->declare_queue("orders")) == "");
   REQUIRE(why_not(a->declare_queue("orders")) == "");

@@ -567,6 +567,55 @@ TEST_CASE("the kinds of one node share a group that holds no queues", "[schema]"
   CHECK(nodes.registry().home_of_kind("bank") == first);
 }
 
+TEST_CASE("one entry creates all shards of a service, and later kinds join them", "[schema][shards]") {
+  three_nodes nodes;
+  nodes.apply(protocol_change{sharding_protocol});
+  nodes.replicate();
+  const shard_key by_dot{shard_key::part::before_separator, '.'};
+  const claim_kinds claim{{{"booking", shard_rule{"tickets", 6, 3, by_dot}},
+                           {"show", shard_rule{"tickets", 6}},
+                           {"plain", shard_rule{}}},
+                          first};
+  nodes.apply(access_change{nodes.records_for(claim), nodes.value.image().access_version, nodes.homes});
+  nodes.administrate(claim_kinds{{{"refund", shard_rule{"tickets", 50}}}, first});
+  auto access = nodes.registry();
+  REQUIRE(access.groups().size() == 7);
+  CHECK(access.kinds_of(access.group_of_actor("plain/1")) == std::vector<std::string>{"plain"});
+  CHECK(access.shard_rule_of("refund").count == 6);
+  std::set<group_id> used;
+  for (int n = 0; n < 100; ++n) {
+    const auto id = std::to_string(n);
+    const auto shard = *used.insert(access.group_of_actor("show/" + id)).first;
+    REQUIRE(access.group_of_actor("booking/" + id + ".12") == shard);
+    REQUIRE(access.group_of_actor("refund/" + id) == shard);
+  }
+  std::multiset<node_number> leaders;
+  for (const auto shard : used) leaders.insert(access.find_group(shard)->home);
+  CHECK(leaders == std::multiset{first, first, second, second, third, third});
+
+  access_registry::touched touched;
+  CHECK_FALSE(
+      access.on(claim_kinds{{{"agent", shard_rule{}}, {"booking", shard_rule{"tickets", 6}}}, first}, touched)
+          .has_value());
+  CHECK_FALSE(access.home_of_kind("agent"));
+}
+
+TEST_CASE("stored actors are adopted by shards only if all members support them", "[schema][shards]") {
+  three_nodes nodes;
+  std::size_t count = 1;
+  SECTION("an older member") { nodes.apply(protocol_change{leasing_protocol}); }
+  SECTION("none") {
+    nodes.apply(protocol_change{sharding_protocol});
+    count = 4;
+  }
+  nodes.administrate(claim_kinds{{{"show", shard_rule{"tickets", 4}}}});
+  nodes.administrate(claim_kind{"show", first});
+  nodes.replicate();
+  const auto groups = nodes.registry().groups();
+  CHECK(groups.size() == count);
+  for (const auto& group : groups) CHECK((group->adopts && group->founders == std::vector{store_of(first)}));
+}
+
 TEST_CASE("a replicated queue outlives its home, unless its group can only have lived there", "[schema]") {
   three_nodes nodes;
   nodes.replicate();

@@ -62,6 +62,33 @@ struct spread_picture {
 
 using node_loads = std::vector<unsigned>;
 
+TEST_CASE("shards spread only over the nodes that run their service", "[spread][shards]") {
+  spread_picture all{"....."};
+  all.nodes[3].keeps_queues = false;
+  for (int i = 0; i < 8; ++i) all.add({1, 2, 3}).targets = std::vector<store_id>{{1}, {2}, {3}, {4}};
+  all.settle();
+  CHECK(all.loads() == node_loads{2, 2, 2, 2, 0});
+  CHECK(all.replica_counts() == std::multiset<unsigned>{0, 6, 6, 6, 6});
+}
+
+TEST_CASE("a shard's replicas move to the nodes that run its service", "[spread][shards]") {
+  using role = planned_store::role;
+  std::vector<planned_store> stores;
+  for (std::uint64_t n = 1; n <= 5; ++n)
+    stores.push_back({{n}, n <= 3 ? role::voter : role::none, true, true, true, n == 1 || n == 5});
+  CHECK_FALSE(next_shard_replicas(stores, 3, false));
+  replica_set last;
+  for (int steps = 0; const auto next = next_shard_replicas(stores, 3, true); ++steps) {
+    REQUIRE(steps < 3);
+    last = *next;
+    for (auto& one : stores)
+      one.has = votes_in(last, one.store)   ? role::voter
+                : is_among(last, one.store) ? role::learner
+                                            : role::none;
+  }
+  CHECK((last.size() == 3 && votes_in(last, {1}) && votes_in(last, {5})));
+}
+
 TEST_CASE("a node that is back gets its share of the leads, and no lead moves twice", "[spread]") {
   spread_picture all{"..."};
   for (int i = 0; i < 3; ++i) {

@@ -7,6 +7,7 @@
 #include <posthorn/slim/http.hpp>
 #include <posthorn/slim/node.hpp>
 #include <posthorn/slim/router.hpp>
+#include <posthorn/slim/service.hpp>
 #include <posthorn/slim/testing.hpp>
 #include <posthorn/slim/turn.hpp>
 
@@ -49,6 +50,7 @@ void use_node() {
   auto& node = **started;
   (void)node.add(kind());
   (void)node.add(work());
+  (void)node.add(posthorn::service("all").with(kind().shard_by(posthorn::before_first('.')), work()));
   (void)node.add(posthorn::router{"all", posthorn::routing::broadcast}.over({"kind/1"}));
   (void)node.declare_exchange("exchange", posthorn::exchange_type::topic);
   (void)node.declare_queue("queue", {.length_max = 1});

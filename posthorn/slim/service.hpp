@@ -1,0 +1,73 @@
+// A service: kinds of durable actors and activities that share their shards, and are rolled out together.
+//
+//   node.add(posthorn::service("tickets").release(7).shards(24)
+//                .with(bookings().shard_by(posthorn::before_first('.')), shows(), charge_card()));
+//
+// Actors with equal shard keys are in the same shard, so a message between them is part of the turn's
+// transaction. See docs/shards.md.
+//
+// Ownership   a value, until it is added.
+#pragma once
+
+#include "posthorn/standard.hpp"
+
+#include "base/result.hpp"
+#include "posthorn/slim/activity.hpp"
+#include "posthorn/slim/durable.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+// Kinds and activities that share their shards.
+class service {
+public:
+  // `name` is a word without '/', '%' or spaces.
+  explicit service(std::string name) { rule_.service = std::move(name); }
+
+  // The number of shards, from 1 to 256. It is fixed when the cluster first gets the service. Default: 12.
+  service&& shards(std::uint32_t count) && {
+    rule_.count = count;
+    return std::move(*this);
+  }
+  // The number of replicas of each shard: 3, 5 or 7. It is fixed like the number of shards. Default: 3.
+  service&& replicas(std::uint32_t count) && {
+    rule_.replicas = count;
+    return std::move(*this);
+  }
+  // A number that grows with each rollout. A shard moves to a newer release when a majority of its replicas
+  // runs one. Default: 0.
+  service&& release(std::uint32_t number) && {
+    release_ = number;
+    return std::move(*this);
+  }
+  // Adds kinds and activities.
+  template <class... Parts>
+  service&& with(const Parts&... parts) && {
+    (add(parts), ...);
+    return std::move(*this);
+  }
+
+  // The definitions that `node::add` registers. Returns `refused` if the service is empty or a setting is invalid.
+  [[nodiscard]] result<std::vector<std::shared_ptr<const actor_kind>>> kinds() const;
+
+private:
+  template <class State>
+  void add(const durable<State>& kind) {
+    kinds_.push_back(kind.kind());
+  }
+  template <class Request, class Result>
+  void add(const activity<Request, Result>& calls) {
+    kinds_.push_back(std::make_shared<const actor_kind>(calls.queues()));
+  }
+
+  shard_rule rule_{.count = 12};
+  std::uint32_t release_ = 0;
+  std::vector<std::shared_ptr<const actor_kind>> kinds_;
+};
+
+}  // namespace posthorn
