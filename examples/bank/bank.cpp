@@ -32,6 +32,7 @@ struct settings {
   unsigned idle_after = 60'000;            // milliseconds
   std::optional<std::uint16_t> http_port;  // 0: any free one
   std::string branch;                      // empty: the node is alone
+  std::uint32_t shards = 0;                // for each branch; 0: none
   posthorn::cluster_settings cluster;
   posthorn::amqp_settings amqp{.host = "127.0.0.1"};
 };
@@ -42,7 +43,8 @@ int fail(const posthorn::error& why) {
 }
 
 posthorn::result<void> add_accounts(const settings& s, posthorn::node& node, const std::string& kind) {
-  return node.add(accounts(kind).idle_after(std::chrono::milliseconds{s.idle_after}));
+  auto all = accounts(kind).idle_after(std::chrono::milliseconds{s.idle_after});
+  return s.shards == 0 ? node.add(all) : node.add(std::move(all).shards(s.shards));
 }
 
 // Anybody in the tree, but in every other case first a kind and then one of it, or only accounts would ever die.
@@ -120,6 +122,8 @@ void add_branch_options(CLI::App& app, settings& s) {
     each->needs(branch);
   }
   app.add_option("--amqp-host", s.amqp.host, "for tellers")->capture_default_str()->needs(branch);
+  app.add_option("--shards", s.shards, "spread each branch over all nodes, in this many shards")
+      ->needs(branch);
   for (const auto* of_clerk : {"--clients", "--transfers", "--check", "--kill-every"})
     branch->excludes(of_clerk);
 }

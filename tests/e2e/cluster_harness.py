@@ -37,6 +37,8 @@ def write_secret(directory):
 class member(harness.node):
     """A node of a cluster. `listed`, `secret_file`, `is_clustered` and `options` may be changed for its next start."""
 
+    installed_command = None
+
     def __init__(self, binary, directory, name, secret_file, **arguments):
         super().__init__(binary, directory, **arguments)
         self.name, self.secret_file = name, secret_file
@@ -89,8 +91,9 @@ class member(harness.node):
         return json.loads(text) if text else None
 
     def posthorn(self, *arguments, timeout=60):
-        """Runs the command line that lies beside the node's program against this node."""
-        return subprocess.run([os.path.join(os.path.dirname(self.binary), "posthorn"), "--url",
+        """Runs the command line that lies beside the node's program, or else the installed one, against this node."""
+        beside = os.path.join(os.path.dirname(self.binary), "posthorn")
+        return subprocess.run([beside if os.path.exists(beside) else self.installed_command, "--url",
                                f"http://127.0.0.1:{self.http_port}", *arguments], capture_output=True, text=True,
                               timeout=timeout, check=False)
 
@@ -151,6 +154,7 @@ class cluster:
         folder = f"mq{len(self.nodes) + 1}"
         made = self.member_type(binary or self.t.suite.posthornd, os.path.join(self.directory, folder), name or folder, self.secret_file,
                                 options=[*self.options, *options], environment=self.environment)
+        made.installed_command = os.path.join(os.path.dirname(self.t.suite.posthornd), "posthorn")
         if self.relays:
             made.address = f"127.0.0.1:{self.relays.before(made)}"
         self.nodes.append(made)

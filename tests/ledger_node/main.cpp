@@ -2,11 +2,16 @@
 //
 // "first/ID" adds a number to its state and passes it to "second/ID", which adds it by an event and writes a line into the queue
 // "turns". With LEDGER_KIND=NAME, the node has only that kind.
+//
+// LEDGER_SHARDS=N makes a service with N shards of the two kinds and the activity "detour". Then LEDGER_SECOND_SHARDS=N gives
+// "second" shards of its own, LEDGER_RELEASE=N is the release, LEDGER_MIGRATES=1 raises the schema version of "first", and
+// LEDGER_SEPARATOR=C changes its shard key.
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/lease.hpp"
+#include "posthorn/service.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 
 #include <cstdlib>
@@ -64,15 +69,54 @@ posthorn::durable<ledger::Total> narrow() {
           [](turn& t, ledger::Show::Reader) { t.send<ledger::Add>("narrow/full", [](auto) {}); });
 }
 
+std::uint32_t number_in_environment(const char* name) {
+  const char* const text = std::getenv(name);
+  return text != nullptr ? static_cast<std::uint32_t>(std::stoul(text)) : 0;
+}
+
+posthorn::durable<ledger::Total> second() {
+  return kind_named("second")
+      .on<ledger::Line>(on_line)
+      .on_event<ledger::Add>(add_to)
+      .snapshot_every(16)
+      .keep_events(true);
+}
+
+// An odd number that comes later takes a detour through the activity, instead of waiting in a reminder.
+posthorn::durable<ledger::Total> sharded_first() {
+  auto kind =
+      kind_named("first").on<ledger::Add>(on_add).on<ledger::Later>([](turn& t, ledger::Later::Reader later) {
+        if (later.getNumber() % 2 == 0) return on_later(t, later);
+        t.start<ledger::Add>("detour", [&](auto add) { add.setNumber(later.getNumber()); });
+      });
+  if (const char* const separator = std::getenv("LEDGER_SEPARATOR"))
+    return std::move(kind).shard_by(posthorn::before_first(*separator));
+  if (number_in_environment("LEDGER_MIGRATES") == 0) return kind;
+  return std::move(kind).schema_version(1).migrate<ledger::Total>(0, [](auto before, auto now) {
+    now.setCount(before.getCount());
+    now.setSum(before.getSum());
+  });
+}
+
+posthorn::result<void> add_service(posthorn::broker& node, std::uint32_t shards) {
+  const posthorn::activity<ledger::Add, ledger::Add> detour{
+      "detour", [](auto&, auto add, auto out) { out.setNumber(add.getNumber()); }};
+  auto kinds = posthorn::service("ledger")
+                   .shards(shards)
+                   .release(number_in_environment("LEDGER_RELEASE"))
+                   .with(sharded_first(), detour, second())
+                   .kinds();
+  if (!kinds) return kinds.error();
+  if (const auto own = number_in_environment("LEDGER_SECOND_SHARDS"); own != 0)
+    kinds->back() = second().shards(own).kind();
+  return node.context().actors->add(std::move(*kinds));
+}
+
 posthorn::result<void> add_kinds(posthorn::broker& node) {
+  if (const auto shards = number_in_environment("LEDGER_SHARDS"); shards != 0)
+    return add_service(node, shards);
   std::vector<std::shared_ptr<const posthorn::actor_kind>> kinds{
-      kind_named("first").on<ledger::Add>(on_add).on<ledger::Later>(on_later).kind(),
-      kind_named("second")
-          .on<ledger::Line>(on_line)
-          .on_event<ledger::Add>(add_to)
-          .snapshot_every(16)
-          .keep_events(true)
-          .kind(),
+      kind_named("first").on<ledger::Add>(on_add).on<ledger::Later>(on_later).kind(), second().kind(),
       narrow().kind(), posthorn::leases().kind()};
   if (const char* const only = std::getenv("LEDGER_KIND"))
     std::erase_if(kinds, [only](const auto& kind) { return kind->name != only; });
