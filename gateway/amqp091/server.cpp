@@ -193,7 +193,8 @@ struct server::impl {
     companion->on_enqueue(
         [this, companion, kept = caf::actor_cast<caf::actor_addr>(made)](caf::mailbox_element_ptr element) {
           boost::asio::post(acceptor_io, [this, companion, kept, e = std::move(element)] {
-            if (caf::actor_cast<caf::actor>(kept)) {
+            // The supervisor drops its handle as soon as the actor exits, which happens inside `activate`.
+            if (const auto alive = caf::actor_cast<caf::actor>(kept)) {
               companion->activate(context.node.system().dummy_execution_unit(), *e);
             }
           });
