@@ -3,9 +3,9 @@
 
     bench/instructions.py --old PATH --new PATH --bench build/cli/posthorn [--only TEXT]
 
-The two paths are programs `posthornd`. What the kernel does for them is not counted, and little depends on chance: a difference of
-one percent can be trusted, where `versions.py` needs many pairs to see three. What is not a message's, such as the start and the
-login, is taken away by a second run with half as many.
+The two paths are programs `posthornd`. What the kernel does for them is not counted. The result depends on the sizes of
+batches and on how many messages are acked before their commit, so compare several runs on an idle machine. A second run with half as
+many messages subtracts the start and the login.
 """
 import argparse
 import os

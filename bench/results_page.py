@@ -65,6 +65,7 @@ HEADLINES = [
     Row("Persistent 1 KiB messages with confirms (those acked before their commit are never written)", "1k"),
     Row("The same without a consumer, so every message is written", "no-consumer"),
     Row("One publish at a time (RabbitMQ's classic queues confirm without a sync)", "one-at-a-time"),
+    Row("Confirm latency at 2,000/s, p50 / p99", "latency", CONFIRMS),
     Row("CPU time per 100-byte message, 1 queue", "cpu-1-queue", ("cpu",)),
     Row("CPU time per 100-byte message, 1,000 queues", "cpu-1000-queues", ("cpu",)),
     Row("1 KiB messages, replicated on three nodes that share this machine", "replicated"),
