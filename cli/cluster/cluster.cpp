@@ -135,8 +135,7 @@ void add_cluster(CLI::App& app, command_context& context) {
   const auto [transfer, lead] = add_verb(
       *group, context, "transfer", "Move the leader of a queue or actor to another node", transfer_a_lead);
   auto* const queue =
-      transfer
-          ->add_option("QUEUE", lead->queue, "A queue, or an actor as KIND/ID; its whole Raft group moves")
+      transfer->add_option("QUEUE", lead->queue, "Queue or actor (KIND/ID); its whole group moves")
           ->option_text(" ");
   transfer->add_option("--to", lead->to, "New leader; must have a replica of the queue")
       ->required()
