@@ -46,6 +46,7 @@ struct GroupChange {
     binned @5 :List(BinPart);
     unbinned @6 :List(UInt64);
     records @7 :List(Record);
+    entries @8 :List(Entry);  # needs protocol 6, like a timer without a name
   }
   struct State {
     path @0 :Data;
@@ -58,6 +59,7 @@ struct GroupChange {
     type @7 :UInt64;
     questions @8 :List(Data);
     forget @9 :Bool;
+    life @10 :UInt8;
   }
   struct Timer {
     path @0 :Data;
@@ -81,6 +83,12 @@ struct GroupChange {
     mailbox @0 :UInt64;
     id @1 :UInt64;
     content @2 :Data;  # a BinRecord
+  }
+  struct Entry {
+    path @0 :Data;
+    key @1 :Data;
+    value @2 :Data;
+    action @3 :UInt8;
   }
   struct Record {
     mailbox @0 :UInt64;

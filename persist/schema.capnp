@@ -43,6 +43,7 @@ struct StateRecord {  # a durable actor after its last turn; stands under its pa
   lastEvent @5 :UInt64;  # the last event of its history that the state contains; 0: none
   type @6 :UInt64;  # the id of the state's schema; 0: a release before 2027 wrote it
   questions @7 :List(Text);  # the correlation ids of those that wait for an answer, and lines about senders: docs/store.md
+  life @8 :UInt8;  # `actor_life` in persist/tables/actor_records.hpp
 }
 
 struct TimerRecord {  # stands under when it is due, the actor's path and the timer's name

@@ -153,6 +153,11 @@ public:
   // The paths of actors that have a state and begin with `prefix`, in order and behind `after`; up to `count_max`.
   [[nodiscard]] result<std::vector<std::string>> actor_paths(std::string_view prefix, std::string_view after,
                                                              std::size_t count_max) const;
+  // Like `actor_paths`, but leaves out forgotten actors, and can use an index.
+  [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) const;
+  // Returns entries of one actor, in the order of their keys.
+  [[nodiscard]] result<std::vector<actor_entry>> read_entries(const entry_range& which) const;
+  [[nodiscard]] result<bool> has_timer(std::string_view path, std::string_view name) const;
   // The highest id below this one that the mailbox of an actor has; 0: there is none.
   [[nodiscard]] result<mailbox_id> last_actor_mailbox(mailbox_id below) const;
   // Up to `count_max` timers that are due at `until` or before, the earliest first, and not before `from`. See

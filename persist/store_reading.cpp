@@ -164,6 +164,24 @@ result<std::vector<std::string>> store::actor_paths(std::string_view prefix, std
   return tables_.actors.paths(txn->handle(), prefix, after, count_max);
 }
 
+result<std::vector<std::string>> store::select_actors(const actor_selection& which) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.actors.select(txn->handle(), which);
+}
+
+result<std::vector<actor_entry>> store::read_entries(const entry_range& which) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.actors.entries().read(txn->handle(), which);
+}
+
+result<bool> store::has_timer(std::string_view path, std::string_view name) const {
+  const auto txn = read_transaction::begin(environment_.get());
+  if (!txn) return txn.error();
+  return tables_.actors.has_timer(txn->handle(), path, name);
+}
+
 result<mailbox_id> store::last_actor_mailbox(mailbox_id below) const {
   const auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();

@@ -76,6 +76,7 @@ private:
       actor_state now{text(one.getPath()), {one.getMailbox()},     {one.getUsed()},    one.getSchemaVersion(),
                       one.getTurn(),       octets(one.getState()), one.getLastEvent(), one.getType()};
       for (const auto question : one.getQuestions()) now.questions.push_back(text(question));
+      now.life = static_cast<actor_life>(one.getLife());
       out.states.push_back({std::move(now), one.getForget()});
     }
     for (const auto one : from.getTimers()) {
@@ -91,6 +92,11 @@ private:
       out.events.push_back({text(one.getPath()), one.getNumber(), octets(one.getContent())});
     for (const auto one : from.getPruned())
       out.prune_events.emplace_back(text(one.getPath()), one.getNumber());
+    for (const auto one : from.getEntries()) {
+      out.entries.push_back({text(one.getPath()),
+                             {text(one.getKey()), octets(one.getValue())},
+                             static_cast<entry_write::action>(one.getAction())});
+    }
     return {};
   }
 

@@ -34,6 +34,7 @@ void encode_state(wire::GroupChange::State::Builder to, const state_write& write
   to.setLastEvent(now.last_event);
   to.setType(now.type);
   to.setForget(write.forget);
+  to.setLife(static_cast<std::uint8_t>(now.life));
   auto questions = to.initQuestions(wire_count(now.questions));
   for (unsigned i = 0; i < questions.size(); ++i) questions.set(i, wire_data(now.questions[i]));
 }
@@ -60,6 +61,14 @@ void encode_actors(wire::GroupChange::Writes::Builder to, const atomic_writes& w
     const auto& [path, last] = with.prune_events[i++];
     event.setPath(wire_data(path));
     event.setNumber(last);
+  }
+  if (with.entries.empty()) return;
+  for (std::size_t i = 0; auto entry : to.initEntries(wire_count(with.entries))) {
+    const auto& from = with.entries[i++];
+    entry.setPath(wire_data(from.path));
+    entry.setKey(wire_data(from.entry.key));
+    if (!from.entry.value.empty()) entry.setValue(wire_data(from.entry.value));
+    entry.setAction(static_cast<std::uint8_t>(from.what));
   }
 }
 

@@ -1,4 +1,5 @@
 // Mailboxes of a node alone become those of a group, and the other way round. Their messages stay where they lie.
+#include "mailbox/message/outbox_ids.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/replica_transaction.hpp"
 #include "persist/store/restored_streams.hpp"
@@ -130,8 +131,14 @@ result<void> replica_transaction::keep_receipts(mailbox_id mailbox) {
   for (const auto& [key, value] : *records) {
     const auto seen = seen_in_record({mailbox, key, value}, *ahead);
     if (auto r = seen ? tables_.seen.write(txn_, {&*seen, 1}) : result<void>{}; !r) return r;
-    const auto kept = receipt_in_record(key, value);
-    if (auto r = kept ? tables_.receipts.write(txn_, {&*kept, 1}) : result<void>{}; !r) return r;
+    auto kept = receipt_in_record(key, value);
+    if (!kept) continue;
+    if (is_outbox_for_actors(kept->outbox)) {
+      const auto other = tables_.receipts.read(txn_.handle(), kept->outbox, kept->from);
+      if (!other) return other.error();
+      kept = joined(std::move(*kept), *other);
+    }
+    if (auto r = tables_.receipts.write(txn_, {&*kept, 1}); !r) return r;
   }
   return {};
 }

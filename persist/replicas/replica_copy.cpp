@@ -11,15 +11,17 @@ namespace posthorn {
 namespace {
 
 // Its name has the kind (1 octet), the number (8) and the member. At the number 0 stands all that is no message and no event.
+// An actor's entries follow its events: such a place has the highest number, and ends with a zero byte and the key.
 struct copy_place {
   replica_key kind = replica_key::mailbox;
   std::string member{};  // an id of 8 octets, or a path
   std::uint64_t number = 0;
+  std::string entry{};
 
   [[nodiscard]] std::string name() const {
     std::string out(1, static_cast<char>(kind));
     big_endian::append(out, number);
-    return out + member;
+    return entry.empty() ? out + member : out + name_key(member, entry);
   }
   [[nodiscard]] std::string_view first_member(replica_key of) const noexcept {
     return of == kind ? std::string_view{member} : std::string_view{};
@@ -30,12 +32,19 @@ struct copy_place {
 };
 
 result<copy_place> copy_place_of(std::string_view name) {
+  constexpr std::size_t place_size_max = 510;
   if (name.empty()) return copy_place{};
   if (name.size() > 9) {
     copy_place out{static_cast<replica_key>(name[0]), std::string{name.substr(9)},
                    id_key::read(as_key(name.substr(1)))};
     if (out.kind == replica_key::mailbox && out.member.size() == 8) return out;
-    if (out.kind == replica_key::path && check_actor_path(out.member)) return out;
+    if (const auto end = out.member.find('\0'); end != std::string::npos && out.number == UINT64_MAX) {
+      out.entry = out.member.substr(end + 1);
+      out.member.resize(end);
+    }
+    if (out.kind == replica_key::path && out.member.size() + out.entry.size() < place_size_max &&
+        check_actor_path(out.member))
+      return out;
   }
   return refused("a snapshot chunk has no valid position");
 }
@@ -107,7 +116,7 @@ public:
     for (const auto kind : {replica_key::mailbox, replica_key::path}) {
       if (kind < begin->kind) continue;
       const auto take = [&](std::string_view member, auto) -> result<bool> {
-        at_ = {kind, std::string{member}, begin->is_in(kind, member) ? begin->number : 0};
+        at_ = begin->is_in(kind, member) ? *begin : copy_place{kind, std::string{member}};
         if (ends_before(at_.number)) return false;
         if (auto r = kind == replica_key::mailbox ? read_mailbox() : read_actor(); !r) return r.error();
         return !has_ended_;
@@ -217,6 +226,27 @@ private:
 
   result<void> read_actor() {
     if (auto r = at_.number == 0 ? read_state() : result<void>{}; !r) return r;
+    if (auto r = at_.entry.empty() ? read_events() : result<void>{}; !r || has_ended_) return r;
+    return read_entries();
+  }
+
+  result<void> read_entries() {
+    for (auto next = at_.entry;;) {
+      auto found = from_.tables.actors.entries().read(from_.txn.handle(), {at_.member, {}, next, 1});
+      if (!found) return found.error();
+      if (found->empty()) return {};
+      auto& entry = found->front();
+      if (ends_before(UINT64_MAX)) {
+        at_.entry = std::move(entry.key);
+        return {};
+      }
+      size_ += item_size + at_.member.size() + entry.key.size() + entry.value.size();
+      next = entry.key + '\0';
+      with_.entries.push_back({at_.member, std::move(entry)});
+    }
+  }
+
+  result<void> read_events() {
     for (auto next = at_.number;;) {
       // One is read at a time, since each may be large.
       auto events = from_.tables.actors.history(from_.txn.handle(), at_.member, next, 1);
@@ -287,6 +317,11 @@ result<void> erase_group_range(replica_transaction& txn, group_id group, std::st
     for (const auto& member : members) {
       const auto first = begin->is_in(kind, member) ? begin->number : 0;
       const auto last = end->is_in(kind, member) ? end->number - 1 : UINT64_MAX;
+      // Entries beyond the slice are erased, too. Later slices bring them back.
+      if (first == UINT64_MAX && !begin->entry.empty()) {
+        if (auto r = txn.erase_entries(member, begin->entry); !r) return r;
+        continue;
+      }
       auto erased = kind == replica_key::path
                         ? txn.erase_actor(group, member, first, last)
                         : txn.erase_mailbox(group, {id_key::read(as_key(member))}, {{first}, {last}});

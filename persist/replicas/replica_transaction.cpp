@@ -34,6 +34,9 @@ result<void> replica_transaction::write_turn(group_id group, const atomic_writes
     if (!one.cancel) paths.push_back(one.timer.path);
   }
   for (const auto& one : turn.events) paths.push_back(one.path);
+  for (const auto& one : turn.entries) {
+    if (one.what == entry_write::action::put) paths.push_back(one.path);
+  }
   paths.erase(std::unique(paths.begin(), paths.end()), paths.end());
   for (const auto path : paths) {
     if (auto r = add_member(key(path)); !r) return r;
@@ -212,6 +215,10 @@ result<void> replica_transaction::erase_actor(group_id group, std::string_view p
                                               std::uint64_t last) {
   if (auto r = tables_.actors.erase(txn_, path, first, last); !r || first != 0) return r;
   return txn_.erase(tables_.group_members, as_key(key_under(group.value, replica_key::path, path)));
+}
+
+result<void> replica_transaction::erase_entries(std::string_view path, std::string_view from) {
+  return tables_.actors.entries().erase(txn_, {path, {}, from});
 }
 
 result<void> replica_transaction::erase_range(mailbox_id mailbox, sequence_range range) {

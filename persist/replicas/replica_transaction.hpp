@@ -4,6 +4,7 @@
 // Threads   the committer's, for the time of one transaction.
 #pragma once
 
+#include "persist/replicas/group_succession.hpp"
 #include "persist/replicas/unwritten_group.hpp"
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/replica_tables.hpp"
@@ -25,10 +26,15 @@ public:
   // Erases these messages and their delivery counts. If the range begins at 0, it also erases the mailbox's
   // records and trash, and removes the mailbox from the group.
   result<void> erase_mailbox(group_id group, mailbox_id mailbox, sequence_range range = {{0}, sequence_end});
-  // Erases these events. If they begin at 0, it also erases the actor's state and timers, and removes the
-  // actor from the group.
+  // Erases these events. If they begin at 0, it also erases the actor's state, timers and entries, and removes
+  // the actor from the group.
   result<void> erase_actor(group_id group, std::string_view path, std::uint64_t first = 0,
                            std::uint64_t last = UINT64_MAX);
+  result<void> erase_entries(std::string_view path, std::string_view from);
+
+  // Moves up to `count_max` actors from a group to its successors. Returns true when the group has nothing
+  // left, and the successors are at index 1. It is defined in group_succession.cpp.
+  result<bool> pass_on(const group_succession& plan, std::size_t count_max);
 
   // `adopt` moves mailboxes of this node into the group. `dissolve` turns the mailboxes of all groups into
   // mailboxes of this node. Both are defined in replica_adoption.cpp.
@@ -49,6 +55,9 @@ private:
   result<void> erase_range(mailbox_id mailbox, sequence_range range);
   result<void> erase_notes(const std::string& first, std::string_view last);
   result<void> adopt_one(group_id group, mailbox_id mailbox, const past_deliveries& known);
+  result<void> pass_actor_on(const group_succession& plan, const std::string& path);
+  result<void> pass_mailbox_on(group_id from, group_id to, mailbox_id mailbox);
+  result<void> pass_rest_on(const group_succession& plan);
   result<void> keep_receipts(mailbox_id mailbox);
   result<void> dissolve_definitions();
 

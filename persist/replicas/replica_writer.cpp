@@ -261,6 +261,27 @@ result<void> replica_writer::erase(group_id group) {
   return erased;
 }
 
+result<void> replica_writer::write_out(group_id group) { return write_if_room(extract(UINT64_MAX, group)); }
+
+result<bool> replica_writer::pass_on(const group_succession& plan) {
+  // This many take the committer about 10 ms, for which other groups wait.
+  constexpr std::size_t actors_at_once = 1024;
+  if (auto r = write_out(plan.from); !r) return r.error();
+  bool is_done = false;
+  auto written = restart_at(plan.from, 0, [&](replica_transaction& txn) -> result<void> {
+    const auto passed = txn.pass_on(plan, actors_at_once);
+    if (!passed) return passed.error();
+    is_done = *passed;
+    return {};
+  });
+  if (!written) return written.error();
+  if (!is_done) return false;
+  scrub_.forget(plan.from);
+  const std::lock_guard guard{mutex_};
+  for (const auto successor : plan.successors) groups_.insert_or_assign(successor, unwritten_group{1});
+  return true;
+}
+
 result<void> replica_writer::dissolve() {
   if (!is_used()) return renumber(std::nullopt);
   if (auto r = write([](replica_transaction& txn) { return txn.dissolve(); }); !r) return r;

@@ -76,6 +76,10 @@ public:
   // Does nothing if the group has an index already.
   result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
   result<void> erase(group_id group);
+  // Writes all of the group's changes to the tables.
+  result<void> write_out(group_id group);
+  // Moves some of a group's actors to its successors. Call it until it returns true.
+  result<bool> pass_on(const group_succession& plan);
   // Turns all replicas into ordinary queues and actors, for a standalone node. Call it before
   // `store::recover`.
   result<void> dissolve();

@@ -82,7 +82,7 @@ void unwritten_group::add_notes(carried_batch& batch, change_serial serial) {
 
 void unwritten_group::add_turn(atomic_writes turn, change_serial serial) {
   const auto count = turn.states.size() + turn.timers.size() + turn.events.size() + turn.prune_events.size() +
-                     turn.uses.size();
+                     turn.uses.size() + turn.entries.size();
   if (count == 0) return;
   notes_size_ += sizeof turn + 2 * count * unwritten_item_size;
   for (const auto& one : turn.states) {
@@ -94,6 +94,7 @@ void unwritten_group::add_turn(atomic_writes turn, change_serial serial) {
   }
   for (const auto& one : turn.timers) notes_size_ += one.timer.message ? one.timer.message->footprint() : 0;
   for (const auto& one : turn.events) notes_size_ += one.bytes.size();
+  for (const auto& one : turn.entries) notes_size_ += one.entry.key.size() + one.entry.value.size();
   turns_.emplace_back(serial, std::make_shared<const atomic_writes>(std::move(turn)));
 }
 

@@ -170,6 +170,10 @@ result<void> commit_writer::write_actors(mailbox_writes mailboxes) {
       if (!s.forget) continue;
       if (auto r = tables_.deliveries.forget(txn_, s.now.mailbox, erased_at_once_max); !r) return r;
       if (auto r = erasures_.add_mailbox(txn_, s.now.mailbox); !r) return r;
+      if (auto r = note_removed_actor(txn_, tables_.meta, s.now.mailbox); !r) return r;
+    }
+    for (const auto& one : m.with->records) {
+      if (auto r = put_mailbox_record(txn_, tables_, one); !r) return r;
     }
   }
   return {};

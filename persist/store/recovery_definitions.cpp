@@ -134,6 +134,9 @@ result<void> recover_last_numbers(const read_transaction& txn, const store_table
     out.count_in(*last_actor);
     end = {last_actor->value & ~mailbox_count_max};
   }
+  const auto last_removed = read_last_removed_actor(txn.handle(), tables.meta);
+  if (!last_removed) return last_removed.error();
+  out.count_in(*last_removed);
   const auto last_event = tables.events.last_number(txn.handle());
   if (!last_event) return last_event.error();
   out.last_event = *last_event;

@@ -19,7 +19,7 @@ result<void> check_state(const state_write& write) {
 result<void> check_timer(const timer_write& write) {
   const auto& t = write.timer;
   if (auto r = check_actor_path(t.path); !r) return r;
-  if (t.name.empty() || t.name.size() > timer_name_size_max) {
+  if ((t.name.empty() && !write.cancel) || t.name.size() > timer_name_size_max) {
     return refused("a timer of actor " + t.path + " has a name of " + std::to_string(t.name.size()) +
                    " bytes; it must have 1 to " + std::to_string(timer_name_size_max));
   }
@@ -29,6 +29,20 @@ result<void> check_timer(const timer_write& write) {
                    " is due before 1970, or has a negative period");
   }
   return check_size(t.message ? t.message->bytes().size() : 0, "the message of a timer", t.path);
+}
+
+result<void> check_entry(const entry_write& write) {
+  // LMDB takes keys of 511 bytes. The key of an index row contains the value.
+  constexpr std::size_t stored_key_size_max = 505;
+  if (auto r = check_actor_path(write.path); !r) return r;
+  const auto& [key, value] = write.entry;
+  const bool is_index = key.starts_with(actor_entry::index_tag);
+  if (write.what > entry_write::action::erase_prefix ||
+      (key.empty() && write.what != entry_write::action::erase_prefix) ||
+      (is_index && value.size() > actor_entry::key_size_max) ||
+      write.path.size() + key.size() + (is_index ? value.size() : 0) > stored_key_size_max)
+    return refused("an entry of actor " + write.path + " has an invalid key");
+  return check_size(value.size(), "an entry", write.path);
 }
 
 }  // namespace
@@ -59,6 +73,9 @@ result<void> check(const atomic_writes& writes) {
   }
   for (const auto& [path, number] : writes.prune_events) {
     if (auto r = check_actor_path(path); !r) return r;
+  }
+  for (const auto& e : writes.entries) {
+    if (auto r = check_entry(e); !r) return r;
   }
   for (const auto& u : writes.uses) {
     if (auto r = check_actor_path(u.path); !r) return r;

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,6 +35,13 @@ struct transfer {
   std::int64_t expires_at = 0;  // milliseconds since 1970; 0: never
 };
 
+// The values are stored.
+enum class actor_life : std::uint8_t {
+  living = 0,
+  unborn = 1,     // it has a mailbox, and has handled nothing but queries
+  forgotten = 2,  // only its mailbox and its deduplication records remain, for a while
+};
+
 // An actor as its last turn left it.
 struct actor_state {
   std::string path;
@@ -45,13 +53,14 @@ struct actor_state {
   std::uint64_t last_event = 0;          // the last event of its history that the state contains; 0: none
   std::uint64_t type = 0;                // the id of the state's schema; 0: unknown
   std::vector<std::string> questions{};  // correlation ids of those that wait for an answer
+  actor_life life = actor_life::living;
 
   friend bool operator==(const actor_state&, const actor_state&) = default;
 };
 
 struct state_write {
   actor_state now;
-  // The actor is forgotten. Its state, its timers, its history and the messages of its mailbox go with it. Only path and
+  // The actor is removed, with its state, timers, history and entries, and the messages of its mailbox. Only path and
   // mailbox are looked at.
   bool forget = false;
 };
@@ -70,7 +79,8 @@ struct timer_record {
 
 struct timer_write {
   timer_record timer;
-  bool cancel = false;  // only path and name are looked at
+  bool cancel =
+      false;  // only path and name are looked at; without a name, all timers of the path are cancelled
 };
 
 // One event of an actor's history. Numbers grow; the actor chooses them.
@@ -80,6 +90,37 @@ struct actor_event {
   std::vector<std::byte> bytes;
 
   friend bool operator==(const actor_event&, const actor_event&) = default;
+};
+
+// A keyed value that belongs to an actor: an entry of one of its maps, or its value in an index.
+struct actor_entry {
+  // A key is one of these two bytes and a name. That of a map continues with a zero byte and the map's key.
+  static constexpr char index_tag = 'i', map_tag = 'm';
+  // In bytes. `key_size_max` limits the keys of maps and the values of indexes.
+  static constexpr std::size_t name_size_max = 32, key_size_max = 200;
+
+  std::string key;
+  std::vector<std::byte> value{};
+
+  friend bool operator==(const actor_entry&, const actor_entry&) = default;
+};
+
+struct entry_write {
+  // The values are stored.
+  enum class action : std::uint8_t { put = 0, erase = 1, erase_prefix = 2 };
+
+  std::string path;
+  actor_entry entry;
+  action what = action::put;
+};
+
+// Selects living actors, in the order of their paths.
+struct actor_selection {
+  std::string prefix{}, after{};
+  std::size_t count_max = 100;
+  // If an index is named, `prefix` must contain the whole kind and its '/'.
+  std::string index{}, value{};
+  std::function<bool(std::string_view)> accepts{};  // gets a path; null accepts all
 };
 
 // How far an actor's mailbox was used by a turn that leaves the stored state as it is. The actor is known already.
@@ -129,6 +170,12 @@ struct atomic_writes {
   std::vector<trash_id> unbinned{};   // entries of the batch's mailbox that leave it
   std::vector<receipt> receipts{};
   std::vector<mailbox_record> records{};
+  std::vector<entry_write> entries{};
+
+  // Returns true if it may make an actor's data larger, so that it has to wait on a full disk.
+  [[nodiscard]] bool has_turn() const noexcept {
+    return !states.empty() || !events.empty() || !entries.empty();
+  }
 };
 
 [[nodiscard]] result<void> check_actor_path(std::string_view path);

@@ -91,9 +91,11 @@ result<actor_state> read_state_record(std::span<const std::byte> key, std::span<
     std::vector<std::string> questions;
     for (const auto question : fields.getQuestions())
       questions.emplace_back(question.cStr(), question.size());
-    return actor_state{std::string{as_text(key)}, {fields.getMailbox()}, {fields.getUsed()},
-                       fields.getSchemaVersion(), fields.getTurn(),      {state.begin(), state.end()},
-                       fields.getLastEvent(),     fields.getType(),      std::move(questions)};
+    return actor_state{std::string{as_text(key)}, {fields.getMailbox()},
+                       {fields.getUsed()},        fields.getSchemaVersion(),
+                       fields.getTurn(),          {state.begin(), state.end()},
+                       fields.getLastEvent(),     fields.getType(),
+                       std::move(questions),      static_cast<actor_life>(fields.getLife())};
   });
 }
 
@@ -162,7 +164,7 @@ result<void> actor_tables::open(const write_transaction& txn) {
     if (auto r = check_lmdb(mdb_dbi_open(txn.handle(), name, MDB_CREATE, id), "opening a table"); !r)
       return r;
   }
-  return {};
+  return entries_.open(txn);
 }
 
 result<void> actor_tables::write(write_transaction& txn, const atomic_writes& writes) const {
@@ -207,6 +209,7 @@ result<void> actor_tables::erase(write_transaction& txn, std::string_view path, 
   if (first == 0) {
     if (auto r = erase_state(txn, path); !r) return r;
     if (auto r = cancel_timers(txn, path); !r) return r;
+    if (auto r = entries_.erase(txn, {path}); !r) return r;
   }
   return prune_events(txn, path, last, first);
 }
@@ -226,8 +229,13 @@ result<void> actor_tables::erase_state(write_transaction& txn, std::string_view 
 result<void> actor_tables::write_timers_and_events(write_transaction& txn,
                                                    const atomic_writes& writes) const {
   for (const auto& t : writes.timers) {
-    const auto done = t.cancel ? cancel_timer(txn, t.timer.path, t.timer.name) : set_timer(txn, t.timer);
+    const auto done = !t.cancel              ? set_timer(txn, t.timer)
+                      : t.timer.name.empty() ? cancel_timers(txn, t.timer.path)
+                                             : cancel_timer(txn, t.timer.path, t.timer.name);
     if (!done) return done;
+  }
+  for (const auto& e : writes.entries) {
+    if (auto r = entries_.write(txn, e); !r) return r;
   }
   for (const auto& e : writes.events) {
     if (auto r = append_event(txn, e); !r) return r;
@@ -251,6 +259,7 @@ result<void> actor_tables::put_state(write_transaction& txn, const actor_state& 
         fields.setState(as_data(now.state));
         fields.setLastEvent(now.last_event);
         fields.setType(now.type);
+        fields.setLife(static_cast<std::uint8_t>(now.life));
         if (now.questions.empty()) return;
         auto questions = fields.initQuestions(static_cast<unsigned>(now.questions.size()));
         for (unsigned n = 0; n < questions.size(); ++n) questions.set(n, now.questions[n].c_str());
@@ -299,6 +308,7 @@ result<void> actor_tables::forget(write_transaction& txn, const actor_state& gon
   if (*present && (*present)->mailbox != gone.mailbox) return {};
   if (auto r = txn.erase(state_, as_key(gone.path)); !r) return r;
   if (auto r = cancel_timers(txn, gone.path); !r) return r;
+  if (auto r = entries_.erase(txn, {gone.path}); !r) return r;
   return prune_events(txn, gone.path, std::numeric_limits<std::uint64_t>::max());
 }
 
@@ -418,6 +428,35 @@ result<std::vector<std::string>> actor_tables::paths(MDB_txn* txn, std::string_v
   }
   if (!item) return item.error();
   return out;
+}
+
+result<std::vector<std::string>> actor_tables::select(MDB_txn* txn, const actor_selection& which) const {
+  // A forgotten actor has no state, and its senders take less than this. Larger records need not be read.
+  constexpr std::size_t forgotten_size_max = std::size_t{512} << 10U;
+  if (!which.index.empty()) return entries_.paths_in_index(txn, which);
+  std::vector<std::string> out;
+  auto c = cursor::open(txn, state_);
+  if (!c) return c.error();
+  auto item = c->seek(as_key(std::max(which.prefix, which.after)));
+  for (; item && *item && starts_with((*item)->key, which.prefix) && out.size() < which.count_max;
+       item = c->next()) {
+    const auto path = as_text((*item)->key);
+    if (path == which.after || (which.accepts && !which.accepts(path))) continue;
+    if ((*item)->value.size() <= forgotten_size_max) {
+      // An actor with a damaged state is listed, so that an operator finds it.
+      const auto state = read_state_record((*item)->key, (*item)->value);
+      if (state && state->life == actor_life::forgotten) continue;
+    }
+    out.emplace_back(path);
+  }
+  if (!item) return item.error();
+  return out;
+}
+
+result<bool> actor_tables::has_timer(MDB_txn* txn, std::string_view path, std::string_view name) const {
+  const auto found = find(txn, timer_names_, as_key(name_key(path, name)));
+  if (!found) return found.error();
+  return found->has_value();
 }
 
 result<std::optional<actor_state>> actor_tables::actor_of(MDB_txn* txn, mailbox_id mailbox) const {

@@ -1,4 +1,5 @@
-// The tables of durable actors: `actors`, `state`, `timers` with its index `timer_names`, and `history`.
+// The tables of durable actors: `actors`, `state`, `timers` with its index `timer_names`, `history`, and those
+// of entry_tables.hpp.
 //
 // Threads   an object of this class is fixed after `open`; a transaction belongs to its thread.
 // Errors    `corrupted`: a record is damaged, or the tables contradict each other. `refused`: a path is none, or a
@@ -7,6 +8,7 @@
 
 #include "persist/lmdb/transaction.hpp"
 #include "persist/tables/actor_records.hpp"
+#include "persist/tables/entry_tables.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -55,7 +57,7 @@ public:
   result<void> write(write_transaction& txn, const atomic_writes& writes) const;
   // Does the same for a replica, whose tables may be newer than `writes`: nothing is refused, and the last write counts.
   result<void> overwrite(write_transaction& txn, const atomic_writes& writes) const;
-  // Erases the actor's events from `first` to `last`. If `first` is 0, its state and its timers go, too.
+  // Erases the actor's events from `first` to `last`. If `first` is 0, its state, timers and entries go, too.
   result<void> erase(write_transaction& txn, std::string_view path, std::uint64_t first = 0,
                      std::uint64_t last = UINT64_MAX) const;
 
@@ -67,6 +69,10 @@ public:
   // Lists in order the paths of actors with a state that begin with `prefix`, and are behind `after`.
   [[nodiscard]] result<std::vector<std::string>> paths(MDB_txn* txn, std::string_view prefix,
                                                        std::string_view after, std::size_t count_max) const;
+  // Leaves out forgotten actors.
+  [[nodiscard]] result<std::vector<std::string>> select(MDB_txn* txn, const actor_selection& which) const;
+  [[nodiscard]] result<bool> has_timer(MDB_txn* txn, std::string_view path, std::string_view name) const;
+  [[nodiscard]] const entry_tables& entries() const noexcept { return entries_; }
   // The actor of a mailbox: nothing if it has none, `corrupted` if its state does not say the same.
   [[nodiscard]] result<std::optional<actor_state>> actor_of(MDB_txn* txn, mailbox_id mailbox) const;
   [[nodiscard]] result<std::vector<timer_record>> timers_due(MDB_txn* txn, std::int64_t until,
@@ -93,6 +99,7 @@ private:
   result<void> erase_state(write_transaction& txn, std::string_view path) const;
 
   table_id actors_ = 0, state_ = 0, timers_ = 0, timer_names_ = 0, history_ = 0;
+  entry_tables entries_;
 };
 
 }  // namespace posthorn

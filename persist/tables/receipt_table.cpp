@@ -1,11 +1,22 @@
 #include "persist/tables/receipt_table.hpp"
 
+#include "mailbox/queue/sequence_set.hpp"
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
 
+#include <algorithm>
 #include <string>
 
 namespace posthorn {
+
+receipt joined(receipt one, const receipt& other) {
+  sequence_set taken;
+  for (const auto& range : one.taken) taken.add(range);
+  for (const auto& range : other.taken) taken.add(range);
+  one.number = std::max(one.number, other.number);
+  one.taken = taken.ranges();
+  return one;
+}
 
 std::string receipt_key(mailbox_id outbox, node_number from) {
   std::string key;

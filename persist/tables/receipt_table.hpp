@@ -29,6 +29,10 @@ private:
 // Decodes one record, or returns what is wrong with it.
 [[nodiscard]] result<receipt> read_receipt_record(const cursor::item& item);
 
+// The successors of a split group each have a receipt for the same outbox. An outbox never reuses a sequence,
+// so all that any of them lists has arrived.
+[[nodiscard]] receipt joined(receipt one, const receipt& other);
+
 // A Raft group stores a receipt in the same encoding, as a record of the receiving mailbox.
 [[nodiscard]] std::string receipt_key(mailbox_id outbox, node_number from);
 [[nodiscard]] std::string receipt_value(const receipt& one);

@@ -61,6 +61,13 @@ std::optional<receipt> receipt_in_record(std::string_view key, std::string_view 
   return read ? std::optional{std::move(*read)} : std::nullopt;
 }
 
+result<void> put_mailbox_record(write_transaction& txn, const store_tables& tables,
+                                const mailbox_record& one) {
+  const auto key = key_under(one.of.value, replica_key::record, one.key);
+  return one.value.empty() ? txn.erase(tables.replica_notes, as_key(key))
+                           : put_replica_record(txn, tables.replica_notes, key, one.value);
+}
+
 outline_block outline_block_in(const cursor::item& item) {
   if (item.key.size() < 9 || static_cast<replica_key>(item.key[8]) != replica_key::outlines) return {};
   const auto content = read_replica_record("replica_notes", item);

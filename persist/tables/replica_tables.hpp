@@ -41,6 +41,9 @@ struct replica_standing {
                                                                      const cursor::item& item);
 [[nodiscard]] result<void> put_replica_record(write_transaction& txn, table_id table, std::string_view key,
                                               std::string_view content);
+// An empty value erases the record.
+[[nodiscard]] result<void> put_mailbox_record(write_transaction& txn, const store_tables& tables,
+                                              const mailbox_record& one);
 // The index of group 0 has no meaning. Its record only marks that definitions may name groups.
 [[nodiscard]] result<void> put_group_index(write_transaction& txn, const store_tables& tables, group_id group,
                                            std::uint64_t index);

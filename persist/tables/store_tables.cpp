@@ -1,6 +1,7 @@
 #include "persist/tables/store_tables.hpp"
 
 #include "persist/lmdb/keys.hpp"
+#include "persist/lmdb/record.hpp"
 
 #include <algorithm>
 #include <span>
@@ -9,6 +10,8 @@
 namespace posthorn {
 
 namespace {
+
+constexpr std::string_view last_removed_key = "last-removed";
 
 constexpr auto version_bytes = [] { return std::as_bytes(std::span{&store_version, 1}); };
 
@@ -39,6 +42,30 @@ std::uint64_t size_of_tables(MDB_txn* txn) noexcept {
   MDB_stat stat{};
   for (auto table = first; mdb_stat(txn, table, &stat) == MDB_SUCCESS; ++table) size += size_of_pages(stat);
   return size;
+}
+
+result<mailbox_id> read_last_removed_actor(MDB_txn* txn, table_id meta) {
+  const auto found = find(txn, meta, as_key(last_removed_key));
+  if (!found) return found.error();
+  if (!*found) return mailbox_id{};
+  const auto content = read_plain_record(**found, 0);
+  if (!content || content->size() != sizeof(mailbox_id))
+    return corrupted("in table meta: the id of the last removed actor is damaged");
+  return mailbox_id{id_key::read(*content)};
+}
+
+result<void> note_removed_actor(write_transaction& txn, table_id meta, mailbox_id id) {
+  const auto before = read_last_removed_actor(txn.handle(), meta);
+  if (!before) return before.error();
+  if (id <= *before) return {};
+  const auto buffer = txn.reserve(meta, as_key(last_removed_key), record::header_size + sizeof id);
+  if (!buffer) return buffer.error();
+  write_record(*buffer, {0, id_key{id.value}}, 0);
+  return {};
+}
+
+result<void> forget_removed_actors(write_transaction& txn, table_id meta) {
+  return txn.erase(meta, as_key(last_removed_key));
 }
 
 result<void> put_store_version(write_transaction& txn, table_id meta) {

@@ -21,7 +21,7 @@ namespace posthorn {
 
 // The version that this code writes. A store of a newer one is refused and left untouched. One of an older version is
 // raised to this one when it is opened.
-inline constexpr std::uint32_t store_version = 10;
+inline constexpr std::uint32_t store_version = 11;
 
 struct store_tables {
   table_id meta = 0, exchanges = 0, queues = 0, bindings = 0, messages = 0;
@@ -45,6 +45,12 @@ struct store_tables {
 
 // Returns nullopt if the store has no clock yet.
 [[nodiscard]] result<std::optional<kept_clock>> read_kept_clock(MDB_txn* txn, table_id meta);
+
+// The highest mailbox id of an actor that this node's own journal has removed; 0 if there is none. No later
+// actor gets such an id, because idempotency keys contain it.
+[[nodiscard]] result<mailbox_id> read_last_removed_actor(MDB_txn* txn, table_id meta);
+result<void> note_removed_actor(write_transaction& txn, table_id meta, mailbox_id id);
+result<void> forget_removed_actors(write_transaction& txn, table_id meta);
 
 // Writes the version of a store into its table `meta`.
 result<void> put_store_version(write_transaction& txn, table_id meta);

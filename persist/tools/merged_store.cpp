@@ -177,7 +177,11 @@ void merged_store::add_receipt(receipt one) {
     one.from = {outbox.value};
   }
   auto& kept = receipts_[{one.outbox, one.from}];
-  if (kept.number < one.number) kept = std::move(one);
+  if (is_outbox_for_actors(one.outbox)) {
+    kept = joined(std::move(one), kept);
+  } else if (kept.number < one.number) {
+    kept = std::move(one);
+  }
 }
 
 result<void> merged_store::finish(const copied_definitions& all, const fs::path& directory) {

@@ -240,7 +240,9 @@ result<void> replica_writer::renumber(std::optional<mailbox_id> last_own) {
       const auto went_on = work.go_on(txn, last_own.has_value());
       if (!went_on) return went_on.error();
       has_more = *went_on;
-      return {};
+      if (has_more || !last_own) return {};
+      // The id of a removed actor may be one of the former cluster's, too.
+      return forget_removed_actors(txn, store_.tables_.meta);
     });
     if (!written) return written;
     // Whoever waits for the start hears that it gets on.

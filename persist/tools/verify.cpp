@@ -72,6 +72,7 @@ public:
     read_actors();
     read_timers();
     read_histories();
+    read_entries();
     read_tree_events();
     read_access();
     read_seen();
@@ -273,6 +274,27 @@ private:
                 " in the journals of actors: " + event.error().text);
       }
     });
+  }
+
+  void read_entries() {
+    const auto indexes = table("indexes");
+    std::uint64_t indexed = 0, rows = 0;
+    each("entries", [&](const cursor::item& item) {
+      ++report_.actor_entries;
+      const auto stored = read_entry_record(item);
+      if (!stored) return problem(stored.error().text);
+      if (!stored->entry.key.starts_with(actor_entry::index_tag)) return;
+      ++indexed;
+      if (!look_up(indexes, as_key(index_row_key(stored->path, stored->entry))))
+        problem("actor " + stored->path + " is missing from the index " + stored->entry.key.substr(1));
+    });
+    each("indexes", [&](const cursor::item& item) {
+      ++rows;
+      if (const auto r = read_plain_record(item.value, seed_of_key(item.key)); !r)
+        problem("table indexes: " + r.error().text);
+    });
+    if (rows > indexed)
+      problem("table indexes has " + std::to_string(rows - indexed) + " rows without an actor");
   }
 
   void read_tree_events() {

@@ -39,6 +39,7 @@ struct verify_report {
   std::map<std::uint64_t, replica_summary> replicas;  // by the number of their group
   std::uint64_t problem_count = 0;
   std::vector<std::string> problems;  // the first hundred
+  std::uint64_t actor_entries = 0;    // of the maps and indexes of actors
 
   [[nodiscard]] bool clean() const noexcept { return problem_count == 0; }
 };
