@@ -148,6 +148,10 @@ struct claim_kinds {
   std::map<std::string, shard_rule> kinds;
   std::optional<node_number> home{};
 };
+// Replaces the shard rules of kinds that are being split.
+struct put_shard_rules {
+  std::map<std::string, shard_rule> kinds;
+};
 // The node has left the cluster, and those of its kinds that no group holds have no home.
 struct forget_kinds {
   node_number home{};
@@ -157,7 +161,8 @@ using access_command =
     std::variant<put_user, remove_user, put_permissions, remove_permissions, put_topic_permissions,
                  remove_topic_permissions, forget_exchange, put_vhost, close_vhost, forget_vhost, put_policy,
                  remove_policy, put_vhost_limit, put_user_limit, put_parameter, import_definitions,
-                 keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds>;
+                 keep_unread, begin_passes, end_passes, claim_kind, forget_kinds, claim_kinds,
+                 put_shard_rules>;
 
 // A command that succeeds has made, changed or removed something.
 enum class access_answer : std::uint8_t { created, changed, removed };
@@ -229,7 +234,7 @@ public:
   [[nodiscard]] shard_rule shard_rule_of(std::string_view kind) const;
   [[nodiscard]] bool has_shard_rules() const noexcept { return !shard_rules_.empty(); }
   // Returns `refused` if the kind has shards with another key.
-  [[nodiscard]] result<void> check_shard_key(const std::string& kind, shard_key key) const;
+  [[nodiscard]] result<void> check_shard_key(const std::string& kind, const shard_rule& rule) const;
   [[nodiscard]] std::vector<std::string> kinds_of(group_id group) const;
   // They come by name.
   [[nodiscard]] std::vector<std::string> kinds_without_group(node_number home) const;
@@ -271,6 +276,7 @@ private:
   result<access_answer> apply(const claim_kind& c, touched& out);
   result<access_answer> apply(const forget_kinds& c, touched& out);
   result<access_answer> apply(const claim_kinds& c, touched& out);
+  result<access_answer> apply(const put_shard_rules& c, touched& out);
   void add_placements(const group_record& group);
   void remove_placements(const group_record& group);
   void end_passes_of(const std::string& user, touched& out);

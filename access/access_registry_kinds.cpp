@@ -9,13 +9,6 @@
 
 namespace posthorn {
 
-namespace {
-
-// No service is created beyond this. Every node follows every group, and a group's id is part of its actors' ids.
-constexpr std::size_t groups_with_shards_max = 2048;
-
-}  // namespace
-
 result<access_answer> access_registry::apply(const claim_kind& c, touched& out) {
   if (home_of_kind(c.kind)) return access_answer::changed;
   kind_homes_.set(c.kind, c.home);
@@ -27,23 +20,32 @@ result<access_answer> access_registry::apply(const claim_kinds& c, touched& out)
   // A service keeps the numbers with which it was created.
   std::map<std::string, shard_rule> services;
   shard_rules_.for_each([&](const std::string& kind, const shard_rule& rule) {
-    if (home_of_kind(kind)) services.try_emplace(rule.service, rule);
+    const auto* const placed = placement_of(kind);
+    if (home_of_kind(kind) && (placed == nullptr || placed->is_sharded()))
+      services.try_emplace(rule.service, rule);
   });
   auto group_count = groups_.size();
   for (const auto& [kind, rule] : c.kinds) {
-    if (auto same = check_shard_key(kind, rule.key); !same) return same.error();
+    if (auto same = check_shard_key(kind, rule); !same) return same.error();
     if (!rule.is_sharded() || home_of_kind(kind)) continue;
     if (auto checked = check_shard_rule(kind, rule); !checked) return checked.error();
     if (!services.try_emplace(rule.service, rule).second) continue;
     group_count += rule.count;
-    if (group_count > groups_with_shards_max) {
+    if (group_count > shard_rule::groups_max) {
       return refused("with the service " + in_quotes(rule.service) + ", the cluster would have more than " +
-                     std::to_string(groups_with_shards_max) + " Raft groups: use fewer shards");
+                     std::to_string(shard_rule::groups_max) + " Raft groups: use fewer shards");
     }
   }
   auto answer = access_answer::changed;
   for (const auto& [kind, rule] : c.kinds) {
-    if (home_of_kind(kind)) continue;
+    if (home_of_kind(kind)) {
+      // A later split needs the program's key and service.
+      const auto* const placed = placement_of(kind);
+      if (placed == nullptr || placed->is_sharded() || !rule.is_sharded()) continue;
+      shard_rules_.set(kind, rule);
+      out.insert(record_name(record_kind::node, ""));
+      continue;
+    }
     if (c.home) kind_homes_.set(kind, *c.home);
     shard_rules_.erase(kind);
     if (rule.is_sharded()) {
@@ -57,6 +59,12 @@ result<access_answer> access_registry::apply(const claim_kinds& c, touched& out)
   return answer;
 }
 
+result<access_answer> access_registry::apply(const put_shard_rules& c, touched& out) {
+  for (const auto& [kind, rule] : c.kinds) shard_rules_.set(kind, rule);
+  out.insert(record_name(record_kind::node, ""));
+  return access_answer::changed;
+}
+
 // The shard rules stay, so that a restored backup is sharded again.
 result<access_answer> access_registry::apply(const forget_kinds& c, touched& out) {
   for (const auto& kind : kinds_without_group(c.home)) {
@@ -66,9 +74,12 @@ result<access_answer> access_registry::apply(const forget_kinds& c, touched& out
   return access_answer::removed;
 }
 
-result<void> access_registry::check_shard_key(const std::string& kind, shard_key key) const {
+result<void> access_registry::check_shard_key(const std::string& kind, const shard_rule& rule) const {
+  const auto key = rule.key;
   const auto* const placed = placement_of(kind);
   if (placed == nullptr || !placed->is_sharded() || placed->key == key) return {};
+  // An operator has split a kind whose program asks for no shards, and whose key therefore never applied.
+  if (!rule.is_sharded() && placed->key == shard_key{}) return {};
   return refused("the kind " + in_quotes(kind) + " is sharded by " + describe(placed->key) +
                  ", and this program shards it by " + describe(key) +
                  ": keep the stored key, or use a new kind name; nothing was changed");

@@ -39,6 +39,11 @@ void read_recoveries(const boost::json::object& from, group_record& group) {
   }
 }
 
+boost::json::array& array_at(boost::json::object& in, std::string_view key) {
+  auto& value = in[key];
+  return value.is_array() ? value.get_array() : value.emplace_array();
+}
+
 void put_shard(const group_record& group, boost::json::object& to) {
   if (!group.is_shard()) return;
   to["service"] = json_of_text(group.service);
@@ -55,6 +60,31 @@ void read_shard(const boost::json::object& from, group_record& group) {
   group.range = {range.at(0).to_number<std::uint32_t>(), range.at(1).to_number<std::uint32_t>()};
   for (std::size_t i = 0; i < group.kinds.size(); ++i)
     group.keys[group.kinds[i]] = shard_key_in(from.at("keys").at(i));
+}
+
+void put_succession(const group_record& group, boost::json::object& to) {
+  for (const auto id : group.ancestors) array_at(to, "ancestors").emplace_back(id.value);
+  for (const auto store : group.learners) array_at(to, "learners").emplace_back(store);
+  for (const auto node : group.ready) array_at(to, "ready").emplace_back(node.value);
+  if (group.pieces != 0) to["pieces"] = group.pieces;
+  if (group.survivor) to["survivor"] = group.survivor->value;
+}
+
+template <class Number>
+std::vector<Number> numbers_at(const boost::json::object& from, std::string_view key) {
+  std::vector<Number> out;
+  if (const auto* list = from.if_contains(key)) {
+    for (const auto& one : list->as_array()) out.push_back(Number{one.to_number<std::uint64_t>()});
+  }
+  return out;
+}
+
+void read_succession(const boost::json::object& from, group_record& group) {
+  group.ancestors = numbers_at<group_id>(from, "ancestors");
+  group.learners = numbers_at<std::uint64_t>(from, "learners");
+  group.ready = numbers_at<node_number>(from, "ready");
+  if (const auto* pieces = from.if_contains("pieces")) group.pieces = pieces->to_number<std::uint32_t>();
+  if (const auto* node = from.if_contains("survivor")) group.survivor = {node->to_number<std::uint64_t>()};
 }
 
 }  // namespace
@@ -91,6 +121,7 @@ std::string group_record::text() const {
   out["kinds"] = std::move(names);
   put_recoveries(*this, out);
   put_shard(*this, out);
+  put_succession(*this, out);
   if (!chosen.empty()) {
     auto& nodes = out["chosen"].emplace_array();
     for (const auto& node : chosen) nodes.emplace_back(json_of_text(node));
@@ -113,6 +144,7 @@ result<group_record> group_record::of_text(std::string_view text) {
       out.kinds.emplace_back(std::string_view{kind.as_string()});
     read_recoveries(parsed->as_object(), out);
     read_shard(parsed->as_object(), out);
+    read_succession(parsed->as_object(), out);
     if (const auto* nodes = parsed->as_object().if_contains("chosen")) {
       for (const auto& node : nodes->as_array()) out.chosen.emplace_back(std::string_view{node.as_string()});
     }

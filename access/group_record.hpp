@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,14 @@ struct group_record {
   shard_range range{};
   std::map<std::string, shard_key> keys{};  // one for each kind
 
+  // A group of actors that is split or recovered is replaced by successors (ADR 28).
+  std::vector<group_id> ancestors{};      // the groups that it has replaced, the oldest first
+  std::vector<std::uint64_t> learners{};  // standbys that have its content from the start, like the founders
+  std::uint32_t pieces = 0;               // if not 0, it is to be split into this many
+  std::optional<node_number> survivor{};  // if set, it has stopped, and is to be recovered from this replica
+  std::vector<node_number> ready{};       // these nodes have its final content in their stores
+
+  [[nodiscard]] bool is_being_replaced() const noexcept { return pieces != 0 || survivor; }
   [[nodiscard]] bool is_shard() const noexcept { return !service.empty(); }
   [[nodiscard]] std::string name() const;
   [[nodiscard]] std::string text() const;

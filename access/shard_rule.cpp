@@ -19,9 +19,12 @@ std::uint32_t shard_position(shard_key key, std::string_view id) noexcept {
   return static_cast<std::uint32_t>((hash ^ (hash >> 32U)) * 0x9e3779b97f4a7c15U >> 32U);
 }
 
-shard_range range_of_shard(std::uint32_t index, std::uint32_t count) {
-  expects(index < count, "a shard is one of its service");
-  const auto start = [count](std::uint64_t of) { return (of << 32U) / count; };
+shard_range range_of_shard(std::uint32_t index, std::uint32_t count) { return piece_of({}, index, count); }
+
+shard_range piece_of(shard_range whole, std::uint32_t index, std::uint32_t count) {
+  const auto size = std::uint64_t{whole.last} - whole.first + 1;
+  expects(index < count && count <= size, "each piece has a position");
+  const auto start = [&](std::uint64_t of) { return whole.first + of * size / count; };
   return {static_cast<std::uint32_t>(start(index)), static_cast<std::uint32_t>(start(index + 1) - 1)};
 }
 

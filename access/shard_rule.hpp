@@ -16,6 +16,11 @@ namespace posthorn {
 
 // Members of a cluster support shards from this version of their protocol on.
 inline constexpr std::uint16_t sharding_protocol = 5;
+// From this version on, they support splits, the recovery of actors, forgetting, maps and indexes.
+inline constexpr std::uint16_t succession_protocol = 6;
+
+// The metadata keeps a cluster singleton as a kind with one shard, whose name starts with this.
+inline constexpr std::string_view singleton_prefix = "singleton:";
 
 // The part of an actor's id that selects its shard.
 struct shard_key {
@@ -34,6 +39,8 @@ struct shard_key {
 // The shards that a program requests for one kind.
 struct shard_rule {
   static constexpr std::uint32_t count_max = 256;
+  // No shards are created beyond this number of Raft groups, because every node follows every group.
+  static constexpr std::size_t groups_max = 2048;
 
   std::string service{};  // empty if the kind is not sharded
   std::uint32_t count = 1, replicas = 3;
@@ -52,6 +59,9 @@ struct shard_range {
 [[nodiscard]] std::uint32_t shard_position(shard_key key, std::string_view id) noexcept;
 // Divides all positions evenly among `count` shards.
 [[nodiscard]] shard_range range_of_shard(std::uint32_t index, std::uint32_t count);
+
+// Divides a range evenly into `count` pieces, and returns one of them.
+[[nodiscard]] shard_range piece_of(shard_range whole, std::uint32_t index, std::uint32_t count);
 
 // Returns `refused`, with a remedy, if the kind cannot have this rule.
 [[nodiscard]] result<void> check_shard_rule(const std::string& kind, const shard_rule& rule);

@@ -135,7 +135,14 @@ struct user_group : std::enable_shared_from_this<user_group> {
       actors.erase(name);
       return out;
     }
-    const bool is_elsewhere = !child.node.empty() && !child.starter.empty();
+    if (child.is_singleton && tree->others == nullptr) {
+      return refused("child '" + child.rules.name + "' of '" + path +
+                     "' is a singleton, but this node is not in a cluster: start it with cluster_settings");
+    }
+    if (auto prepared = child.is_singleton ? tree->others->prepare_singleton(child.starter) : result<void>{};
+        !prepared)
+      return prepared.error();
+    const bool is_elsewhere = child.is_singleton || (!child.node.empty() && !child.starter.empty());
     if (is_elsewhere && tree->others == nullptr) {
       return refused("child '" + child.rules.name + "' of '" + path + "' should run on node '" + child.node +
                      "', but this node is not in a cluster: start it with cluster_settings");
@@ -145,7 +152,7 @@ struct user_group : std::enable_shared_from_this<user_group> {
     }
     auto entry = std::make_shared<user_actor>(path + "/" + name);
     out.reports_start = is_elsewhere;
-    if (is_elsewhere) out.kind = "remote";
+    if (is_elsewhere) out.kind = child.is_singleton ? "singleton" : "remote";
     out.start = [entry, starter = is_elsewhere ? start_elsewhere(child, entry) : child.start, is_elsewhere,
                  &system = tree->system]() -> caf::actor {
       {

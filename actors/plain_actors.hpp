@@ -23,6 +23,7 @@
 #include <caf/send.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -44,12 +45,16 @@ class plain_actors;
 // Spawns an actor, and gives its handle.
 using actor_starter = std::function<caf::actor(caf::actor_system&)>;
 
+// The same for a singleton. The fencing number grows with each move to another node.
+using fenced_starter = std::function<caf::actor(caf::actor_system&, std::uint64_t fence)>;
+
 // The definition of an actor, or of a group instead.
 struct plain_child {
   child_spec rules;
   actor_starter start{};
   std::shared_ptr<const plain_group> group{};
   std::string node{}, starter{};  // instead of `start`: that node runs what it offers under this name
+  bool is_singleton = false;      // instead of `node`: one of the nodes that offer `starter` runs it
 };
 
 // A supervisor and its children, from top to bottom in the order in which they start.
@@ -130,9 +135,10 @@ private:
 
 // A supervisor wants a child to run on a node of its cluster.
 struct child_order {
-  std::string node, starter;
-  std::string path;                                   // the child's, in the supervisor's tree
-  std::function<void(const caf::actor&)> on_started;  // called on any thread, once at most
+  std::string node, starter;  // a singleton has no node
+  std::string path;           // the child's, in the supervisor's tree
+  std::function<void(const caf::actor&)>
+      on_started;  // called on any thread; again when a singleton has moved
 };
 
 // The groups of a node reach the other nodes of its cluster by this.
@@ -142,6 +148,10 @@ public:
 
   // Other nodes find these actors from now on; null: none.
   virtual void share(const plain_actors* own) = 0;
+  // Creates the Raft group that decides where the singleton runs, unless it exists. Blocks.
+  [[nodiscard]] virtual result<void> prepare_singleton(const std::string& name) {
+    return refused("the singleton '" + name + "' needs a cluster");
+  }
   // Returns at once. The handle takes the exit messages for the child, and ends as the child does.
   [[nodiscard]] virtual caf::actor start_child(child_order order) = 0;
 

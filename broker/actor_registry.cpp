@@ -7,10 +7,12 @@
 #include "broker/durable/crash_log.hpp"
 #include "broker/durable/durable_actor.hpp"
 #include "broker/durable/history.hpp"
+#include "broker/durable/kind_sweeps.hpp"
 #include "broker/durable/reminders.hpp"
 #include "broker/port_factory.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/replication.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
 
@@ -27,6 +29,13 @@ std::function<bool(queue_message&)> way_to(node_context& node, const std::string
   };
 }
 
+state_write removal_of(std::string path, mailbox_id mailbox) {
+  state_write out{{}, true};
+  out.now.path = std::move(path);
+  out.now.mailbox = mailbox;
+  return out;
+}
+
 // The first handler gets `first`. One that replaces it after a failure gets the state that the store has by then.
 handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const kind_stats& figures,
                                 actor_state first, std::shared_ptr<activity_threads> threads) {
@@ -40,7 +49,7 @@ handler_maker handler_maker_for(std::shared_ptr<const actor_kind> kind, const ki
       state = std::move(*std::exchange(unused, nullptr));
     } else if (auto stored = node.store.read_state(port.path); !stored) {
       node.on_fatal("cannot read from the store: the state of " + port.path + ": " + stored.error().text);
-    } else if (*stored) {
+    } else if (*stored && (*stored)->mailbox == port.id) {
       state = std::move(**stored);
     }
     return make_durable_actor(node, port, kind, figures, port.origin->name, std::move(state), threads);
@@ -72,6 +81,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       crashes_{std::make_shared<crash_log>(
           data_directory, node.clock.date(),
           [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
+      sweeps_{std::make_unique<kind_sweeps>(node)},
       with_messages_{std::move(with_messages)},
       mailboxes_{std::move(mailboxes)} {
   if (node.simulated == nullptr) watch_fatal_signals();
@@ -111,6 +121,14 @@ result<void> check_kind(const actor_kind& kind) {
   if (kind.handlers.empty()) {
     return refused("the kind '" + name + "' has no handlers: add one with on<Message>(…)");
   }
+  for (const auto& [index, indexer] : kind.indexes) {
+    if (index.empty() || index.size() > actor_entry::name_size_max || path_part(index) != index) {
+      return refused("'" + index + "' cannot be the name of an index: use 1 to " +
+                     std::to_string(actor_entry::name_size_max) + " characters without '/', '%' or spaces");
+    }
+  }
+  if (kind.forget_after.count() < 0 || kind.forget_after > std::chrono::years{100})
+    return refused("forget_after of the kind '" + name + "' must be between 0 and 100 years");
   return kind.shards.is_sharded() ? check_shard_rule(name, kind.shards) : result<void>{};
 }
 
@@ -162,6 +180,7 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
 
 // Under the lock: those that have messages in the store.
 void actor_registry::wake_all(const kind_entry& of) {
+  if (!homes_) sweeps_->begin(of.kind, nullptr);
   const auto prefix = path_of(of.kind->name) + "/";
   for (auto m = with_messages_.begin(); m != with_messages_.end();) {
     if (!m->second.starts_with(prefix)) {
@@ -187,13 +206,16 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
     return nullptr;  // no name of an actor
   }
   actor_state state;
-  const bool is_new = !*stored;
-  if (*stored) {
+  if (lead) sweeps_->begin(of.kind, lead);
+  const auto removed = removing_.find(name);
+  const bool is_new = !*stored || removed != removing_.end();
+  if (!is_new) {
     state = std::move(**stored);
   } else {
     state.path = path;
-    state.mailbox =
-        lead ? next_mailbox_in(lead->group()) : node_context::next_id<mailbox_id>(node_.last_mailbox);
+    state.mailbox = lead ? mailbox_id{++last_mailbox_in(lead->group()).value}
+                         : node_context::next_id<mailbox_id>(node_.last_mailbox);
+    if (!of.kind->queries.empty()) state.life = actor_life::unborn;
   }
   recovered.used = std::max(recovered.used, state.used);
   auto port = add_actor(node_, *of.members,
@@ -204,15 +226,13 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   if (is_new) {
     // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,
     // whoever woke it would find no state, and make another mailbox for the same path, which the store refuses.
-    port->is_in_store = false;
     auto first = std::make_shared<outgoing>();
+    // A full disk may delay the removal, so it is repeated.
+    if (removed != removing_.end()) first->writes.states.push_back(removal_of(path, removed->second.second));
     first->writes.states.push_back({state, false});
-    port->origin->journal.write({nullptr, state.mailbox, {}, std::move(first), [weak = std::weak_ptr{port}] {
-                                   const auto alive = weak.lock();
-                                   if (!alive) return;
-                                   const std::lock_guard guard{alive->reserved_mutex};
-                                   alive->is_in_store = true;
-                                 }});
+    const std::lock_guard guard{port->reserved_mutex};
+    port->is_in_store = false;
+    port->first_write = std::move(first);
   }
   awake_.emplace(name, port);
   return port;
@@ -257,10 +277,7 @@ bool actor_registry::knows(std::string_view name) const {
 }
 
 queue_ptr actor_registry::definition_of(std::string_view name) {
-  if (!knows(name)) return nullptr;
-  if (homes_) return actor_definition(node_, std::string{name});
-  const auto awake = find(name);
-  return awake ? actor_definition(node_, awake->id, std::string{name}) : nullptr;
+  return knows(name) ? actor_definition(node_, std::string{name}) : nullptr;
 }
 
 std::shared_ptr<queue_port> actor_registry::port_for(const queue_definition& queue) {
@@ -328,24 +345,91 @@ std::shared_ptr<queue_port> actor_registry::release(const std::string& name) {
   return port;
 }
 
-bool actor_registry::go_to_sleep(queue_port& port) {
+bool actor_registry::go_to_sleep(queue_port& port, bool removes) {
   const std::lock_guard guard{mutex_};
   {
     const std::lock_guard places{port.reserved_mutex};
-    if (port.closed || !port.is_in_store || port.reserved_count != 0 || !port.in.close_if_idle())
-      return false;
+    const bool is_being_created = !port.is_in_store && !port.first_write;
+    if (port.closed || is_being_created || port.reserved_count != 0 || !port.in.close_if_idle()) return false;
     port.closed = true;
   }
-  awake_.erase(port.path.substr(path_of("").size()));
+  awake_.erase(port.origin->name);
+  if (removes) remove(port);
   return true;
+}
+
+// Under the lock, so that the first write of the next actor with this name follows it.
+void actor_registry::remove(const queue_port& port) {
+  const auto& name = port.origin->name;
+  auto with = std::make_shared<outgoing>();
+  with->writes.states.push_back(removal_of(port.path, port.id));
+  if (port.is_replicated()) {
+    with->writes.records.push_back({receipts_of(port.group), std::string{last_id_key},
+                                    std::to_string(last_mailbox_in(port.group).value)});
+  }
+  removing_[name] = {port.group, port.id};
+  const auto on_removed = [&node = node_, name, id = port.id] {
+    if (!node.actors) return;
+    const std::lock_guard guard{node.actors->mutex_};
+    auto& all = node.actors->removing_;
+    if (const auto own = all.find(name); own != all.end() && own->second.second == id) all.erase(own);
+  };
+  port.origin->journal.write({nullptr, port.id, {}, std::move(with), on_removed});
+}
+
+void actor_registry::order(std::string_view name, order_text::verb what, actor_order::outcome done) {
+  if (!supports_orders(node_)) return done(refused("forgetting an actor" + std::string{orders_need_upgrade}));
+  const auto port = homes_ ? find_led(name) : knows(name) ? find(name) : nullptr;
+  if (port) return port->post(order_actor{std::make_shared<actor_order>(what, std::move(done))});
+  if (!find_kind(kind_in_name(name)))
+    return done(refused("no program runs the kind of actor '" + std::string{name} + "' now: start one"));
+  done(overloaded("actor '" + std::string{name} + "' is changing its leader: try again"));
+}
+
+bool actor_registry::do_background_work() {
+  const bool has_rules = !homes_ || homes_->store_wished_rules();
+  return sweeps_->go_on() && has_rules;
 }
 
 result<std::vector<std::string>> actor_registry::names(std::string_view prefix, std::string_view after,
                                                        std::size_t count_max) const {
-  auto paths = node_.store.actor_paths(path_of(prefix), after.empty() ? "" : path_of(after), count_max);
+  return names({std::string{prefix}, std::string{after}, count_max});
+}
+
+result<std::vector<std::string>> actor_registry::names(actor_selection which,
+                                                       const std::vector<group_id>& groups) const {
+  if (!which.index.empty()) {
+    const std::string name{kind_in_name(which.prefix)};
+    const auto kind = find_kind(name);
+    if (!kind || which.prefix.size() == name.size())
+      return refused("no program runs a kind '" + name + "' now: an index needs a prefix such as \"KIND/\"");
+    if (!kind->indexes.contains(which.index))
+      return refused("the kind '" + name + "' has no index '" + which.index + "': add it with index(…)");
+    for (const auto group : groups.empty() ? std::vector<group_id>(1, group_of(name)) : groups) {
+      if (auto complete = sweeps_->check_complete(*kind, group, which.index); !complete)
+        return complete.error();
+    }
+  }
+  which.prefix = path_of(which.prefix);
+  if (!which.after.empty()) which.after = path_of(which.after);
+  if (!groups.empty()) which.accepts = is_in(groups);
+  auto paths = node_.store.select_actors(which);
   if (!paths) return paths.error();
   for (auto& path : *paths) path = name_of(path);
   return paths;
+}
+
+std::function<bool(std::string_view)> actor_registry::is_in(const std::vector<group_id>& groups) const {
+  if (!homes_) return nullptr;
+  return [groups, access = node_.access->snapshot()](std::string_view path) {
+    return std::find(groups.begin(), groups.end(), access->group_of_actor(name_of(path))) != groups.end();
+  };
+}
+
+result<std::optional<actor_state>> actor_registry::state_of(std::string_view name) const {
+  auto found = node_.store.read_state(path_of(name));
+  if (found && *found && (*found)->life == actor_life::forgotten) found->reset();
+  return found;
 }
 
 namespace {

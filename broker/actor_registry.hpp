@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/durable/actor_kind.hpp"
+#include "broker/durable/actor_order.hpp"
 #include "broker/durable/kind_stats.hpp"
 #include "broker/durable/router.hpp"
 #include "broker/queues/queue.hpp"
@@ -28,11 +29,12 @@ class supervisor;
 class activity_threads;
 class actor_owners;
 class crash_log;
+class kind_sweeps;
 struct reminder_port;
 
 // An actor's mailbox as an exchange is bound to it. Its port leads to the actor whether it sleeps or not.
 [[nodiscard]] queue_ptr actor_definition(node_context& node, mailbox_id id, std::string name);
-// The same in a cluster, where the actor may live on any node.
+// The same with an id that follows from the name, and so outlasts a forgotten actor and holds on every node.
 [[nodiscard]] queue_ptr actor_definition(node_context& node, std::string name);
 
 class actor_registry {
@@ -53,6 +55,8 @@ public:
   // Error: a kind of this name is there, or its name cannot be one.
   // All of them or none; actors of theirs that have messages wake when all are there.
   result<void> add(std::vector<std::shared_ptr<const actor_kind>> kinds);
+  // Creates a shard without actors under this kind name, unless it exists. Blocks, and only works in a cluster.
+  result<void> add_empty_shard(const std::string& kind);
   // The mailbox of "kind/id", awake; or the forwarding_port of a router. Null: there is no such kind, or the name cannot be
   // one. In a cluster, an actor's is a new proxy port.
   [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name);
@@ -74,7 +78,12 @@ public:
   [[nodiscard]] error why_nowhere(std::string_view name) const;
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
-  bool go_to_sleep(queue_port& port);
+  // Returns false if the actor has work on its way. If `removes`, its last records are erased from the store.
+  bool go_to_sleep(queue_port& port, bool removes = false);
+  // Wakes the actor if needed. `done` is called on any thread when the order's turn is durable.
+  void order(std::string_view name, order_text::verb what, actor_order::outcome done);
+  // Called by the actor of the reminders. Returns false if it has to be called again after a pause.
+  [[nodiscard]] bool do_background_work();
   // A mailbox that is always there, such as the one of a client's replies: "clients/…", which is no kind.
   void keep(const std::string& name, std::shared_ptr<queue_port> port);
   std::shared_ptr<queue_port> release(const std::string& name);
@@ -82,6 +91,14 @@ public:
   // The names of actors that begin so, whether they sleep or not, in order and behind `after`; up to `count_max`.
   [[nodiscard]] result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
                                                        std::size_t count_max) const;
+  // The same from the given groups, or from all if there are none. `which` has names instead of paths. Returns
+  // `unreachable` while an index is incomplete.
+  [[nodiscard]] result<std::vector<std::string>> names(actor_selection which,
+                                                       const std::vector<group_id>& groups = {}) const;
+  // Returns a test for the paths of the actors in these groups.
+  [[nodiscard]] std::function<bool(std::string_view)> is_in(const std::vector<group_id>& groups) const;
+  // Returns nullopt if the actor does not exist or is forgotten.
+  [[nodiscard]] result<std::optional<actor_state>> state_of(std::string_view name) const;
   // A message, or the state of an actor, as JSON; empty: no kind of this program can read it.
   [[nodiscard]] std::string print_message(std::string_view type, std::span<const std::byte> body) const;
   // With the journal, the events that came since the state was written are applied first.
@@ -130,6 +147,10 @@ public:
   [[nodiscard]] std::size_t awake_count() const;
   void each_awake(const std::function<void(const std::string& name, const queue_port& port)>& visit) const;
 
+  // A group has this record in `receipts_of(group)`: the last mailbox id that it had given out when it last removed
+  // an actor.
+  static constexpr std::string_view last_id_key = "ids";
+
   static std::string path_of(std::string_view name) { return "/actors/" + std::string{name}; }
   static std::string_view name_of(std::string_view path) { return path.substr(path_of("").size()); }
 
@@ -149,7 +170,8 @@ private:
   [[nodiscard]] std::shared_ptr<queue_port> find_in(const journal* lead, std::string_view name);
   [[nodiscard]] std::function<bool(queue_message&)> way_within(const std::shared_ptr<journal>& lead,
                                                                const std::string& name);
-  [[nodiscard]] mailbox_id next_mailbox_in(group_id group);
+  [[nodiscard]] mailbox_id& last_mailbox_in(group_id group);
+  void remove(const queue_port& port);
   void wake_actors_of(const std::shared_ptr<journal>& lead);
   [[nodiscard]] const kind_entry* kind_of(std::string_view name) const;
   void wake_all(const kind_entry& of);
@@ -161,11 +183,14 @@ private:
   std::shared_ptr<reminder_port> reminders_;
   router_table routers_;
   std::shared_ptr<crash_log> crashes_;
+  std::unique_ptr<kind_sweeps> sweeps_;
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, kind_entry, std::less<>> kinds_;
   std::unordered_map<std::string, std::shared_ptr<queue_port>> awake_;
+  // Forgotten actors whose removal is not yet readable in the store.
+  std::map<std::string, std::pair<group_id, mailbox_id>, std::less<>> removing_;
   std::map<mailbox_id, std::string> with_messages_;
   std::map<mailbox_id, recovered_mailbox> mailboxes_;
   std::map<group_id, lead_entry> leads_;

@@ -3,10 +3,13 @@
 
 #include "broker/access_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
+#include "broker/durable/kind_sweeps.hpp"
 #include "broker/durable/reminders.hpp"
+#include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 namespace posthorn {
 
@@ -24,6 +27,8 @@ void actor_registry::on_lead_ended(group_id group) {
   {
     const std::lock_guard guard{mutex_};
     if (leads_.erase(group) == 0) return;
+    sweeps_->on_lead_ended(group);
+    std::erase_if(removing_, [group](const auto& one) { return one.second.first == group; });
     for (const auto& [name, port] : awake_) {
       if (port->group != group) continue;
       port->close_to_others();
@@ -33,6 +38,10 @@ void actor_registry::on_lead_ended(group_id group) {
   }
   for (const auto& [name, port] : ended) port->post(journal_lead_lost{});
   reminders_->post(leads_changed{});
+}
+
+result<void> actor_registry::add_empty_shard(const std::string& kind) {
+  return homes_->claim({{kind, shard_rule{kind}}}, succession_protocol);
 }
 
 void actor_registry::wake_led_actors() {
@@ -48,6 +57,9 @@ void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
   std::unique_lock held{mutex_};
   const auto kind_count = kinds_.size();
   if (entry() == nullptr || entry()->woken_kinds == kind_count) return;
+  for (const auto& kind : node_.access->snapshot()->kinds_of(lead->group())) {
+    if (const auto own = kinds_.find(kind); own != kinds_.end()) sweeps_->begin(own->second.kind, lead);
+  }
   held.unlock();
   const auto all = node_.store.replicas().mailboxes_of(lead->group());
   if (!all) node_.on_fatal("cannot read the actors from the store: " + all.error().text);
@@ -60,7 +72,7 @@ void actor_registry::wake_actors_of(const std::shared_ptr<journal>& lead) {
 
 // Under the lock. A group counts the ids of its actors itself, under a home that no node has. When a lead opens, its store has
 // every id that an earlier lead can ever commit, so it counts on from there.
-mailbox_id actor_registry::next_mailbox_in(group_id group) {
+mailbox_id& actor_registry::last_mailbox_in(group_id group) {
   auto& last = leads_.at(group).last_mailbox;
   if (last == mailbox_id{}) {
     const node_number nowhere{node_number_max + 1 + group.value};
@@ -69,8 +81,14 @@ mailbox_id actor_registry::next_mailbox_in(group_id group) {
         node_.store.last_actor_mailbox(mailbox_at(nowhere, id_source::node, mailbox_count_max));
     if (!stored) node_.on_fatal("cannot read the actors from the store: " + stored.error().text);
     last = std::max(*stored, mailbox_at(nowhere, id_source::node, 0));
+    const auto text = node_.store.replicas().record(receipts_of(group), last_id_key);
+    if (!text) node_.on_fatal("cannot read the actors from the store: " + text.error().text);
+    mailbox_id removed;
+    (void)std::from_chars(text->data(), text->data() + text->size(), removed.value);
+    // A successor has inherited the record, but has ids of its own.
+    if (home_of(removed) == nowhere) last = std::max(last, removed);
   }
-  return {++last.value};
+  return last;
 }
 
 std::shared_ptr<queue_port> actor_registry::find_led(std::string_view name) { return find_in(nullptr, name); }

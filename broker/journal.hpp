@@ -19,6 +19,7 @@
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/mailbox.hpp"
 
+#include <functional>
 #include <vector>
 
 namespace posthorn {
@@ -40,6 +41,9 @@ public:
   [[nodiscard]] virtual bool is_over() const noexcept { return false; }
   // The answer comes to `batch.from`, if there is one, as a message.
   virtual void write(write_batch batch) = 0;
+  // Calls `then` on any thread, once it is certain that no other node has committed anything since this call
+  // began. It is never called if the lead ends first.
+  virtual void when_leading(std::function<void()> then) { then(); }
   // How much the next batch of a mailbox may hold, so that nobody waits long for another's.
   [[nodiscard]] virtual batch_limits batch_max() const noexcept = 0;
   // Whether a consumer may have a message before it is durable. Where another node may take over and never hear of the

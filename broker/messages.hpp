@@ -198,6 +198,12 @@ struct repair {
   std::shared_ptr<repair_command> order;
 };
 
+// The node asks something of a durable actor, outside of its mailbox: broker/durable/actor_order.hpp.
+class actor_order;
+struct order_actor {
+  std::shared_ptr<actor_order> order;
+};
+
 // Clients of an earlier leader go on with this one: broker/queues/claims.hpp.
 struct claims;
 struct take_over {
@@ -219,7 +225,7 @@ using queue_message =
     std::variant<publish_batch, answer_held, journal_written, journal_unwritten, journal_lead_lost, consume,
                  cancel_consumer, fetch_message, release_holders, purge_queue, await_erased, inspect_queue,
                  delete_queue, finish_queue, queue_removed_now, queue_not_removed, arrived, change_rules,
-                 ask_exchange, share_limit, repair, take_over>;
+                 ask_exchange, share_limit, repair, take_over, order_actor>;
 
 // --- to a connection --------------------------------------------------------------------------------------------
 

@@ -42,6 +42,10 @@ public:
                                                const envelope_ptr& message) = 0;
   // Returns the outbox that `way_through_outbox` would choose, or null if it does not exist yet.
   [[nodiscard]] virtual std::shared_ptr<queue_port> outbox_for(const journal& from, const queue_port& to) = 0;
+  // Returns true if an outbox that `from` used for this actor before a split or recovery still has messages, so
+  // that `outbox` has to wait.
+  [[nodiscard]] virtual bool has_earlier_messages(const journal& from, mailbox_id outbox,
+                                                  std::string_view actor) = 0;
 };
 
 }  // namespace posthorn

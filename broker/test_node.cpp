@@ -369,6 +369,20 @@ void raw_test_node::store(std::string_view name, std::uint32_t version, std::uin
   run();
 }
 
+result<std::vector<std::string>> raw_test_node::select(const actor_selection& which) {
+  run();
+  must_run();
+  return broker_->context().actors->names(which);
+}
+
+std::vector<history_event> raw_test_node::events_of(std::string_view name, std::uint64_t from,
+                                                    std::size_t count_max) {
+  if (!broker_) must_run();
+  auto read = history_of(broker_->context(), name, from, count_max);
+  if (!read) throw test_failure{read.error().text};
+  return std::move(*read);
+}
+
 std::optional<actor_state> raw_test_node::stored(std::string_view name) {
   if (!broker_) must_run();
   auto read = broker_->context().store.read_state(actor_registry::path_of(name));

@@ -8,6 +8,7 @@
 #include "actors/simulation.hpp"
 #include "broker/durable/actor_kind.hpp"
 #include "broker/durable/client.hpp"
+#include "broker/durable/history.hpp"
 #include "broker/durable/router_definition.hpp"
 #include "broker/durable/turn.hpp"
 #include "broker/fault_plan.hpp"
@@ -167,6 +168,11 @@ protected:
   void store(std::string_view name, std::uint32_t version, std::uint64_t type, std::vector<std::byte> state);
   // Nothing if the actor was never committed.
   [[nodiscard]] std::optional<actor_state> stored(std::string_view name);
+  // Runs the node, and then lists actors. `which` has names instead of paths.
+  [[nodiscard]] result<std::vector<std::string>> select(const actor_selection& which);
+  // Reads events from the history of an actor.
+  [[nodiscard]] std::vector<history_event> events_of(std::string_view name, std::uint64_t from,
+                                                     std::size_t count_max);
 
 private:
   class clerk;

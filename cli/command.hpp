@@ -42,6 +42,8 @@ void add_events(CLI::App& app, command_context& context);
 void add_declarations(CLI::App& app, command_context& context);
 // These three add verbs to the groups of `add_actors` and `add_declarations`, and are called after them.
 void add_durable(CLI::App& app, command_context& context);
+void add_actor_lifecycle(CLI::App& app, command_context& context);
+void add_shards(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
 void add_trace(CLI::App& app, command_context& context);
 void add_delayed(CLI::App& app, command_context& context);

@@ -21,6 +21,7 @@
 #include "cluster/standby/promotion.hpp"
 #include "cluster/standby/standby_watch.hpp"
 #include "cluster/store/stored_replicas.hpp"
+#include "cluster/succession/successions.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replicas.hpp"
 
@@ -122,6 +123,7 @@ public:
   }
 
   [[nodiscard]] recovery_commands& recovery() noexcept override { return *recoveries_; }
+  [[nodiscard]] successions& successors() noexcept override { return *successions_; }
   void set_standings(std::map<node_number, node_standing> all) override {
     std::vector<node_number> drained;
     for (const auto& [number, one] : all) {
@@ -218,27 +220,31 @@ private:
     auto limits = around_->limits();
     limits.defect = node.faults.in_cluster;
     if (settings_.spreads) limits.spread_after = settings_.spread_after;
-    groups_ = make_journal_groups(
-        {.network = *links_,
-         .store = *replicas_,
-         .members = [this] { return group_->members(); },
-         .directory = *directory,
-         .writer = writer,
-         .seed = around_->draw_seed(),
-         .log = log_,
-         .on_fatal = node.on_fatal,
-         .settings = std::move(limits),
-         .may_take_copy =
-             [this](group_id group) {
-               return adoptions_->may_take_copy(group) && recoveries_->may_take_copy(group);
-             },
-         .queue_count = [this](group_id group) { return schema_->queue_count(group); }});
+    groups_ =
+        make_journal_groups({.network = *links_,
+                             .store = *replicas_,
+                             .members = [this] { return group_->members(); },
+                             .directory = *directory,
+                             .writer = writer,
+                             .seed = around_->draw_seed(),
+                             .log = log_,
+                             .on_fatal = node.on_fatal,
+                             .settings = std::move(limits),
+                             .may_take_copy =
+                                 [this](group_id group) {
+                                   return adoptions_->may_take_copy(group) &&
+                                          recoveries_->may_take_copy(group) &&
+                                          successions_->may_take_copy(group);
+                                 },
+                             .queue_count = [this](group_id group) { return schema_->queue_count(group); }});
     schema_->on_groups([this](std::vector<group_definition> all) { groups_->define(std::move(all)); });
     leads_ = std::make_unique<node_leaderships>(leader_journal::parts{node, *links_, *groups_, *replicas_},
                                                 *schema_, queues_->addresses(), recovered);
     adoptions_ = std::make_unique<adoptions>(adoptions::parts{node, *links_, *schema_, *groups_, *replicas_});
     recoveries_ = std::make_unique<recoveries>(recoveries::parts{node, *links_, *schema_, *group_, *groups_,
                                                                  *replicas_, *leads_, queues_->addresses()});
+    successions_ = std::make_unique<successions>(
+        successions::parts{node, *links_, *schema_, *group_, *groups_, *replicas_, *leads_, *recoveries_});
     failover_ = std::make_unique<failover>(node, *links_, *schema_, *groups_, *leads_);
     standbys_ = std::make_unique<standby_watch>(
         standby_watch::parts{*links_, *group_, *schema_, *groups_, directory_, node.clock.date(), log_});
@@ -374,6 +380,7 @@ private:
   std::unique_ptr<node_leaderships> leads_;
   std::unique_ptr<adoptions> adoptions_;
   std::unique_ptr<recoveries> recoveries_;
+  std::unique_ptr<successions> successions_;
   std::unique_ptr<failover> failover_;
   std::unique_ptr<standby_watch> standbys_;
   std::shared_ptr<remote_actors> actors_;

@@ -34,6 +34,7 @@ class journal_groups;
 class recovery_commands;
 class remote_actors;
 class standby_watch;
+class successions;
 class node_environment;
 
 class cluster_node {
@@ -67,6 +68,8 @@ public:
   // the cluster thread.
   virtual void vacate(std::function<void(const result<void>&)> done) = 0;
   [[nodiscard]] virtual recovery_commands& recovery() noexcept = 0;
+  // Splits and recovers groups of durable actors.
+  [[nodiscard]] virtual successions& successors() noexcept = 0;
   [[nodiscard]] virtual const cluster_settings& settings() const noexcept = 0;
   // Passes the status that each member, including this one, has reported to the groups and the schema. Call
   // it on the cluster thread.

@@ -4,6 +4,7 @@ subdir('peers')
 management_api = static_library('management_api',
   'api/actors.cpp', 'api/alarms.cpp', 'api/backups.cpp', 'api/bindings.cpp', 'api/call.cpp', 'api/maintenance.cpp',
   'api/client_totals.cpp', 'api/clients.cpp', 'api/cluster_checks.cpp', 'api/definitions.cpp', 'api/definitions_import.cpp',
+  'api/actor_lifecycle.cpp', 'api/shards.cpp',
   'api/delayed.cpp', 'api/durable.cpp', 'api/background_request.cpp', 'api/exchanges.cpp', 'api/given_values.cpp', 'api/groups.cpp',
   'api/health.cpp', 'api/import_outcomes.cpp', 'api/json_answer.cpp', 'api/json_edit.cpp', 'api/limits.cpp', 'api/listing.cpp',
   'api/login.cpp', 'api/logins.cpp', 'api/publish_get.cpp', 'api/management.cpp', 'api/members.cpp', 'api/membership.cpp',

@@ -43,6 +43,11 @@ struct on_node {
   std::string starter;  // as its program offers it
 };
 
+// Says that a child runs once in the whole cluster, on one of the nodes whose programs offer this starter.
+struct singleton {
+  std::string starter;  // up to 200 bytes, without '/', '%' or spaces
+};
+
 // One actor of a group, and its rules.
 class child {
 public:
@@ -61,6 +66,14 @@ public:
     made_.rules.name = std::move(name);
     made_.node = std::move(where.node);
     made_.starter = std::move(where.starter);
+  }
+
+  // All supervisors of the cluster that name this starter share one actor, which runs while one of them wants it.
+  // It moves when its node goes down, which does not count as a failure. It is `starting` until it first runs.
+  child(std::string name, singleton which) {
+    made_.rules.name = std::move(name);
+    made_.starter = std::move(which.starter);
+    made_.is_singleton = true;
   }
 
   // Default: permanent.

@@ -9,6 +9,7 @@
 #include "broker/node_context.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/message/properties.hpp"
+#include "posthorn/slim/actor_map.hpp"
 #include "posthorn/slim/turn.hpp"
 
 #include <capnp/compat/json.h>

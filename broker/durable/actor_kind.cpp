@@ -34,6 +34,12 @@ const actor_kind::handler* actor_kind::find_handler(std::string_view type) const
   return found == handlers.end() ? nullptr : &found->second;
 }
 
+bool actor_kind::is_query(std::string_view type) const {
+  if (queries.empty()) return false;
+  const auto alias = aliases.find(type);
+  return queries.contains(alias == aliases.end() ? type : std::string_view{alias->second});
+}
+
 mailbox_rules actor_kind::mailbox() const {
   auto out = rules;
   if (!is_strictly_ordered) {

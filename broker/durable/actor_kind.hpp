@@ -18,6 +18,7 @@
 #include <limits>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -75,6 +76,13 @@ struct activity_work {
   std::chrono::milliseconds time_limit{0};
 };
 
+// Where each new state of a kind's actors is sent.
+struct change_feed {
+  std::string name{};  // an exchange or a queue; empty if there is no feed
+  body_format format = body_format::capnp;
+  std::string type{};  // the `type` property of its messages
+};
+
 struct actor_kind {
   // Throws to fail the turn.
   using handler = std::function<void(raw_turn&, std::span<const std::byte> body, body_format format)>;
@@ -127,6 +135,15 @@ struct actor_kind {
   std::uint32_t release = 0;  // the release of its service
   activity_work activity{};   // `run` is null for all other kinds
 
+  // The keys of `handlers` that only read.
+  std::set<std::string, std::less<>> queries{};
+  // Returns an actor's value in one index, or nullopt to leave the actor out. Gets the state as a flat message.
+  using indexer = std::function<std::optional<std::string>(std::span<const std::byte>)>;
+  std::map<std::string, indexer, std::less<>> indexes{};
+  std::chrono::milliseconds forget_after{0};  // 0: never
+  change_feed changes{};
+
+  [[nodiscard]] bool is_query(std::string_view type) const;
   // The rules of its actors' mailboxes: those above, with the retries and the dead letters that follow from the rest.
   [[nodiscard]] mailbox_rules mailbox() const;
   // The queue where its dead letters are kept, if the program names no exchange for them: "order.dead".

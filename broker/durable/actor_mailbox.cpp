@@ -1,6 +1,7 @@
 #include "broker/durable/actor_mailbox.hpp"
 
 #include "broker/actor_registry.hpp"
+#include "broker/durable/held_replies.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/reminders.hpp"
 #include "broker/durable/turn_runner.hpp"
@@ -50,10 +51,15 @@ public:
     run();
   }
   void on_down(const caf::down_msg&) override {}
+  void on_idle() override {
+    if (has_served_ && !removed_ && !port_.status.ending && turns_.handler().may_sleep_at_once())
+      (void)sleep();
+  }
 
   void salvage(salvaged_state& into) override {
     mailbox_actor::salvage(into);
     port_.in_turn = nullptr;
+    replies_.reject_all();
     end_problems();
   }
 
@@ -64,6 +70,7 @@ private:
   void take_effects(std::int64_t now) override {
     const auto before = turns_.count();
     if (turns_.take(fx(), next_, now)) last_used_ = now;
+    if (turns_.count() != before) last_turn_in_ = batches_taken_ + 1;
     if (const auto done = turns_.count() - before; done != 0) {
       port_.figures().add(queue_event::delivered, done);
       port_.figures().add(queue_event::acknowledged, done);
@@ -93,12 +100,25 @@ private:
     } else if (turns_.wants_turn(now)) {
       self_->send(self_, tick{turn_runner::next_turn_tick});
     }
+    if (!replies_.empty()) serve_replies(now);
+    has_served_ = has_served_ || has_moved;
+  }
+
+  void serve_replies(std::int64_t now) {
+    const bool is_all_written = !writer_.is_writing() && !box_.has_unsent() && next_.empty();
+    const auto written = is_all_written ? UINT64_MAX : batches_written_;
+    if (replies_.run(turns_.handler(), written, last_turn_in_, now)) {
+      has_served_ = true;
+      last_used_ = now;
+    }
+    replies_.release(origin_.journal, written);
   }
 
   void hand_over() override { turns_.keep(fx()); }
 
   outgoing take_outgoing(journal_batch&) override {
     turns_.on_batch_taken();
+    ++batches_taken_;
     if (!next_.writes.timers.empty())
       timers_under_way_ = node_.actors->reminders().announce(next_.writes.timers);
     return std::exchange(next_, {});
@@ -118,18 +138,61 @@ private:
     }
   }
 
-  // Nothing of the actor stays in memory. The store has its state, and whoever sends to its name wakes it.
   void sleep_if_idle() {
     const auto idle_for = std::chrono::milliseconds{node_.now() - last_used_};
+    if (idle_for < turns_.idle_after() || !sleep()) arm_idle();
+  }
+
+  // Nothing of the actor stays in memory. The store has its state, and whoever sends to its name wakes it.
+  bool sleep() {
     const auto waiting =
         box_.ready_count() + box_.held_count() + box_.delayed_count() + box_.waiting_dead_count();
     const bool at_rest = waiting == 0 && !writer_.is_writing() && !box_.has_unsent() && next_.empty() &&
-                         peers_.consumers().empty() && turns_.at_rest() &&
+                         peers_.consumers().empty() && turns_.at_rest() && replies_.empty() &&
                          !(records_ && records_->wants_batch());
-    if (!at_rest || idle_for < turns_.idle_after() || !node_.actors->go_to_sleep(port_)) return arm_idle();
+    if (!at_rest || !node_.actors->go_to_sleep(port_, turns_.handler().is_removable(node_.now())))
+      return false;
     removed_ = true;
     port_.status.ending = true;
     self_->quit();
+    return true;
+  }
+
+  // --- messages ---
+
+  void handle(publish_batch& message) {
+    const bool had_messages = !message.messages.empty();
+    if (turns_.is_able())
+      replies_.take_queries(message, turns_.handler(), last_message_in_, batches_taken_ + 1);
+    if (had_messages && message.messages.empty()) {
+      message.from = nullptr;
+      return run();
+    }
+    if (had_messages) expect_messages();
+    mailbox_actor::handle(message);
+  }
+  void handle(arrived& message) {
+    if (!message.unstored.empty()) expect_messages();
+    mailbox_actor::handle(message);
+  }
+  void expect_messages() {
+    if (last_message_in_ == 0) port_.create_actor();
+    last_message_in_ = batches_taken_ + 1;
+  }
+
+  void handle(order_actor& message) {
+    auto order = std::move(message.order);
+    const auto now = node_.now();
+    if (order->what == order_text::verb::forget) port_.create_actor();
+    if (auto taken = turns_.take_order(order_text{order->what}.as_message(origin_.name), fx(), next_, now);
+        !taken) {
+      order->report(taken);
+    } else {
+      last_turn_in_ = batches_taken_ + 1;
+      replies_.add(std::move(order), last_turn_in_);
+    }
+    has_served_ = true;
+    run(now);
   }
 
   // --- requests ---
@@ -180,12 +243,15 @@ private:
 
   void handle(journal_written& message) {
     timers_under_way_.reset();
+    batches_written_ = batches_taken_;
+    turns_.handler().on_batch_written();
     mailbox_actor::handle(message);
   }
   // The next leader tells of the actor's problems, if it has them, too.
   void handle(journal_lead_lost& message) {
     timers_under_way_.reset();
     end_problems();
+    replies_ = {};
     mailbox_actor::handle(message);
   }
   void end_problems() {
@@ -196,6 +262,10 @@ private:
   turn_runner turns_;
   reminder_port::timer_list timers_under_way_;
   std::uint64_t turns_seen_ = 0;
+  held_replies replies_;
+  held_replies::batch_number batches_taken_ = 0, batches_written_ = 0, last_message_in_ = 0,
+                             last_turn_in_ = 0;
+  bool has_served_ = false;  // it has had a turn, a query or an order since it woke
 };
 
 }  // namespace

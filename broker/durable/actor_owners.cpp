@@ -17,9 +17,9 @@ namespace posthorn {
 namespace {
 
 // A new cluster raises its protocol when all listed nodes have joined, or after ten seconds.
-result<void> wait_for_sharding(const node_context& node, const std::string& kind) {
+result<void> wait_for_sharding(const node_context& node, const std::string& kind, std::uint16_t protocol) {
   const auto give_up_at = std::chrono::steady_clock::now() + std::chrono::seconds{15};
-  while (node.schema->protocol() < sharding_protocol) {
+  while (node.schema->protocol() < protocol) {
     if (std::chrono::steady_clock::now() >= give_up_at) {
       return overloaded(
           "cannot create the shards of the kind '" + kind +
@@ -39,8 +39,15 @@ void log_other_shard_counts(const node_context& node, const std::map<std::string
     const auto place = placed->is_sharded() ? "the " + std::to_string(placed->groups.size()) +
                                                   " shards of the service '" + placed->service + "'"
                                             : "its one Raft group";
+    // An operator has split it.
+    if (placed->service == rule.service && placed->groups.size() > rule.count) continue;
+    const auto remedy =
+        placed->groups.size() < rule.count
+            ? "; `posthorn actors reshard " + kind + " --shards " + std::to_string(rule.count) + "` splits it"
+            : "";
     node.log(node_context::severity::warning, "the kind '" + kind + "' stays in " + place +
-                                                  ", because shards are chosen when a kind is created");
+                                                  ", because shards are chosen when a kind is created" +
+                                                  remedy);
   }
 }
 
@@ -60,13 +67,17 @@ actor_owners::actor_owners(node_context& node, supervisor& tree,
   }
 }
 
-result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds) {
+result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds, std::uint16_t protocol) {
   const auto known = node_.access->snapshot();
   std::string unowned;
+  std::map<std::string, shard_rule> wished;  // a later split needs the program's key and service
   for (const auto& [kind, rule] : kinds) {
-    if (auto same = known->check_shard_key(kind, rule.key); !same) return same;
+    if (auto same = known->check_shard_key(kind, rule); !same) return same;
+    if (const auto* placed = known->placement_of(kind);
+        placed != nullptr && !placed->is_sharded() && rule.is_sharded() && known->shard_rule_of(kind) != rule)
+      wished.emplace(kind, rule);
     if (known->home_of_kind(kind)) continue;
-    if (auto ready = rule.is_sharded() ? wait_for_sharding(node_, kind) : result<void>{}; !ready)
+    if (auto ready = rule.is_sharded() ? wait_for_sharding(node_, kind, protocol) : result<void>{}; !ready)
       return ready;
     unowned = kind;
   }
@@ -83,7 +94,21 @@ result<void> actor_owners::claim(const std::map<std::string, shard_rule>& kinds)
     }
   }
   log_other_shard_counts(node_, kinds);
+  const std::lock_guard guard{mutex_};
+  wished_.merge(wished);
   return {};
+}
+
+bool actor_owners::store_wished_rules() {
+  const std::lock_guard guard{mutex_};
+  std::erase_if(wished_, [known = node_.access->snapshot()](const auto& kind) {
+    const auto* const placed = known->placement_of(kind.first);
+    return placed == nullptr || placed->is_sharded() || known->shard_rule_of(kind.first) == kind.second;
+  });
+  if (!wished_.empty() && node_.schema->protocol() >= succession_protocol)
+    node_.access->post(
+        access_request{claim_kinds{wished_, node_.number}, [](const result<access_answer>&) {}});
+  return wished_.empty();
 }
 
 void store_shard_rules(node_context& node, std::map<std::string, shard_rule> kinds) {

@@ -27,10 +27,14 @@ public:
                const std::map<mailbox_id, recovered_mailbox>& recovered);
 
   // Makes this node the owner of those kinds that have none, in one step. Blocks until the cluster has decided.
-  result<void> claim(const std::map<std::string, shard_rule>& kinds);
+  // New shards require that all members have `protocol`.
+  result<void> claim(const std::map<std::string, shard_rule>& kinds,
+                     std::uint16_t protocol = sharding_protocol);
   result<void> claim(const std::string& kind) {
     return claim(std::map<std::string, shard_rule>{{kind, shard_rule{}}});
   }
+  // Stores the shard rules that the program has for kinds without shards. Returns false while some are missing.
+  [[nodiscard]] bool store_wished_rules();
   // Returns the owner node of an actor ("kind/id") or of a client's mailbox; nullopt if it has no owner, or
   // the name is of neither form.
   [[nodiscard]] std::optional<node_number> home_of(std::string_view name) const;
@@ -40,7 +44,8 @@ public:
 private:
   node_context& node_;
   supervisor& tree_;
-  std::mutex mutex_;  // guards the outboxes
+  std::mutex mutex_;  // guards what follows
+  std::map<std::string, shard_rule> wished_;
   std::map<mailbox_id, std::shared_ptr<queue_port>> outboxes_;
 };
 

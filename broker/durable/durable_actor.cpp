@@ -1,8 +1,11 @@
 #include "broker/durable/durable_actor.hpp"
 
+#include "base/exception_text.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/activity_calls.hpp"
 #include "broker/durable/crash_log.hpp"
+#include "broker/durable/derived_data.hpp"
+#include "broker/durable/forget_timer.hpp"
 #include "broker/durable/history.hpp"
 #include "broker/durable/known_senders.hpp"
 #include "broker/durable/message_tree.hpp"
@@ -36,6 +39,12 @@ std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message) {
   const auto bytes = words.asBytes();
   const auto* first = reinterpret_cast<const std::byte*>(bytes.begin());
   return {first, first + bytes.size()};
+}
+
+// Matches the correlation ids that `raw_turn::ask_raw` makes.
+bool is_id_of_question(std::string_view id) {
+  return id.starts_with("ask-") && std::count(id.begin(), id.end(), '-') == 3 &&
+         id.find_first_not_of("0123456789-", 3) == std::string_view::npos;
 }
 
 // Tells the program's tracer of a turn when it is over, however it ends.
@@ -120,7 +129,7 @@ public:
         last_event_{state_.last_event} {}
 
   result<void> begin() override {
-    if (state_.schema_version > kind_->schema_version) {
+    if (state_.schema_version > kind_->schema_version && state_.life == actor_life::living) {
       node_.actors->report_newer_state(port_.group, kind_->name, state_.schema_version);
       return refused("the state of actor '" + name_ + "' was written by version " +
                      std::to_string(state_.schema_version) + " of its schema; this program knows " +
@@ -185,6 +194,9 @@ public:
   }
 
   answer take_once(const delivery& message, outgoing& sent, const occasion& when) {
+    entries_.discard_turn();
+    if (const auto order = order_text::in(*message.message)) return take_order(*order, message, sent, when);
+    was_asked_ = true;
     if (!has_headers(message.message->properties())) return take_new(message, sent, when);
     const auto numbered = sender_number_of(message.message->properties());
     if (!numbered) return of(verdict::rejected, numbered.error().text);
@@ -193,9 +205,10 @@ public:
       return without_effect();
     }
     auto out = take_new(message, sent, when);
-    if (*numbered && out.what == verdict::done && out.changed) {
+    if (*numbered && out.what == verdict::done && out.changed && !is_query(*message.message)) {
       senders_.add(**numbered, when.now);
       to_be_written_ = true;
+      if (out.is_forgotten) plan_removal(sent, when.now);
     }
     return out;
   }
@@ -212,11 +225,15 @@ public:
     const auto open = std::find(state_.questions.begin(), state_.questions.end(), question.value_or(""));
     // An answer races with its deadline, and the other of the two has come first.
     if (is_answer && open == state_.questions.end()) return without_effect();
+    // The same for the reply to an earlier actor of this name, which must not create a new one.
+    if (!exists() && question && is_id_of_question(*question) && !reply_to_of(envelope.properties()))
+      return end_if_unborn(sent, when);
     const auto where = vhost->snapshot();
     const auto trace = trace_of(message);
-    raw_turn turn{{node_, port_.origin->journal, *where, message, sent, name_, state_.path, state_.state,
-                   when, state_.mailbox, *kind_, state_.turn, state_.questions.size(),
-                   trace ? &*trace : nullptr}};
+    auto parts = parts_for(*where, message, sent, when);
+    parts.trace = trace ? &*trace : nullptr;
+    raw_turn turn{parts};
+    const bool only_reads = kind_->is_query(*type);
     span_teller tell{node_, trace, envelope, name_, kind_->name};
     const auto named = kind_->type_names.find(*type);
     const auto* type_name = named != kind_->type_names.end() ? &named->second : nullptr;
@@ -237,7 +254,8 @@ public:
       } else {
         (*handle)(turn, envelope.body(), turn.format());
       }
-      direct = kind_->journal.on() && changed_directly(turn);
+      direct = kind_->journal.on() && !turn.forgets() && changed_directly(turn);
+      if (!only_reads && !turn.rejected() && !turn.spoilt()) derive(turn);
     } catch (const unreadable_message& e) {
       return ended(tell, verdict::rejected, e.what());
     } catch (const std::exception& e) {
@@ -258,6 +276,8 @@ public:
                        "' is never written (snapshot_every is 0), so a turn may change it only with "
                        "turn.record: record an event, or let the state be written");
     }
+    if (only_reads) return end_if_unborn(sent, when);
+    if (turn.forgets()) return forget(sent, when);
     auto event = last_event_;
     for (const auto& e : turn.events()) {
       sent.writes.events.push_back({state_.path, ++event, encode_event(e.type, e.body)});
@@ -269,6 +289,8 @@ public:
     out.unstash = turn.unstashes();
     out.timers = std::move(turn.timers());
     auto& next = turn.new_state();
+    entries_.commit_turn(sent.writes);
+    is_indexed_ = supports_orders(node_);
     if (turn.stashed()) {
       out.what = verdict::stashed;
       out.changed = !sent.empty() || (next && *next != state_.state);
@@ -283,8 +305,12 @@ public:
       state_.questions.insert(state_.questions.end(), turn.asked().begin(), turn.asked().end());
       to_be_written_ = true;
     }
+    // The store has to show that the actor exists.
+    if (state_.life != actor_life::living || (state_.turn == 0 && event == 0)) to_be_written_ = true;
+    state_.life = actor_life::living;
     ++state_.turn;
     changed_ = true;
+    end_.on_turn(sent.writes, when.now, forget_after());
     last_event_ = event;
     to_be_written_ = to_be_written_ || direct || (!kind_->journal.on() && next && *next != state_.state);
     if (next) state_.state = std::move(*next);
@@ -312,6 +338,53 @@ public:
     if (states.empty() || states.back().now.path != state_.path) states.emplace_back();
     states.back().now = state_;
     senders_.append_to(states.back().now.questions);
+  }
+
+  void on_batch_taken() override { entries_.on_batch_taken(); }
+  void on_batch_written() override { entries_.on_batch_written(); }
+
+  [[nodiscard]] bool is_query(const envelope& message) const override {
+    return !kind_->queries.empty() &&
+           kind_->is_query(text_property(message.properties(), property::type).value_or(""));
+  }
+
+  void answer_query(const envelope_ptr& query, outgoing& sent, std::int64_t now) override {
+    const auto vhost = node_.actors_vhost.lock();
+    if (!vhost) return;
+    was_asked_ = true;
+    entries_.discard_turn();
+    delivery message;
+    message.message = query;
+    const occasion when{now};
+    const auto where = vhost->snapshot();
+    const auto trace = trace_of(message);
+    auto parts = parts_for(*where, message, sent, when);
+    parts.trace = trace ? &*trace : nullptr;
+    parts.is_unstored = true;
+    raw_turn turn{parts};
+    span_teller tell{node_, trace, *query, name_, kind_->name};
+    const auto type = text_property(query->properties(), property::type).value_or("");
+    const auto type_name = name_of_type(type);
+    const crash_log::handling handling{crashes_->file_for_signals(), port_.described, type_name, *query, {}};
+    auto failure = crashes_->find_poison(handling, 0);
+    if (!failure) {
+      try {
+        const message_in_progress in_case_of_crash{handling};
+        (*kind_->find_handler(type))(turn, query->body(), turn.format());
+      } catch (...) {
+        failure = current_exception_text();
+      }
+      crashes_->note_handled(handling);
+    }
+    figures_.on_query(failure.has_value());
+    if (!failure) return;
+    tell.failed(*failure);
+    turn.reply_error(*failure);
+  }
+
+  [[nodiscard]] bool may_sleep_at_once() const override { return !exists() || !was_asked_; }
+  [[nodiscard]] bool is_removable(std::int64_t now) const override {
+    return state_.life == actor_life::forgotten && end_.is_removable(now);
   }
 
   [[nodiscard]] std::chrono::milliseconds idle_after() const override { return kind_->idle_after; }
@@ -343,6 +416,134 @@ private:
   static answer ended(span_teller& tell, verdict what, const std::string& why) {
     tell.failed(why);
     return of(what, why);
+  }
+
+  [[nodiscard]] raw_turn::parts parts_for(const topology& where, const delivery& message, outgoing& sent,
+                                          const occasion& when) {
+    return {node_,
+            port_.origin->journal,
+            where,
+            message,
+            sent,
+            name_,
+            state_.path,
+            state_.state,
+            when,
+            state_.mailbox,
+            *kind_,
+            state_.turn,
+            state_.questions.size(),
+            nullptr,
+            &entries_,
+            exists()};
+  }
+
+  [[nodiscard]] bool exists() const noexcept {
+    return state_.life == actor_life::living &&
+           (state_.turn != 0 || last_event_ != 0 || !state_.state.empty());
+  }
+  [[nodiscard]] std::chrono::milliseconds forget_after() const {
+    return kind_->forget_after.count() != 0 && supports_orders(node_) ? kind_->forget_after
+                                                                      : std::chrono::milliseconds{0};
+  }
+
+  // Throws `turn_error`.
+  void derive(raw_turn& turn) {
+    if (turn.forgets()) return exists() ? publish_change(*kind_, {}, turn) : void();
+    if (kind_->indexes.empty() && kind_->changes.name.empty()) return;
+    const auto& next = turn.new_state();
+    const bool has_changed = next && !kind_->journal.same_state(*next, state_.state);
+    if ((has_changed || !is_indexed_) && supports_orders(node_))
+      update_indexes(*kind_, next ? *next : state_.state, entries_);
+    if (has_changed) publish_change(*kind_, *next, turn);
+  }
+
+  // The mailbox stays, so that waiting messages go to a fresh actor, and duplicates are still recognised. The
+  // numbers of turns and events go on, because the same batch may contain turns of that actor.
+  answer forget(outgoing& sent, const occasion& when) {
+    if (exists()) figures_.on_forgotten();
+    entries_.discard_turn();
+    entries_.erase_prefix({});
+    entries_.commit_turn(sent.writes);
+    sent.writes.timers.assign({no_deadline({})});
+    if (last_event_ != 0) sent.writes.prune_events.emplace_back(state_.path, last_event_);
+    state_.state = {};
+    state_.questions.clear();
+    state_.life = actor_life::forgotten;
+    ++state_.turn;
+    changed_ = to_be_written_ = recovered_ = true;
+    is_indexed_ = false;
+    plan_removal(sent, when.now);
+    answer out;
+    out.is_forgotten = true;
+    return out;
+  }
+
+  void plan_removal(outgoing& sent, std::int64_t now) {
+    const auto retention = port_.is_replicated() ? forget_timer::replicated_retention.count() : 0;
+    end_.on_forgotten(sent.writes, now, std::max(now + retention, senders_.needed_until()));
+  }
+
+  // A message that changes nothing must not leave an actor behind.
+  answer end_if_unborn(outgoing& sent, const occasion& when) {
+    if (exists() || state_.life == actor_life::forgotten || !supports_orders(node_)) return {};
+    auto out = forget(sent, when);
+    out.is_forgotten = false;
+    return out;
+  }
+
+  answer take_order(const order_text& order, const delivery& message, outgoing& sent, const occasion& when) {
+    using verb = order_text::verb;
+    const bool is_from_timer = order.what == verb::expire || order.what == verb::remove;
+    if (is_from_timer && end_.is_set(when.now)) return without_effect();
+    if (order.what == verb::remove && state_.life == actor_life::forgotten) {
+      end_.on_forgotten(sent.writes, when.now, when.now);
+      return {};
+    }
+    if (order.what == verb::forget && state_.life != actor_life::forgotten)
+      return forget_by_order(message, sent, when);
+    if (!exists()) return is_from_timer ? end_if_unborn(sent, when) : without_effect();
+    if (order.what == verb::refresh) return refresh(sent, when);
+    if (order.what != verb::expire || forget_after().count() == 0) return without_effect();
+    // A later release may keep its actors for longer.
+    const auto left = (forget_after() - order.idle_time).count();
+    if (left <= 0 && !when.others_wait) return forget_by_order(message, sent, when);
+    end_.repeat(sent.writes, when.now + (left > 0 ? left : forget_after().count()),
+                {verb::expire, forget_after()});
+    return {};
+  }
+
+  answer forget_by_order(const delivery& message, outgoing& sent, const occasion& when) {
+    const auto vhost = node_.actors_vhost.lock();
+    if (!vhost) return of(verdict::failed, "the node is stopping");
+    if (!recovered_) {
+      const auto last = last_event_of(node_, name_, last_event_);
+      if (!last) return of(verdict::failed, last.error().text);
+      last_event_ = *last;
+    }
+    const auto where = vhost->snapshot();
+    raw_turn turn{parts_for(*where, message, sent, when)};
+    try {
+      turn.forget();
+      derive(turn);
+    } catch (const std::exception& e) {
+      return of(verdict::failed, e.what());
+    }
+    return forget(sent, when);
+  }
+
+  answer refresh(outgoing& sent, const occasion& when) {
+    if (!recovered_) return of(verdict::failed, port_.described + " cannot start: see `posthorn status`");
+    try {
+      erase_former_indexes(*kind_, entries_);
+      update_indexes(*kind_, state_.state, entries_);
+    } catch (const std::exception& e) {
+      return of(verdict::failed, port_.described + ": " + e.what());
+    }
+    entries_.commit_turn(sent.writes);
+    if (forget_after().count() != 0 && !end_.is_set(when.now))
+      end_.on_turn(sent.writes, when.now, forget_after());
+    return sent.empty() ? without_effect() : answer{};
   }
 
   void end_call(sequence at, raw_turn& turn, span_teller& span) {
@@ -481,6 +682,10 @@ private:
   known_senders senders_;     // they are written among the state's questions
   std::uint64_t last_event_;  // of the journal
   std::map<sequence, std::shared_ptr<running_call>> calls_;
+  actor_entries entries_{node_, state_.path};
+  forget_timer end_{node_, state_.path};
+  bool is_indexed_ = false;  // a turn has compared its index values since it woke
+  bool was_asked_ = false;   // it has had more than orders since it woke
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has

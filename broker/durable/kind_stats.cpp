@@ -15,6 +15,14 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind) {
                   .counter_family("posthorn", "actor-turns-failed", {"kind"},
                                   "Turns of durable actors that failed.", "1", true)
                   ->get_or_add({{"kind", kind}});
+  forgotten_ = registry
+                   .counter_family("posthorn", "actors-forgotten", {"kind"},
+                                   "Durable actors that were forgotten.", "1", true)
+                   ->get_or_add({{"kind", kind}});
+  auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
+                                          "Queries that durable actors served without a write.", "1", true);
+  queries_ = {queries->get_or_add({{"kind", kind}, {"outcome", "answered"}}),
+              queries->get_or_add({{"kind", kind}, {"outcome", "failed"}})};
   auto* deaths = registry.counter_family("posthorn", "actor-messages-given-up", {"kind", "reason"},
                                          "Messages dead-lettered by durable actors.", "1", true);
   for (const auto why :

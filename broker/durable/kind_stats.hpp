@@ -25,6 +25,8 @@ public:
     seconds_->observe(std::chrono::duration<double>(took).count());
     if (has_failed) failures_->inc();
   }
+  void on_query(bool has_failed) const noexcept { queries_[has_failed ? 1 : 0]->inc(); }
+  void on_forgotten() const noexcept { forgotten_->inc(); }
   // Counts a dead-lettered message.
   void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
 
@@ -40,7 +42,9 @@ public:
 private:
   caf::telemetry::dbl_histogram* seconds_;
   caf::telemetry::int_counter* failures_;
-  std::array<caf::telemetry::int_counter*, 4> deaths_{};  // by death_reason
+  caf::telemetry::int_counter* forgotten_;
+  std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
+  std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason
 };
 
 using kind_figures = kind_stats;  // the name in 0.2

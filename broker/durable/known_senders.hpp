@@ -44,6 +44,10 @@ public:
   void append_to(std::vector<std::string>& lines) const;
 
   [[nodiscard]] bool has(const sender_number& message) const;
+  // Returns the time until which the newest record has to be kept; 0 if there is none.
+  [[nodiscard]] std::int64_t needed_until() const noexcept {
+    return senders_.empty() ? 0 : senders_.back().heard_at + silence_max;
+  }
   // The message must not be recorded already.
   void add(const sender_number& message, std::int64_t now);
 

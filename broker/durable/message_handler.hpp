@@ -28,6 +28,7 @@ struct occasion {
   // The timer whose message it is; empty: it is one of the mailbox. That of a timer has no sequence and never comes again.
   std::string_view timer{};
   std::int64_t timer_due = 0;  // milliseconds since 1970
+  bool others_wait = false;    // the mailbox has further messages, or a volatile timer is set
 };
 
 class message_handler {
@@ -47,6 +48,7 @@ public:
     bool unstash = false;  // what was set aside before this turn comes again
     std::vector<timer_change> timers{};
     std::chrono::nanoseconds prepared_for{0};  // counts as part of the turn
+    bool is_forgotten = false;                 // its timers end, and its stashed messages come again
   };
 
   virtual ~message_handler() = default;
@@ -60,6 +62,17 @@ public:
   virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
   // Puts what the turns have changed since the last call into `to`. `used`: the last sequence that its mailbox ever used.
   virtual void save(outgoing& to, sequence used) = 0;
+  // Everything saved so far is in a batch; and that batch is readable in the store.
+  virtual void on_batch_taken() {}
+  virtual void on_batch_written() {}
+  // Returns true if the message only reads, so that `answer_query` can serve it outside of the mailbox.
+  [[nodiscard]] virtual bool is_query(const envelope&) const { return false; }
+  // Puts the reply into `sent`, which is not to be written.
+  virtual void answer_query(const envelope_ptr&, outgoing&, std::int64_t) {}
+  // Returns true if the actor is forgotten or was never created, or if it only woke for an order.
+  [[nodiscard]] virtual bool may_sleep_at_once() const { return false; }
+  // Returns true if the actor is forgotten, and its last records are no longer needed.
+  [[nodiscard]] virtual bool is_removable(std::int64_t) const { return false; }
   // How long it stays awake without a message; 0: for ever.
   [[nodiscard]] virtual std::chrono::milliseconds idle_after() const = 0;
   // So many turns may stand in one transaction.

@@ -26,6 +26,8 @@ constexpr std::chrono::milliseconds unknown_delay{5000};
 // A reminder that its actor is just changing is looked at again after this time.
 constexpr std::chrono::milliseconds announced_delay{10};
 
+constexpr std::chrono::milliseconds background_retry{500};
+
 // When it comes again, by date. Those that were missed while the node was down came once.
 std::optional<std::int64_t> next_by_schedule(const envelope& message, std::int64_t now) {
   const auto bytes = headers_of(message.properties());
@@ -92,6 +94,7 @@ private:
     try {
       if (have_leads_changed_) follow_leads();
       have_leads_changed_ = false;
+      if (!node_.actors->do_background_work()) arm(background_retry.count());
       look();
     } catch (...) {
       failures_.rethrow_or_stop(node_, "/actors/reminders", "the actor that sends reminders");
@@ -198,7 +201,8 @@ private:
     auto& moves = into.moves[to->group];
     const auto& lead = into.leads[to->group];
     if (node_.others != nullptr && (!lead || !node_.actors->find_led(name))) return false;
-    if (into.announced.contains({timer.path, timer.name}) ||
+    // An announced timer without a name cancels all timers of its actor.
+    if (into.announced.contains({timer.path, timer.name}) || into.announced.contains({timer.path, ""}) ||
         !moves.add(lead ? *lead : *node_.journal, *to, timer.message, node_.now())) {
       into.comes_again_soon = true;
       return false;

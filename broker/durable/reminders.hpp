@@ -1,6 +1,8 @@
 // The actor of the durable reminders: when one is due, its message goes to its actor's mailbox in the transaction that
 // takes it off the list, or sets it anew. In a cluster, it leaves those alone whose group another node leads.
 //
+// It also drives the registry's background work, such as the building of indexes.
+//
 // Owns      nothing: the store has the reminders.
 // Receives  look_at_reminders  from whoever set one; reminders_moved from a journal
 //           leads_changed      from the registry, whose actors it then wakes, because that takes too long for the cluster's thread

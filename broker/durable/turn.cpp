@@ -2,6 +2,7 @@
 
 #include "base/cron_schedule.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/forget_timer.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
 #include "broker/node_context.hpp"
@@ -9,6 +10,9 @@
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
 
 #include <algorithm>
 #include <cctype>
@@ -28,6 +32,8 @@ void check_name(std::string_view name, const char* what) {
     throw turn_error{std::string{what} +
                      " needs a name, which is used to reset and cancel it: it must not be empty"};
   }
+  if (name == forget_timer::name)
+    throw turn_error{"the name '" + std::string{name} + "' is reserved: choose another"};
   if (name.size() > timer_name_size_max) {
     throw turn_error{std::string{what} + " has a name of " + std::to_string(name.size()) +
                      " bytes: use at most " + std::to_string(timer_name_size_max)};
@@ -129,6 +135,8 @@ envelope_ptr raw_turn::make(std::string_view exchange, std::string_view key, con
   if (p_.trace != nullptr) p_.trace->add_to(headers);
   if (!with.schedule.empty())
     headers.add(std::string{schedule_header}, field_value::of_string(with.schedule));
+  if (with.is_change) headers.add("x-actor", field_value::of_string(p_.name));
+  if (with.is_change && forgets_) headers.add("x-forgotten", field_value::of_bool(true));
   if (!headers.empty()) properties.headers = std::move(headers);
   std::string encoded;
   encode_properties(properties, encoded);
@@ -141,6 +149,10 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
       p_.node.actors->route(p_.where, *message, {.chance = p_.node.next_chance(), .histories = &histories});
   p_.node.mark_fan_out(message, targets.size());
   p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
+  if (p_.is_unstored) {
+    for (const auto& port : targets) p_.sent.pass(*port, message);
+    return;
+  }
   if (targets.empty() && must_exist) throw turn_error{p_.node.actors->why_nowhere(to).text};
   // After a start, those who answer may run before the program has added the kind of those who asked.
   if (targets.empty() && message->exchange().empty() && is_stored_actor(p_.node, to)) {
@@ -183,6 +195,29 @@ void raw_turn::publish_raw(std::string_view exchange, std::string_view key, cons
     throw turn_error{"there is no exchange '" + std::string{exchange} + "' to publish to: declare it first"};
   }
   deliver(make(exchange, key, m, {}), false, key);
+}
+
+void raw_turn::publish_change_raw(const typed_message& state) {
+  const auto& feed = p_.kind.changes.name;
+  if (p_.where.find_exchange(feed) != nullptr)
+    return deliver(make(feed, p_.name, state, {.is_change = true}), false, p_.name);
+  if (p_.where.find_queue(feed) == nullptr) {
+    throw turn_error{"the kind '" + p_.kind.name + "' sends its changes to '" + feed +
+                     "', which is neither an exchange nor a queue: declare it"};
+  }
+  deliver(make("", feed, state, {.is_change = true}), true, feed);
+}
+
+std::string error_in(const envelope& reply) {
+  boost::system::error_code failed;
+  const auto text =
+      boost::json::parse({reinterpret_cast<const char*>(reply.body().data()), reply.body().size()}, failed);
+  return text.is_string() ? std::string{text.get_string()} : "the reason is unreadable";
+}
+
+void raw_turn::reply_error(const std::string& why) {
+  const auto text = boost::json::serialize(boost::json::string_view{why});
+  reply_raw({std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json});
 }
 
 void raw_turn::reply_raw(const typed_message& m) {
@@ -303,6 +338,7 @@ void raw_turn::cancel_timer(std::string_view timer) {
 
 void raw_turn::stash() {
   if (rejected_) throw turn_error{"a message cannot be both rejected and stashed: choose one"};
+  if (forgets_) throw turn_error{"an actor cannot both stash a message and forget itself: choose one"};
   if (!p_.when.timer.empty()) {
     throw turn_error{"the message of the timer '" + std::string{p_.when.timer} +
                      "' is not in the mailbox and cannot be stashed: set the timer again"};
@@ -320,6 +356,12 @@ void raw_turn::unstash_all() { unstashes_ = true; }
 void raw_turn::reject(std::string why) {
   if (stashed_) throw turn_error{"a message cannot be both stashed and rejected: choose one"};
   rejected_ = std::move(why);
+}
+
+void raw_turn::forget() {
+  if (stashed_) throw turn_error{"an actor cannot both stash a message and forget itself: choose one"};
+  if (!supports_orders(p_.node)) throw turn_error{"forgetting an actor" + std::string{orders_need_upgrade}};
+  forgets_ = true;
 }
 
 const event_journal::applier& raw_turn::applier_of(std::string_view type, std::string_view name) const {

@@ -26,6 +26,7 @@
 
 namespace posthorn {
 
+class actor_entries;
 class journal;
 class topology;
 struct node_context;
@@ -52,6 +53,9 @@ struct typed_message {
 
 // The header of a reminder that comes again by a schedule.
 inline constexpr std::string_view schedule_header = "x-schedule";
+// A query that fails gets a reply of this type, whose body is the reason as a JSON string.
+inline constexpr std::string_view error_reply_type = "posthorn.error";
+[[nodiscard]] std::string error_in(const envelope& reply);
 // The correlation ids of this actor's questions begin with this.
 [[nodiscard]] std::string question_prefix(mailbox_id asker);
 // Returns the idempotency key of a message in an actor's mailbox.
@@ -77,6 +81,9 @@ public:
     std::uint64_t number = 0;              // of turns that were carried out before
     std::size_t questions = 0;             // that wait for an answer
     const trace_context* trace = nullptr;  // of the turn; null: it has none
+    actor_entries* entries = nullptr;
+    bool exists = true;        // the actor has had a turn, and was not forgotten since
+    bool is_unstored = false;  // it is a query that is in no mailbox, and its reply is not stored either
   };
   struct event {
     std::string type;
@@ -142,6 +149,29 @@ public:
   // The message goes to the dead letters, and nothing else comes of the turn.
   void reject(std::string why = "the actor rejected it");
 
+  // The actor's state, reminders, timers, events, maps and index values are erased with this turn.
+  void forget();
+  // Returns false for an actor that has had no turn yet, or none since it was forgotten.
+  [[nodiscard]] bool exists() const noexcept { return p_.exists; }
+
+  // The values of maps are flat Cap'n Proto messages.
+  struct map_entry {
+    std::string key;
+    std::vector<std::byte> value;
+  };
+  [[nodiscard]] std::optional<std::vector<std::byte>> map_get(std::string_view map,
+                                                              std::string_view key) const;
+  // Returns entries in the byte order of their keys, starting behind `after`.
+  [[nodiscard]] std::vector<map_entry> map_page(std::string_view map, std::string_view after,
+                                                std::size_t count_max) const;
+  void map_put(std::string_view map, std::string_view key, const typed_message& value);
+  void map_erase(std::string_view map, std::string_view key);
+  void map_clear(std::string_view map);
+
+  // These two are for those who run turns.
+  void publish_change_raw(const typed_message& state);
+  void reply_error(const std::string& why);
+
   // How the kind applies an event of this type; `name` is for the error.
   [[nodiscard]] const event_journal::applier& applier_of(std::string_view type, std::string_view name) const;
   // `apply` changes the state by the event.
@@ -155,6 +185,7 @@ public:
   // The outcome of the turn.
   [[nodiscard]] const std::optional<std::string>& rejected() const noexcept { return rejected_; }
   [[nodiscard]] bool stashed() const noexcept { return stashed_; }
+  [[nodiscard]] bool forgets() const noexcept { return forgets_; }
   [[nodiscard]] bool unstashes() const noexcept { return unstashes_; }
   [[nodiscard]] std::vector<timer_change>& timers() noexcept { return timers_; }
   [[nodiscard]] const std::vector<std::string>& asked() const noexcept { return asked_; }
@@ -169,12 +200,14 @@ private:
     std::string_view correlation{};
     bool with_reply_to = false;
     std::string_view schedule{};
+    bool is_change = false;
   };
   [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
                                   const extras& with) const;
   [[nodiscard]] envelope_ptr to_itself(const typed_message& m, const std::string& what,
                                        const extras& with) const;
   void deliver(envelope_ptr message, bool must_exist, std::string_view to);
+  [[nodiscard]] actor_entries& entries_to_change() const;
   void set_timer(std::string_view timer, std::int64_t due, std::int64_t period, const typed_message& m);
   void set_reminder(std::string_view reminder, std::int64_t due, envelope_ptr message,
                     std::chrono::milliseconds period);
@@ -185,7 +218,7 @@ private:
   std::vector<timer_change> timers_;
   std::vector<std::string> asked_;
   std::vector<event> events_;
-  bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false;
+  bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;
 };
 
 }  // namespace posthorn

@@ -3,6 +3,7 @@
 #include "base/random.hpp"
 #include "base/readable_text.hpp"
 #include "base/result.hpp"
+#include "broker/queues/salvaged_state.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -127,12 +128,29 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   }
   tell_of_failures();
   box_.set_credit(own_, plenty);
-  if (std::exchange(changed_, false)) {
-    handler_->save(to, {port_.last_sequence.load(std::memory_order_relaxed)});
-  }
+  save(to);
   node_.reached("turn.finished");
   arm_timers(now);
   return true;
+}
+
+void turn_runner::save(outgoing& to) {
+  if (std::exchange(changed_, false))
+    handler_->save(to, {port_.last_sequence.load(std::memory_order_relaxed)});
+}
+
+result<void> turn_runner::take_order(const envelope_ptr& order, effects& fx, outgoing& to, std::int64_t now) {
+  delivery message;
+  message.to = own_;
+  message.message = order;
+  outgoing sent;
+  auto answer = run(message, sent, {now, stashed_, &timers_});
+  if (answer.what != message_handler::verdict::done) return refused(answer.why);
+  if (answer.is_forgotten && std::exchange(unable_, false))
+    node_.problems.end(problem_kind::unable, port_.path);
+  carry_out(std::move(sent), answer, to, fx);
+  save(to);
+  return {};
 }
 
 // A message of a timer has its turn behind the messages that are older.
@@ -147,6 +165,8 @@ message_handler::answer turn_runner::run(const delivery& message, outgoing& sent
   auto answer = message.message->trace_mark() == 0 ? handler_->take(message, sent, when)
                                                    : run_traced(message, sent, when);
   prepared_for_ = answer.prepared_for;
+  using verdict = message_handler::verdict;
+  if (answer.what != verdict::done && answer.what != verdict::stashed) cancel_reservations(sent);
   node_.reached("turn.handled");
   return answer;
 }
@@ -176,8 +196,10 @@ bool turn_runner::take_message(effects& fx, outgoing& to, std::int64_t now) {
   const auto message = std::move(to_take_.front());
   to_take_.pop_front();
   const sequence_range which[] = {{message.at, message.at}};
+  const bool others_wait =
+      box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
   outgoing sent;
-  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0});
+  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait});
   switch (answer.what) {
     case message_handler::verdict::done:
       box_.finish(own_, which, fx);
@@ -245,7 +267,11 @@ void turn_runner::carry_out(outgoing&& sent, message_handler::answer& answer, ou
     port_.turns.on_timer_changed(t);
     timers_.apply(std::move(t));
   }
-  if (answer.unstash && stashed_ != 0) give_back_all(fx);
+  if (answer.is_forgotten) {
+    timers_.clear();
+    port_.turns.clear_timers();
+  }
+  if ((answer.unstash || answer.is_forgotten) && stashed_ != 0) give_back_all(fx);
 }
 
 void turn_runner::give_back_all(effects& fx) {

@@ -65,7 +65,15 @@ public:
   // A message was given up, and its dead letter is on its way.
   void tell_of_death(const dead_letter& dead, const mailbox_rules& rules);
   // Everything that the turns so far have changed is in a batch.
-  void on_batch_taken() noexcept { unwritten_ = 0; }
+  void on_batch_taken() {
+    unwritten_ = 0;
+    handler_->on_batch_taken();
+  }
+  // Runs an order of broker/durable/actor_order.hpp as a turn, even while the actor cannot handle messages.
+  [[nodiscard]] result<void> take_order(const envelope_ptr& order, effects& fx, outgoing& to,
+                                        std::int64_t now);
+  [[nodiscard]] message_handler& handler() const noexcept { return *handler_; }
+  [[nodiscard]] bool is_able() const noexcept { return !unable_; }
   // Turns that went well.
   [[nodiscard]] std::uint64_t count() const noexcept { return count_; }
   // The last turn failed, and the messages behind it have to wait.
@@ -86,6 +94,7 @@ private:
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);
   void carry_out(outgoing&& sent, message_handler::answer& answer, outgoing& to, effects& fx);
+  void save(outgoing& to);
   void keep_prepared(effects& from);
   void give_back_untaken(effects& fx);
   void wait_after_failure(std::int64_t now, std::uint32_t attempts);

@@ -414,6 +414,7 @@ private:
         const auto& with = w.batch.with->writes;
         for (const auto& s : with.states) growth += growth_of_record + s.now.state.size();
         for (const auto& e : with.events) growth += growth_of_record + e.bytes.size();
+        for (const auto& e : with.entries) growth += growth_of_record + e.entry.value.size();
       }
     }
     for (const auto& w : batches_) {
@@ -452,7 +453,7 @@ private:
         continue;
       }
       // A turn that has to wait leaves everything as it was.
-      is_kept = is_kept && (b.batch.erasures.empty() || (b.with && !b.with->writes.states.empty()));
+      is_kept = is_kept && (b.batch.erasures.empty() || (b.with && b.with->writes.has_turn()));
       give_back(std::move(b));
     }
     disk_.on_removals(is_kept);

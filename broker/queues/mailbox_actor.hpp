@@ -81,6 +81,7 @@ protected:
   void handle(arrived& message);
   void handle(ask_exchange&) {}
   void handle(take_over&) {}
+  void handle(order_actor&) {}
   void handle(repair& message);
   void handle(change_rules&);
   void handle(await_erased& request);

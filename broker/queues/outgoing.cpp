@@ -63,6 +63,10 @@ void outgoing::claim_capacity(const envelope& message) {
 
 void outgoing::offer(queue_port& to, const envelope_ptr& message) {
   expects(!to.is_proxy(), "only the queue itself can decide on an offered message");
+  pass(to, message);
+}
+
+void outgoing::pass(queue_port& to, const envelope_ptr& message) {
   parcel_for(to).messages.unstored.push_back({message, {}, 0});
 }
 
@@ -110,6 +114,7 @@ void outgoing::append(outgoing&& later) {
   move_all(writes.unbinned, later.writes.unbinned);
   move_all(writes.receipts, later.writes.receipts);
   move_all(writes.records, later.writes.records);
+  move_all(writes.entries, later.writes.entries);
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);

@@ -52,7 +52,7 @@ struct outgoing {
     return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
            writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
-           writes.receipts.empty() && writes.records.empty();
+           writes.receipts.empty() && writes.records.empty() && writes.entries.empty();
   }
   // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
   // for a mailbox of another journal goes into an outbox.
@@ -65,6 +65,8 @@ struct outgoing {
   // The queue gets the message like a publish after the batch is durable, and may reject it. It is not
   // stored with the batch. `to` must not be a proxy.
   void offer(queue_port& to, const envelope_ptr& message);
+  // The same for any port. A proxy drops the message if it cannot reach its mailbox.
+  void pass(queue_port& to, const envelope_ptr& message);
   // The message passed these exchanges, which have a recent history: they hear of it when it is durable.
   void note_passage(const std::shared_ptr<vhost_port>& vhost, std::span<const std::string_view> exchanges,
                     const envelope_ptr& message);

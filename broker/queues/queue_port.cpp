@@ -128,8 +128,26 @@ std::optional<sequence> queue_port::reserve() {
   (void)last_given();
   const std::lock_guard guard{reserved_mutex};
   if (closed) return std::nullopt;
+  if (first_write) [[unlikely]]
+    write_first();
   ++reserved_count;
   return sequence{last_sequence.fetch_add(1, std::memory_order_relaxed) + 1};
+}
+
+void queue_port::create_actor() {
+  const std::lock_guard guard{reserved_mutex};
+  if (first_write) write_first();
+}
+
+// The caller holds `reserved_mutex`, so that no message for the mailbox reaches the journal earlier.
+void queue_port::write_first() {
+  const auto on_written = [weak = weak_from_this()] {
+    const auto alive = weak.lock();
+    if (!alive) return;
+    const std::lock_guard guard{alive->reserved_mutex};
+    alive->is_in_store = true;
+  };
+  origin->journal.write({nullptr, id, {}, std::exchange(first_write, nullptr), on_written});
 }
 
 void queue_port::take_reserved(const std::vector<loaded_message>& stored) {

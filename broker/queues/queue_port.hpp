@@ -89,6 +89,7 @@ struct outbox_figures {
   // The receiver has not kept up since this time, by the node's clock for durations; 0 while it does.
   std::atomic<std::int64_t> stalled_since{0};
   std::atomic<bool> is_receiver_full{false};  // The receiver rejected the last parcel because of its limit.
+  std::atomic<bool> is_empty{false};          // Unlike `count`, this is never true too early.
 };
 
 // How long messages take, on the average: from when one was handed to whoever handles it until it was done with.
@@ -120,6 +121,9 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   void tell_written();
   // A sequence for a message that another actor will store here. Nothing: the mailbox is closed.
   [[nodiscard]] std::optional<sequence> reserve();
+  // Writes the first state of a new durable actor, unless that has happened. Call it before anything is written
+  // to the actor's mailbox.
+  void create_actor();
   // Messages have come for which sequences were reserved. By its actor.
   void take_reserved(const std::vector<loaded_message>& stored);
   [[nodiscard]] mailbox_logic& logic() noexcept { return *state; }
@@ -196,10 +200,12 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   [[nodiscard]] sequence last_given();
   // The messages of an unread queue up to this one are from before the node's start. Any thread.
   [[nodiscard]] sequence last_at_start();
-  std::mutex reserved_mutex;         // guards the three below
+  std::mutex reserved_mutex;         // guards the four below
   std::uint32_t reserved_count = 0;  // sequences that were reserved, and whose messages have not come
   bool closed = false;
   bool is_in_store = true;  // false: the store does not know yet whose it is, and its actor stays awake
+  // A new actor has this until `create_actor`, and may fall asleep without a trace until then.
+  std::shared_ptr<outgoing> first_write;
 
   // It is only a way to an actor (see make_forwarding_port).
   [[nodiscard]] bool is_forwarding_port() const noexcept { return origin == nullptr; }
@@ -255,6 +261,7 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
 private:
   void wake();
   void make_figures();
+  void write_first();
 
   std::atomic<bool> is_silent_{false};
   sequence last_at_start_{};  // under `reserved_mutex`

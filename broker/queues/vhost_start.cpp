@@ -19,9 +19,8 @@ namespace {
 
 // A binding that leads to no queue leads to a durable actor, which was there before it could be bound.
 queue_ptr bound_actor(node_context& node, const binding_definition& binding) {
-  if (node.schema != nullptr) return actor_definition(node, binding.destination);
-  const auto state = node.store.read_state(actor_registry::path_of(binding.destination));
-  if (state && *state) return actor_definition(node, (*state)->mailbox, binding.destination);
+  if (node.schema != nullptr || binding.destination.find('/') != std::string::npos)
+    return actor_definition(node, binding.destination);
   node.log(
       node_context::severity::warning,
       "the binding of exchange '" + binding.source + "' to '" + binding.destination +

@@ -18,7 +18,7 @@ namespace {
 
 struct recovery_order {
   std::string vhost = "/", queue, from, directory;
-  bool is_forced = false;
+  bool is_forced = false, is_for_actors = false;
 };
 
 result<boost::json::value> ask_about_recovery(const command_context& context, const http_order& asked) {
@@ -41,6 +41,12 @@ exit_code show_recoveries(const command_context& context) {
         context, standing,
         {{"vhost", "vhost"}, {"queue", "queue"}, {"group", "group"}, {"can be recovered from", "survivors"}});
   }
+  if (const auto& actors = items_at(*now, "actors"); !actors.empty()) {
+    context.out << "these durable actors are unavailable (see --actors):\n";
+    show_list(
+        context, actors,
+        {{"name", "name"}, {"kinds", "kinds"}, {"group", "group"}, {"can be recovered from", "survivors"}});
+  }
   if (recovered.empty()) return exit_code::ok;
   context.out << "these queues are recovered, but other nodes may still have more of their messages:\n";
   return show_list(context, recovered, {{"vhost", "vhost"}, {"queue", "queue"}, {"waits for", "awaited"}});
@@ -50,11 +56,16 @@ exit_code show_recoveries(const command_context& context) {
 bool needs_new_cluster(const command_context& context, const recovery_order& given) {
   const auto now = ask_about_recovery(context, {"GET", "/api/cluster/recover"});
   if (!now || part(*now, "majority") != false) return false;
-  const auto& standing = items_at(*now, "standing");
+  const auto& standing = items_at(*now, given.is_for_actors ? "actors" : "standing");
   return std::any_of(standing.begin(), standing.end(), [&given](const auto& one) {
     const auto& survivors = items_at(one, "survivors");
-    return text_at(one, "vhost") == given.vhost && text_at(one, "queue") == utf8_text(given.queue) &&
-           std::count(survivors.begin(), survivors.end(), boost::json::value(given.from)) != 0;
+    const auto& kinds = items_at(one, "kinds");
+    const auto name = utf8_text(given.queue);
+    const bool is_meant = given.is_for_actors
+                              ? text_at(one, "name") == name ||
+                                    std::count(kinds.begin(), kinds.end(), boost::json::value(name)) != 0
+                              : text_at(one, "vhost") == given.vhost && text_at(one, "queue") == name;
+    return is_meant && std::count(survivors.begin(), survivors.end(), boost::json::value(given.from)) != 0;
   });
 }
 
@@ -76,10 +87,27 @@ exit_code found_new_cluster(const command_context& context, const recovery_order
   return exit_code::ok;
 }
 
+exit_code recover_actors(const command_context& context, const recovery_order& given) {
+  boost::json::object body{{"actors", given.queue}};
+  if (!given.from.empty()) body["node"] = given.from;
+  const auto done =
+      ask_about_recovery(context, {"POST", "/api/cluster/recover", boost::json::serialize(body)});
+  if (!done) return context.fail(done.error());
+  if (context.is_json) return show_json(context, *done);
+  if (context.is_quiet) return exit_code::ok;
+  context.out << "shards of " << printable(given.queue) << " that resume with what " << printable(given.from)
+              << " had: " << items_at(*done, "recovered").size() << '\n';
+  if (const auto left = items_at(*done, "left").size(); left != 0)
+    context.out << "shards without a replica there: " << left << "; repeat this with another node\n";
+  context.out << "a lost node that returns erases its replicas of the recovered shards\n";
+  return exit_code::ok;
+}
+
 exit_code recover_a_queue(const command_context& context, const recovery_order& given) {
   if (!given.directory.empty()) return bring_in(context, given.directory, given.vhost, given.queue);
   if (given.queue.empty()) return show_recoveries(context);
   if (given.is_forced && needs_new_cluster(context, given)) return found_new_cluster(context, given);
+  if (given.is_for_actors) return recover_actors(context, given);
   boost::json::object body{{"vhost", given.vhost}, {"queue", given.queue}};
   if (!given.from.empty()) body["node"] = given.from;
   const auto done =
@@ -101,14 +129,14 @@ exit_code recover_a_queue(const command_context& context, const recovery_order& 
 }  // namespace
 
 void add_cluster_recover(CLI::App& group, command_context& context) {
-  const auto [verb, given] =
-      add_verb(group, context, "recover", "Recover a queue from its last surviving replica", recover_a_queue);
+  const auto [verb, given] = add_verb(group, context, "recover",
+                                      "Recover a queue or actors from a surviving replica", recover_a_queue);
   auto* const queue =
-      verb->add_option("QUEUE", given->queue, "If omitted, list the queues that have no leader")
-          ->option_text(" ");
+      verb->add_option("QUEUE", given->queue, "If omitted, list all that has no leader")->option_text(" ");
   auto* const from = verb->add_option("--from", given->from, "The node whose replica to use")
                          ->option_text("NODE")
                          ->needs(queue);
+  verb->add_flag("--actors", given->is_for_actors, "QUEUE is a kind of actors or a service")->needs(queue);
   verb->add_flag("--force", given->is_forced, "Without a majority: form a new cluster on that node")
       ->needs(from);
   verb->add_option("--from-dir", given->directory, "Import messages from a former member's data directory")

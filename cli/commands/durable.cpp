@@ -153,6 +153,8 @@ exit_code ask_typed(const command_context& c, const durable_options& o) {
     return c.fail(overloaded(o.name + " did not reply within " + duration_text(*timeout) +
                              "; the message was still sent"));
   }
+  if (text_at(*answer, "type") == "posthorn.error")
+    return c.fail(refused("the query to " + o.name + " failed: " + text_at(*answer, "body")));
   if (c.is_json) return show_json(c, *answer);
   c.out << typed_line(*answer) << '\n';
   return exit_code::ok;

@@ -40,6 +40,7 @@ std::string as_json(const verify_report& report) {
   out["actors"] = report.actors;
   out["timers"] = report.timers;
   out["actor_events"] = report.actor_events;
+  out["actor_entries"] = report.actor_entries;
   out["tree_events"] = report.tree_events;
   out["access"] = report.access;
   out["seen"] = report.seen;
@@ -76,6 +77,7 @@ std::string as_text(const verify_report& report) {
   add("actors", report.actors, "with a durable state");
   add("timers", report.timers, "of durable actors");
   add("actor events", report.actor_events, "in their journals");
+  add("actor entries", report.actor_entries, "in maps and indexes");
   add("tree events", report.tree_events, "recent failures, restarts and similar events");
   add("access", report.access, "users, virtual hosts and their settings");
   if (report.seen != 0) add("seen", report.seen, "message ids that exchanges remember");

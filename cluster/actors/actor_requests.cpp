@@ -1,10 +1,12 @@
 #include "cluster/actors/actor_requests.hpp"
 
 #include "broker/actor_registry.hpp"
+#include "broker/durable/forgetting.hpp"
 
 #include <boost/asio/post.hpp>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -31,13 +33,20 @@ result<actor_state> led_state(const node_context& node, std::string_view name) {
   return std::move(*found).value_or(actor_state{});
 }
 
-result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
-                                           std::string_view after, std::size_t count_max,
+result<std::vector<std::string>> led_names(const node_context& node, const actor_selection& which,
                                            const std::vector<group_id>& shards) {
+  const auto& prefix = which.prefix;
   for (const auto group : shards.empty() ? std::vector<group_id>(1, node.actors->group_of(prefix)) : shards) {
     if (const auto leads = check_leads_group(node, group, prefix); !leads) return leads.error();
   }
-  return node.actors->names(prefix, after, count_max);
+  return node.actors->names(which, shards);
+}
+
+result<std::vector<history_event>> led_history(const node_context& node, std::string_view name,
+                                               std::uint64_t from, std::size_t count_max) {
+  if (const auto leads = check_leads_group(node, node.actors->group_of(name), name); !leads)
+    return leads.error();
+  return history_of(node, name, from, count_max);
 }
 
 // --- the node that asks -------------------------------------------------------------------------------------------
@@ -70,16 +79,17 @@ result<actor_state> actor_requests::state(const std::string& node, const std::st
   return std::move(given->state);
 }
 
-result<std::vector<std::string>> actor_requests::names(const std::string& node, const std::string& prefix,
-                                                       std::string after, std::size_t count_max,
+result<std::vector<std::string>> actor_requests::names(const std::string& node, actor_selection which,
                                                        const std::vector<group_id>& shards) {
   std::vector<std::string> all;
-  while (all.size() < count_max) {
-    const auto count = std::min(names_max, count_max - all.size());
-    const auto given = ask(node, [prefix, after, count, shards](auto out) {
+  while (all.size() < which.count_max) {
+    const auto count = std::min(names_max, which.count_max - all.size());
+    const auto given = ask(node, [which, count, shards](auto out) {
       auto question = out.initAskNames();
-      question.setPrefix(as_data(prefix));
-      question.setAfter(as_data(after));
+      question.setPrefix(as_data(which.prefix));
+      question.setAfter(as_data(which.after));
+      question.setIndex(as_data(which.index));
+      question.setValue(as_data(which.value));
       question.setCountMax(static_cast<std::uint32_t>(count));
       auto led = question.initShards(static_cast<unsigned>(shards.size()));
       for (unsigned index = 0; index < led.size(); ++index) led.set(index, shards[index].value);
@@ -87,9 +97,37 @@ result<std::vector<std::string>> actor_requests::names(const std::string& node, 
     if (!given) return given.error();
     all.insert(all.end(), given->names.begin(), given->names.end());
     if (given->names.size() < count) break;
-    after = all.back();
+    which.after = all.back();
   }
   return all;
+}
+
+result<std::vector<history_event>> actor_requests::history(const std::string& node, const std::string& name,
+                                                           std::uint64_t from, std::size_t count_max) {
+  std::vector<history_event> all;
+  while (all.size() < count_max) {
+    auto given = ask(node, [name, from, count = std::min(names_max, count_max - all.size())](auto out) {
+      auto question = out.initAskHistory();
+      question.setName(as_data(name));
+      question.setFrom(from);
+      question.setCountMax(static_cast<std::uint32_t>(count));
+    });
+    if (!given) return given.error();
+    if (given->events.empty()) break;
+    std::move(given->events.begin(), given->events.end(), std::back_inserter(all));
+    from = all.back().number + 1;
+  }
+  return all;
+}
+
+result<std::vector<std::string>> actor_requests::forget(const std::string& node,
+                                                        const std::vector<std::string>& names) {
+  auto given = ask(node, [names](auto out) {
+    auto list = out.initAskForget(static_cast<unsigned>(names.size()));
+    for (unsigned index = 0; index < list.size(); ++index) list.set(index, as_data(names[index]));
+  });
+  if (!given) return given.error();
+  return std::move(given->names);
 }
 
 void actor_requests::on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reader given) {
@@ -98,6 +136,10 @@ void actor_requests::on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reade
   read->state.state.assign(octets.begin(), octets.end());
   read->state.type = given.getStateType();
   for (const auto name : given.getNames()) read->names.push_back(text_of(name));
+  for (const auto event : given.getEvents()) {
+    const auto body = std::as_bytes(std::span{event.getBody().begin(), event.getBody().size()});
+    read->events.push_back({event.getNumber(), text_of(event.getType()), {body.begin(), body.end()}});
+  }
   if (given.getErrorCode() != 0)
     read = error{std::min(static_cast<errc>(given.getErrorCode()), errc::corrupted),
                  text_of(given.getErrorText())};
@@ -129,6 +171,13 @@ void actor_requests::reply(actor_session& to, std::uint64_t id, const result<ans
     given.setStateType(with->state.type);
     auto list = given.initNames(static_cast<unsigned>(with->names.size()));
     for (unsigned index = 0; index < list.size(); ++index) list.set(index, as_data(with->names[index]));
+    auto events = given.initEvents(static_cast<unsigned>(with->events.size()));
+    for (unsigned index = 0; index < events.size(); ++index) {
+      const auto& one = with->events[index];
+      events[index].setNumber(one.number);
+      events[index].setType(as_data(one.type));
+      events[index].setBody({reinterpret_cast<const kj::byte*>(one.body.data()), one.body.size()});
+    }
   });
 }
 
@@ -164,14 +213,46 @@ void actor_requests::on_ask_names(actor_session& from, std::uint64_t id,
                                   wire::PlainFrame::AskNames::Reader question) {
   std::vector<group_id> shards;
   for (const auto shard : question.getShards()) shards.push_back({shard});
+  const actor_selection which{text_of(question.getPrefix()), text_of(question.getAfter()),
+                              std::min<std::size_t>(question.getCountMax(), names_max),
+                              text_of(question.getIndex()), text_of(question.getValue())};
+  read_for(from, id, [&node = network_->node, shards, which]() -> result<answer> {
+    auto found = led_names(node, which, shards);
+    if (!found) return found.error();
+    return answer{.names = std::move(*found)};
+  });
+}
+
+void actor_requests::on_ask_history(actor_session& from, std::uint64_t id,
+                                    wire::PlainFrame::AskHistory::Reader question) {
   read_for(from, id,
-           [&node = network_->node, shards, prefix = text_of(question.getPrefix()),
-            after = text_of(question.getAfter()),
+           [&node = network_->node, name = text_of(question.getName()), first = question.getFrom(),
             count = std::min<std::size_t>(question.getCountMax(), names_max)]() -> result<answer> {
-             auto found = led_names(node, prefix, after, count, shards);
+             auto found = led_history(node, name, first, count);
              if (!found) return found.error();
-             return answer{.names = std::move(*found)};
+             answer out;
+             std::size_t size = 0;
+             for (auto& one : *found) {
+               if ((size += one.body.size()) > packed_message::size_max) break;
+               out.events.push_back(std::move(one));
+             }
+             if (out.events.empty() && !found->empty())
+               return refused("an event of '" + name + "' is too large for another node to read");
+             return out;
            });
+}
+
+void actor_requests::on_ask_forget(actor_session& from, std::uint64_t id,
+                                   capnp::List<capnp::Data>::Reader names) {
+  if (names.size() > forgotten_at_once_max)
+    return reply(from, id, refused("too many actors are named at once"));
+  std::vector<std::string> all;
+  for (const auto name : names) all.push_back(text_of(name));
+  read_for(from, id, [&node = network_->node, all]() -> result<answer> {
+    auto forgotten = forget_actors(node, all);
+    if (!forgotten) return forgotten.error();
+    return answer{.names = std::move(*forgotten)};
+  });
 }
 
 }  // namespace posthorn::cluster

@@ -5,6 +5,7 @@
 // Errors    `unreachable` if the node is down, `overloaded` if it has not responded in time.
 #pragma once
 
+#include "broker/durable/history.hpp"
 #include "cluster/actors/actor_session.hpp"
 
 #include <boost/asio/thread_pool.hpp>
@@ -14,13 +15,14 @@
 
 namespace posthorn::cluster {
 
-// Both functions read this node's store. They return `unreachable` if this node is not the leader of the
-// actor's group, or of all `shards`, because its store may then be stale. The names may include actors of
-// shards that this node only follows.
+// These functions read this node's store. They return `unreachable` if this node is not the leader of the
+// actor's group, or of all `shards`, because its store may then be stale.
 [[nodiscard]] result<actor_state> led_state(const node_context& node, std::string_view name);
-[[nodiscard]] result<std::vector<std::string>> led_names(const node_context& node, std::string_view prefix,
-                                                         std::string_view after, std::size_t count_max,
+[[nodiscard]] result<std::vector<std::string>> led_names(const node_context& node,
+                                                         const actor_selection& which,
                                                          const std::vector<group_id>& shards = {});
+[[nodiscard]] result<std::vector<history_event>> led_history(const node_context& node, std::string_view name,
+                                                             std::uint64_t from, std::size_t count_max);
 
 class actor_requests {
 public:
@@ -29,13 +31,19 @@ public:
   [[nodiscard]] result<bool> has_path(const std::string& node, const std::string& path);
   // The result has the state and its type, and nothing else. The state is empty if there is none.
   [[nodiscard]] result<actor_state> state(const std::string& node, const std::string& name);
-  [[nodiscard]] result<std::vector<std::string>> names(const std::string& node, const std::string& prefix,
-                                                       std::string after, std::size_t count_max,
+  [[nodiscard]] result<std::vector<std::string>> names(const std::string& node, actor_selection which,
                                                        const std::vector<group_id>& shards = {});
+  [[nodiscard]] result<std::vector<history_event>> history(const std::string& node, const std::string& name,
+                                                           std::uint64_t from, std::size_t count_max);
+  // Returns the names of those that existed.
+  [[nodiscard]] result<std::vector<std::string>> forget(const std::string& node,
+                                                        const std::vector<std::string>& names);
 
   void on_ask_path(actor_session& from, std::uint64_t id, const std::string& path);
   void on_ask_state(actor_session& from, std::uint64_t id, const std::string& name);
   void on_ask_names(actor_session& from, std::uint64_t id, wire::PlainFrame::AskNames::Reader question);
+  void on_ask_history(actor_session& from, std::uint64_t id, wire::PlainFrame::AskHistory::Reader question);
+  void on_ask_forget(actor_session& from, std::uint64_t id, capnp::List<capnp::Data>::Reader names);
   void on_answer(std::uint64_t id, wire::PlainFrame::Answer::Reader given);
   void on_down(const actor_session& with);
   // Joins the reader thread. Call it once the cluster thread no longer calls this object.
@@ -50,6 +58,7 @@ private:
     bool found = false;
     actor_state state{};
     std::vector<std::string> names{};
+    std::vector<history_event> events{};
   };
   struct open_question {
     std::string node;

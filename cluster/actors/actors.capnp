@@ -67,6 +67,8 @@ struct PlainFrame {
       after @29 :Data;
       countMax @30 :UInt32;
       shards @39 :List(UInt64);  # The receiver must lead these groups. Empty if the kind is not sharded.
+      index @40 :Data;           # needs protocol 6
+      value @41 :Data;
     }
     answer :group {
       errorCode @31 :UInt8;  # 0: none
@@ -75,12 +77,34 @@ struct PlainFrame {
       state @34 :Data;
       stateType @35 :UInt64;
       names @36 :List(Data);
+      events @42 :List(HistoryEvent);
     }
 
     kinds @37 :List(Data);  # The sender's program has these kinds of durable actors by now.
+
+    # These need protocol 6.
+    askHistory :group {  # is answered by `events`
+      name @43 :Data;
+      from @44 :UInt64;
+      countMax @45 :UInt32;
+    }
+    askForget @46 :List(Data);  # names of actors whose shards the receiver leads; `names` lists those that existed
+    wantSingleton @47 :Data;    # goes to all nodes; each that begins to run it answers `singletonRuns`
+    singletonRuns :group {
+      actor @48 :UInt64;  # lent
+      fence @49 :UInt64;
+    }
+    singletonEnded @50 :PlainReason;  # It has ended by itself, or did not start. A move is not reported.
+    dropSingleton @51 :Void;
   }
 
   kindVersions @38 :List(KindVersion);  # one for each of `kinds`; version 0.2 sends none
+}
+
+struct HistoryEvent {
+  number @0 :UInt64;
+  type @1 :Data;
+  body @2 :Data;
 }
 
 struct KindVersion {

@@ -5,7 +5,7 @@
 
 namespace posthorn::cluster {
 
-result<void> hosted_children::offer(const std::string& name, actor_starter start) {
+result<void> hosted_children::offer(const std::string& name, fenced_starter start) {
   if (name.empty())
     return refused("a starter needs a name, which supervisors on other nodes use to request it");
   {
@@ -29,10 +29,11 @@ result<void> hosted_children::offer(const std::string& name, actor_starter start
   return {};
 }
 
-actor_starter hosted_children::starter(const std::string& name) const {
+actor_starter hosted_children::starter(const std::string& name, std::uint64_t fence) const {
   const std::lock_guard guard{mutex_};
   const auto found = starters_.find(name);
-  return found == starters_.end() ? nullptr : found->second;
+  if (found == starters_.end()) return nullptr;
+  return [start = found->second, fence](caf::actor_system& system) { return start(system, fence); };
 }
 
 void hosted_children::shut_down() {
@@ -62,10 +63,18 @@ void hosted_children::start_if_offered(const key& which, guest& one) {
   auto offered = starter(one.awaited);
   if (!offered) return;
   one.awaited.clear();
+  run(one.name, std::move(offered), [this, which](const caf::actor& running, const std::string& why_not) {
+    on_started(which, running, why_not);
+  });
+}
+
+void hosted_children::run(const std::string& name, actor_starter start_once,
+                          std::function<void(const caf::actor&, const std::string&)> on_started) {
   child_definition child;
-  child.spec.name = one.name;
+  child.spec.name = name;
   child.spec.restart = restart_kind::temporary;
-  child.start = [this, which, once = std::make_shared<actor_starter>(std::move(offered))]() -> caf::actor {
+  child.start = [this, tell = std::move(on_started),
+                 once = std::make_shared<actor_starter>(std::move(start_once))]() -> caf::actor {
     // An operator's restart only ends it.
     const auto start = std::exchange(*once, nullptr);
     if (!start) return nullptr;
@@ -78,7 +87,7 @@ void hosted_children::start_if_offered(const key& which, guest& one) {
     } catch (...) {
       why_not = "an exception that is not a std::exception was thrown";
     }
-    network_->post([this, which, running, why_not] { on_started(which, running, why_not); });
+    network_->post([tell, running, why_not] { tell(running, why_not); });
     return running;
   };
   // It waits for the end of a predecessor that has its name.

@@ -14,11 +14,17 @@ public:
       : network_{std::move(network)}, root_{root} {}
 
   // These two may be called on any thread. `starter` returns an empty function if the name was not offered.
-  [[nodiscard]] result<void> offer(const std::string& name, actor_starter start);
-  [[nodiscard]] actor_starter starter(const std::string& name) const;
+  [[nodiscard]] result<void> offer(const std::string& name, fenced_starter start);
+  [[nodiscard]] actor_starter starter(const std::string& name, std::uint64_t fence = 0) const;
   // Waits until all hosted children have terminated. Call it on the thread that stops the node, once the
   // cluster thread no longer calls this object.
   void shut_down();
+
+  // Starts an actor under /guests. `on_started` gets it on the cluster's thread, or null and the reason.
+  void run(const std::string& name, actor_starter start,
+           std::function<void(const caf::actor&, const std::string&)> on_started);
+  // Stops it, and kills it if it takes too long.
+  void remove(const std::string& name) { host_->remove(name); }
 
   void on_start(actor_session& from, std::uint64_t id, wire::PlainFrame::StartChild::Reader order);
   void on_stop(actor_session& from, std::uint64_t id, const caf::error& reason);
@@ -41,7 +47,7 @@ private:
   std::map<key, guest> guests_;
 
   mutable std::mutex mutex_;  // guards what follows
-  std::map<std::string, actor_starter> starters_;
+  std::map<std::string, fenced_starter> starters_;
   std::shared_ptr<supervisor> host_;  // set with the first starter, then constant
 };
 

@@ -38,6 +38,7 @@ void kind_leaders::on_own_kinds() {
   network_->node.actors->each_kind([this](const actor_kind& kind, const kind_stats&) {
     own_[kind.name] = kind_version{kind.schema_version, kind.release};
   });
+  for (const auto& kind : singletons_) own_[kind] = kind_version{};
   // A kind has no group while a member runs an older version, which would not know the frame.
   const auto is_early = [this](const auto& kind) {
     return network_->node.actors->group_of(kind.first) == group_id{};

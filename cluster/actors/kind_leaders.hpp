@@ -26,6 +26,11 @@ public:
   void on_lead_begun(group_id group, std::uint64_t epoch);
   void on_lead_ended(group_id group) { leads_.erase(group); }
   void on_own_kinds();
+  // This node can run a singleton, which counts as a kind here.
+  void add_singleton(const std::string& kind) {
+    singletons_.push_back(kind);
+    on_own_kinds();
+  }
   void on_kinds(const actor_session& from, wire::PlainFrame::Reader announced);
   // An actor of the group has a state of this schema version, which this node's program cannot read.
   void on_newer_state(group_id group, const std::string& kind, std::uint64_t version);
@@ -56,6 +61,7 @@ private:
 
   const std::shared_ptr<actor_network> network_;
   journal_groups& groups_;
+  std::vector<std::string> singletons_;
   program_kinds own_;
   std::map<node_number, program_kinds> others_;
   std::map<group_id, lead> leads_;

@@ -5,6 +5,8 @@
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/durable/actor_owners.hpp"
+#include "broker/durable/forgetting.hpp"
+#include "broker/durable/patient_read.hpp"
 #include "broker/replication.hpp"
 #include "cluster/actors/actor_requests.hpp"
 #include "cluster/actors/crash_exchange.hpp"
@@ -12,13 +14,13 @@
 #include "cluster/actors/kind_leaders.hpp"
 #include "cluster/actors/remote_children.hpp"
 #include "cluster/actors/remote_watches.hpp"
+#include "cluster/actors/singleton_orders.hpp"
 #include "cluster/consensus/schema_group.hpp"
 
 #include <algorithm>
 #include <iterator>
 #include <set>
 #include <stdexcept>
-#include <thread>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -48,7 +50,16 @@ public:
         children_{network_},
         guests_{network_, running.tree()},
         questions_{network_},
-        leaders_{network_, groups} {}
+        leaders_{network_, groups},
+        singletons_{
+            network_,
+            groups,
+            guests_,
+            {.on_runs = [this](std::uint64_t id, const caf::actor& actor,
+                               std::uint64_t fence) { wanted_.on_runs(id, actor, fence); },
+             .on_ended = [this](std::uint64_t id, const caf::error& reason) { wanted_.end(id, reason); },
+             .on_candidate = [this](const std::string& kind) { leaders_.add_singleton(kind); }}},
+        wanted_{network_, singletons_} {}
 
   void stop() override {
     auto closing = std::make_shared<std::promise<void>>();
@@ -57,6 +68,7 @@ public:
         [this, done = std::move(closing)] {
           is_stopped_ = true;
           leaders_.close();
+          singletons_.close();
           watches_.close();
           while (!by_number_.empty()) on_down(by_number_.begin()->first);
           done->set_value();
@@ -72,11 +84,23 @@ public:
 
   void share(const plain_actors* own) override { network_->share(own); }
 
-  result<void> offer(const std::string& name, actor_starter starter) override {
-    return guests_.offer(name, std::move(starter));
+  result<void> offer_fenced(const std::string& name, fenced_starter starter) override {
+    auto offered = guests_.offer(name, std::move(starter));
+    network_->post([this] { singletons_.look(); });
+    return offered;
+  }
+
+  result<void> prepare_singleton(const std::string& name) override {
+    constexpr std::size_t name_size_max = 200;
+    if (name.empty() || name.size() > name_size_max || path_part(name) != name) {
+      return refused("'" + name + "' cannot be the name of a singleton: use 1 to " +
+                     std::to_string(name_size_max) + " bytes without '/', '%' or spaces");
+    }
+    return network_->node.actors->add_empty_shard(kind_of_singleton(name));
   }
 
   caf::actor start_child(child_order order) override {
+    if (order.node.empty()) return wanted_.start(std::move(order));
     if (order.node != own_name_) return children_.start(std::move(order));
     const auto starter = guests_.starter(order.starter);
     if (!starter)
@@ -127,13 +151,17 @@ public:
     return std::optional{std::move(*found)};
   }
 
-  result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
-                                         std::size_t count_max) override {
+  result<std::vector<std::string>> select(const actor_selection& which) override {
+    if (!which.index.empty() && !supports_orders(network_->node))
+      return refused("a search by index" + std::string{orders_need_upgrade});
+    const auto& prefix = which.prefix;
     const auto of_one_kind = [&](const std::string& begin) {
-      return despite_elections<std::vector<std::string>>(
-          [&] { return names_at_leaders(begin, after, count_max); });
+      auto part = which;
+      part.prefix = begin;
+      return despite_elections<std::vector<std::string>>([&] { return names_at_leaders(part); });
     };
-    if (prefix.find('/') != std::string_view::npos) return of_one_kind(std::string{prefix});
+    if (prefix.find('/') != std::string_view::npos || !which.index.empty())
+      return of_one_kind(std::string{prefix});
     std::vector<std::string> all;
     for (const auto& kind : all_kinds()) {
       if (!kind.starts_with(prefix)) continue;
@@ -142,8 +170,37 @@ public:
       all.insert(all.end(), more->begin(), more->end());
     }
     std::sort(all.begin(), all.end());
-    all.resize(std::min(all.size(), count_max));
+    all.resize(std::min(all.size(), which.count_max));
     return all;
+  }
+
+  result<std::vector<history_event>> history(std::string_view name, std::uint64_t from,
+                                             std::size_t count_max) override {
+    return despite_elections<std::vector<history_event>>([&]() -> result<std::vector<history_event>> {
+      const auto other = if_other(network_->node.actors->home_of_kind(name));
+      if (!other) return led_history(network_->node, name, from, count_max);
+      if (!supports_orders(network_->node))
+        return refused("reading the history at another node" + std::string{orders_need_upgrade});
+      return questions_.history(*other, std::string{name}, from, count_max);
+    });
+  }
+
+  result<std::vector<std::string>> forget(const std::vector<std::string>& names) override {
+    auto& node = network_->node;
+    if (!supports_orders(node)) return refused("forgetting an actor" + std::string{orders_need_upgrade});
+    std::vector<std::string> forgotten;
+    std::set<std::string> open{names.begin(), names.end()};
+    return despite_elections<std::vector<std::string>>([&]() -> result<std::vector<std::string>> {
+      std::map<std::optional<std::string>, std::vector<std::string>> leaders;
+      for (const auto& name : open) leaders[if_other(node.actors->home_of_kind(name))].push_back(name);
+      for (const auto& [other, its] : leaders) {
+        const auto some = other ? questions_.forget(*other, its) : forget_actors(node, its);
+        if (!some) return some.error();
+        forgotten.insert(forgotten.end(), some->begin(), some->end());
+        for (const auto& name : its) open.erase(name);
+      }
+      return forgotten;
+    });
   }
 
   // --- on the cluster's thread ---
@@ -153,6 +210,10 @@ public:
     groups.listen(
         {.on_begun = [this](group_id group, std::uint64_t epoch) { leaders_.on_lead_begun(group, epoch); },
          .on_ended = [this](group_id group) { leaders_.on_lead_ended(group); }});
+    groups.listen(
+        {.on_begun = [this](group_id group, std::uint64_t epoch) { singletons_.on_lead_begun(group, epoch); },
+         .on_lease = [this](group_id group) { singletons_.on_lease(group); },
+         .on_ended = [this](group_id group) { singletons_.on_lead_ended(group); }});
     network_->node.actors->on_kinds_added(
         [this, network = network_] { network->post([this] { leaders_.on_own_kinds(); }); });
     network_->node.actors->on_newer_state(
@@ -174,6 +235,7 @@ public:
     watches_.on_up(*session);
     children_.on_up(*session);
     leaders_.on_up(*session);
+    wanted_.on_up(*session);
   }
 
   void on_down(node_number node) {
@@ -187,6 +249,7 @@ public:
     guests_.on_down(session);
     questions_.on_down(session);
     leaders_.on_down(session);
+    singletons_.on_down(session);
   }
 
   void on_room(node_number node) {
@@ -223,7 +286,15 @@ private:
       case kind::ASK_PATH: return questions_.on_ask_path(from, id, text_of(in.getAskPath()));
       case kind::ASK_STATE: return questions_.on_ask_state(from, id, text_of(in.getAskState()));
       case kind::ASK_NAMES: return questions_.on_ask_names(from, id, in.getAskNames());
+      case kind::ASK_HISTORY: return questions_.on_ask_history(from, id, in.getAskHistory());
+      case kind::ASK_FORGET: return questions_.on_ask_forget(from, id, in.getAskForget());
       case kind::ANSWER: return questions_.on_answer(id, in.getAnswer());
+      case kind::WANT_SINGLETON: return singletons_.on_want({&from, id}, text_of(in.getWantSingleton()));
+      case kind::SINGLETON_RUNS:
+        return wanted_.on_runs(id, from.borrow(in.getSingletonRuns().getActor()),
+                               in.getSingletonRuns().getFence());
+      case kind::SINGLETON_ENDED: return wanted_.end(id, read_exit_reason(in.getSingletonEnded()));
+      case kind::DROP_SINGLETON: return singletons_.on_drop({&from, id});
       case kind::KINDS: return leaders_.on_kinds(from, in);
     }
     network_->way.drop(from.peer(), "it has sent a frame about actors that this version does not know");
@@ -251,9 +322,8 @@ private:
   }
 
   // The prefix names one kind. Each node that leads some of its shards is asked once.
-  [[nodiscard]] result<std::vector<std::string>> names_at_leaders(const std::string& prefix,
-                                                                  std::string_view after,
-                                                                  std::size_t count_max) {
+  [[nodiscard]] result<std::vector<std::string>> names_at_leaders(const actor_selection& which) {
+    const auto& prefix = which.prefix;
     const auto& node = network_->node;
     const auto access = node.access->snapshot();
     std::map<std::optional<std::string>, std::vector<group_id>> leaders;
@@ -266,12 +336,11 @@ private:
     }
     std::vector<std::string> all;
     for (const auto& [other, shards] : leaders) {
-      const auto some = other ? questions_.names(*other, prefix, std::string{after}, count_max, shards)
-                              : led_names(node, prefix, after, count_max, shards);
+      const auto some = other ? questions_.names(*other, which, shards) : led_names(node, which, shards);
       if (!some) return some.error();
       const auto before = std::exchange(all, {});
       std::set_union(before.begin(), before.end(), some->begin(), some->end(), std::back_inserter(all));
-      all.resize(std::min(all.size(), count_max));
+      all.resize(std::min(all.size(), which.count_max));
     }
     return all;
   }
@@ -279,15 +348,9 @@ private:
   // Retries a read at a leader for the time that an election may take.
   template <class T, class Read>
   [[nodiscard]] static result<T> despite_elections(const Read& read) {
-    constexpr int tries_max = 150;
-    constexpr std::chrono::milliseconds pause{20};
-    for (int tries = 1;; ++tries) {
-      result<T> found = read();
-      if (found || found.error().code != errc::unreachable) return found;
-      if (tries == tries_max)
-        return error{errc::unreachable, found.error().text + ", or see `posthorn cluster status`"};
-      std::this_thread::sleep_for(pause);
-    }
+    result<T> found = retry_while_unreachable(read);
+    if (found || found.error().code != errc::unreachable) return found;
+    return error{errc::unreachable, found.error().text + ", or see `posthorn cluster status`"};
   }
 
   // Returns the node's name, unless it is this node or none.
@@ -306,6 +369,8 @@ private:
   hosted_children guests_;
   actor_requests questions_;
   kind_leaders leaders_;
+  singleton_host singletons_;
+  singleton_orders wanted_;
 
   // These belong to the cluster's thread.
   std::map<node_number, std::shared_ptr<actor_session>> by_number_;

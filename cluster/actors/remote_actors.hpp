@@ -5,11 +5,12 @@
 // A path may name a node: "mq2:/user/workers/parser".
 //
 // Ownership   shared with the links.
-// Threads     any but the cluster's. `find`, `state` and `names` wait for other nodes.
+// Threads     any but the cluster's. Calls with a result may wait for other nodes.
 #pragma once
 
 #include "actors/event_bus.hpp"
 #include "actors/plain_actors.hpp"
+#include "broker/durable/history.hpp"
 
 #include <memory>
 #include <optional>
@@ -38,14 +39,26 @@ public:
 
   [[nodiscard]] virtual result<actor_reference> find(std::string_view path) = 0;
   virtual subscription watch(event_filter filter, event_bus::callback tell) = 0;
-  [[nodiscard]] virtual result<void> offer(const std::string& name, actor_starter starter) = 0;
+  [[nodiscard]] result<void> offer(const std::string& name, actor_starter starter) {
+    return offer_fenced(name, [start = std::move(starter)](caf::actor_system& system, std::uint64_t) {
+      return start(system);
+    });
+  }
+  [[nodiscard]] virtual result<void> offer_fenced(const std::string& name, fenced_starter starter) = 0;
 
-  // These two query durable actors through the leaders of their groups. They wait a few seconds if a group
+  // These reach durable actors through the leaders of their groups. They wait a few seconds if a group
   // has no leader.
   [[nodiscard]] virtual result<std::optional<actor_state>> state(std::string_view name) = 0;
-  [[nodiscard]] virtual result<std::vector<std::string>> names(std::string_view prefix,
-                                                               std::string_view after,
-                                                               std::size_t count_max) = 0;
+  [[nodiscard]] result<std::vector<std::string>> names(std::string_view prefix, std::string_view after,
+                                                       std::size_t count_max) {
+    return select({std::string{prefix}, std::string{after}, count_max});
+  }
+  // `which` has names instead of paths.
+  [[nodiscard]] virtual result<std::vector<std::string>> select(const actor_selection& which) = 0;
+  [[nodiscard]] virtual result<std::vector<history_event>> history(std::string_view name, std::uint64_t from,
+                                                                   std::size_t count_max) = 0;
+  // Returns the names of those that existed: see broker/durable/forgetting.hpp.
+  [[nodiscard]] virtual result<std::vector<std::string>> forget(const std::vector<std::string>& names) = 0;
 };
 
 }  // namespace cluster

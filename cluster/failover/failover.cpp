@@ -1,6 +1,7 @@
 #include "cluster/failover/failover.hpp"
 
 #include "actors/run_here.hpp"
+#include "broker/access_registry.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/leader_sessions.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"
@@ -35,6 +36,7 @@ public:
                     .on_up = [this](node_number other) { on_up(other); },
                     .on_down = [this](node_number other) { on_down(other); },
                     .on_refused = [this](node_number other) { on_refused(other); }});
+    schema.on_groups([this](const auto&) { follow_successions(); });
     groups.listen({.on_lease = [this](group_id group) { on_lease(group); }});
     leads.listen({.on_begun = [this](group_id group, std::uint64_t epoch) { on_begun(group, epoch); },
                   .on_ended = [this](group_id group) { on_ended(group); }});
@@ -56,11 +58,40 @@ public:
 private:
   group_proxy& proxy_of(group_id group) { return proxies_.try_emplace(group, way_, group).first->second; }
 
+  // A client may keep the port of an actor while its group is split.
+  [[nodiscard]] group_id group_of(const queue_port& port) const {
+    if (port.path.empty() || !replaced_.contains(port.group)) return port.group;
+    return followed_->group_of_actor(port.origin->name);
+  }
+
+  // All messages are routed by one snapshot, so that no proxy gets one before it has its predecessor's.
+  void follow_successions() {
+    const auto before = std::exchange(followed_, way_.node.access->snapshot());
+    if (before == followed_) return;
+    std::set<group_id> ended, begun;
+    for (const auto& group : followed_->groups()) {
+      if (group->ancestors.empty() || (before && before->find_group(group->id) != nullptr)) continue;
+      begun.insert(group->id);
+      for (const auto ancestor : group->ancestors) {
+        proxy_of(group->id).succeed(proxy_of(ancestor), before != nullptr);
+        if (replaced_.insert(ancestor).second) ended.insert(ancestor);
+      }
+    }
+    for (const auto group : ended) {
+      proxy_of(group).hand_over([this](const queue_port& port) -> group_proxy& {
+        return proxy_of(followed_->group_of_actor(port.origin->name));
+      });
+    }
+    for (const auto group : begun) proxy_of(group).resume();
+  }
+
   void on_posted(std::vector<posted>& all) {
+    follow_successions();
     std::set<group_id> touched;
     const auto to_proxy = [&](proxied_message& one) {
-      touched.insert(one.to->group);
-      proxy_of(one.to->group).forward(one);
+      const auto group = group_of(*one.to);
+      touched.insert(group);
+      proxy_of(group).forward(one);
     };
     guarded_forwarding guarded;
     for (auto& messages : all) {
@@ -116,6 +147,8 @@ private:
   failover_transport way_;
   const std::shared_ptr<intake<posted>> posted_;
   std::set<node_number> up_;
+  std::shared_ptr<const access_registry> followed_;
+  std::set<group_id> replaced_;
   // No proxy ends while the thread runs, since its numbers must only grow.
   std::map<group_id, group_proxy> proxies_;
   std::map<group_id, std::shared_ptr<leader_sessions>> leads_;

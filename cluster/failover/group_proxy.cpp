@@ -2,6 +2,7 @@
 
 #include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
+#include "broker/durable/forget_timer.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "cluster/queues/call_translation.hpp"
 
@@ -13,6 +14,10 @@ constexpr std::chrono::milliseconds proxy_tick{50};
 // A node takes the time of an election to miss the majority. With these ticks, a publish is still refused within 2 s.
 constexpr std::uint64_t ticks_without_majority_max = 6;
 constexpr std::uint64_t ticks_without_leader_max = std::chrono::seconds{8} / proxy_tick;
+// A forgotten actor recognises a publish that is sent again only for a while.
+constexpr auto resend_age_max = forget_timer::replicated_retention / 2;
+// A split takes longer than an election, if its shard has many actors.
+constexpr std::uint64_t ticks_in_split_max = resend_age_max / proxy_tick;
 // The question whether answers are committed may cost a batch, while keeping them costs a few ranges.
 constexpr std::uint64_t ticks_between_questions = 4;
 constexpr std::uint64_t ticks_between_sweeps = 20;
@@ -57,7 +62,8 @@ void group_proxy::ask(request_token token, open_request request) {
 void group_proxy::take(const port_ptr& to, publish_batch& message) {
   if (message.messages.empty()) return;
   const auto size_before = publishes_.size();
-  auto& run = publishes_.add({std::move(message.from), to}, to->id, std::move(message.messages));
+  auto& run =
+      publishes_.add({std::move(message.from), to, way_.network.now()}, to->id, std::move(message.messages));
   // The budget soon forgets the publishes of a client that has gone, but they still wait here.
   auto& budget = way_.node.publishes;
   if (size_before > budget.max()) run.sender.excess = {budget, publishes_.size() - size_before};
@@ -85,7 +91,17 @@ void group_proxy::send(const kept_publishes<sender>::run& run) {
   run.copy_open(batch.messages);
 }
 
+void group_proxy::refuse_outdated() {
+  std::vector<settlement> outdated;
+  for (const auto& [last, run] : publishes_.runs()) {
+    if (way_.network.now() - run.sender.since <= resend_age_max) break;
+    if (!run.sender.to->path.empty()) outdated.push_back({{}, run.first, last, true});
+  }
+  on_settled(outdated);
+}
+
 void group_proxy::send_open() {
+  refuse_outdated();
   const auto& runs = publishes_.runs();
   auto run = runs.begin();
   std::vector<request_token> orphans;
@@ -119,6 +135,33 @@ bool group_proxy::finish() {
   ask_for_commits();
   send_gathered();
   return refuses() || (publishes_.runs().empty() && !holders_.keeps_answers());
+}
+
+// --- successors ---------------------------------------------------------------------------------------------------
+
+void group_proxy::succeed(const group_proxy& earlier, bool is_starting) {
+  publishes_.continue_after(earlier.publishes_);
+  is_starting_ = is_starting_ || (is_starting && !lead_.is_seated());
+}
+
+void group_proxy::hand_over(const std::function<group_proxy&(const queue_port&)>& successor_for) {
+  lead_.end();
+  for (auto& [last, run] : publishes_.take_runs()) {
+    auto& next = successor_for(*run.sender.to).publishes_;
+    if (way_.node.faults.in_cluster == "split_renumbers" && run.open_count == run.messages.size()) {
+      next.add(std::move(run.sender), run.to, std::move(run.messages));
+    } else {
+      next.inherit(std::move(run));
+    }
+  }
+  for (auto& [token, request] : std::exchange(requests_, {}))
+    successor_for(*request.to).requests_.emplace(token, std::move(request));
+  ticks_without_majority_ = ticks_without_leader_ = 0;
+}
+
+void group_proxy::resume() {
+  if (lead_.is_seated()) send_open();
+  send_gathered();
 }
 
 // --- from the leader ----------------------------------------------------------------------------------------------
@@ -159,6 +202,7 @@ void group_proxy::on_seating(holder_set told) {
       request.is_in_doubt = std::holds_alternative<await_erased>(request.what);
   }
   if (was_seated) return;
+  is_starting_ = false;
   ticks_without_majority_ = ticks_without_leader_ = 0;
   send_open();
 }
@@ -265,6 +309,7 @@ bool group_proxy::has_leader() const {
 void group_proxy::on_tick() {
   is_ticking_ = false;
   const bool is_cut_off = !has_majority();
+  if (std::max(ticks_without_majority_, ticks_without_leader_) >= ticks_in_split_max) is_starting_ = false;
   ticks_without_majority_ = is_cut_off ? ticks_without_majority_ + 1 : 0;
   // A majority that has just come back gets its time for an election.
   ticks_without_leader_ = is_cut_off || has_leader() ? 0 : ticks_without_leader_ + 1;
@@ -277,8 +322,16 @@ void group_proxy::on_tick() {
 }
 
 bool group_proxy::refuses() const {
-  return ticks_without_majority_ >= ticks_without_majority_max ||
-         ticks_without_leader_ >= ticks_without_leader_max;
+  if (ticks_without_majority_ < ticks_without_majority_max &&
+      ticks_without_leader_ < ticks_without_leader_max)
+    return false;
+  return !awaits_split() || std::max(ticks_without_majority_, ticks_without_leader_) >= ticks_in_split_max;
+}
+
+bool group_proxy::awaits_split() const {
+  const auto access = way_.node.access->snapshot();
+  const auto* const group = access->find_group(group_);
+  return is_starting_ || (group != nullptr && group->pieces != 0 && !group->survivor);
 }
 
 refusal group_proxy::why_refused(const queue_port& to) const {

@@ -11,6 +11,7 @@
 #include "cluster/failover/kept_publishes.hpp"
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -32,12 +33,19 @@ public:
   // more durable.
   [[nodiscard]] bool finish();
 
+  // The group was split or recovered. Call `succeed` on each successor, then `hand_over` on the old proxy, and
+  // then `resume` on each successor. `is_starting` is true if its first leader may take a while.
+  void succeed(const group_proxy& earlier, bool is_starting);
+  void hand_over(const std::function<group_proxy&(const queue_port&)>& successor_for);
+  void resume();
+
 private:
   using port_ptr = std::shared_ptr<queue_port>;
 
   struct sender {
     connection_actor client;
     port_ptr to;
+    std::chrono::milliseconds since{0};
     publish_budget::share excess{};
   };
   struct open_request {
@@ -57,6 +65,7 @@ private:
   void ask(request_token token, open_request request);
   void send(const kept_publishes<sender>::run& run);
   void send_open();
+  void refuse_outdated();
   void ask_for_commits();
 
   void on_seating(holder_set told);
@@ -71,6 +80,7 @@ private:
   [[nodiscard]] bool has_majority() const;
   [[nodiscard]] bool has_leader() const;
   [[nodiscard]] bool refuses() const;
+  [[nodiscard]] bool awaits_split() const;
   void refuse_open();
   [[nodiscard]] refusal why_refused(const queue_port& to) const;
 
@@ -87,6 +97,7 @@ private:
   bool is_ticking_ = false;
   std::uint64_t tick_count_ = 0, ticks_without_majority_ = 0, ticks_without_leader_ = 0;
   std::chrono::milliseconds next_warning_{0};
+  bool is_starting_ = false;  // the group is a new successor, and has had no leader yet
 };
 
 }  // namespace posthorn::cluster

@@ -52,6 +52,21 @@ public:
         ->second;
   }
 
+  // The successor of a split group continues its numbers, because the mailboxes keep their records.
+  void continue_after(const kept_publishes& earlier) noexcept { last_ = std::max(last_, earlier.last_); }
+  // Keeps the numbers of the run, which `continue_after` must have covered.
+  void inherit(run one) {
+    for (const auto& publish : one.messages) size_ += publish.message ? publish.message->footprint() : 0;
+    firsts_.emplace(one.to, one.first);
+    const auto last = one.first + one.messages.size() - 1;
+    runs_.emplace(last, std::move(one));
+  }
+  [[nodiscard]] std::map<std::uint64_t, run> take_runs() {
+    firsts_.clear();
+    size_ = 0;
+    return std::exchange(runs_, {});
+  }
+
   // Calls `tell(sender, settlements)` with the client's numbers, for each run that has unsettled publishes in
   // the range.
   template <class Tell>

@@ -25,6 +25,7 @@ constexpr std::size_t early_asks_max = 256;
 group_write founding_of(const group_definition& group) {
   replica_set replicas;
   for (const auto store : group.founders) replicas.push_back({store, true});
+  for (const auto store : group.learners) replicas.push_back({store, false});
   group_write first{.group = group.id, .marks = {.term = 1, .commit = 1}, .first = 1};
   if (group.adopts) {
     first.snapshot = std::make_shared<const group_snapshot>(group_snapshot{1, 1, replicas});
@@ -32,6 +33,11 @@ group_write founding_of(const group_definition& group) {
     first.entries = {std::make_shared<const group_entry>(group_entry{1, {}, replicas})};
   }
   return first;
+}
+
+bool is_founded_by(const group_definition& group, store_id store) {
+  return std::count(group.founders.begin(), group.founders.end(), store) != 0 ||
+         std::count(group.learners.begin(), group.learners.end(), store) != 0;
 }
 
 bool has_majority(const replica_set& replicas, const std::function<bool(store_id)>& counts) {
@@ -81,9 +87,16 @@ public:
       if (const auto known = groups_.find(one.id); known != groups_.end()) known->second.redefine(one);
       defined_[one.id] = one;
       ended.erase(one.id);
+      if (one.is_halted) stop(one.id);
     }
-    for (const auto& [id, one] : ended) with_replica(id, [](group_replica& its) { its.on_ended(); });
+    for (const auto& [id, one] : ended) stop(id);
     start_defined();
+  }
+
+  bool has_stopped(group_id group) const override {
+    if (restarting_.contains(group)) return false;
+    const auto found = groups_.find(group);
+    return found != groups_.end() ? found->second.is_halted() : !defined_.contains(group);
   }
 
   bool awaits_adoption(group_id group) const override {
@@ -325,10 +338,19 @@ private:
     });
   }
 
+  // Raft has no way to resign, so a leader restarts from its log, and stops then.
+  void stop(group_id group) {
+    with_replica(group, [&](group_replica& one) {
+      if (!one.can_halt()) return restart_soon(group);
+      one.halt();
+      if (!defined_.contains(group)) one.on_ended();
+      node_.has_news = true;
+    });
+  }
+
   void restart(group_id group, group_state state) {
     if (auto* one = find(group)) {
       one->restart(std::move(state));
-      if (!defined_.contains(group)) one->on_ended();
       on_started(group, *one);
     } else if (const auto defined = defined_.find(group); defined != defined_.end()) {
       start(defined->second, std::move(state));
@@ -342,7 +364,7 @@ private:
     node_.nodes.set_roster(node_.members());
     for (const auto& [id, group] : defined_) {
       const bool awaits_content =
-          group.adopts && group.founders.front() == node_.nodes.self() && awaits_adoption(id);
+          group.adopts && is_founded_by(group, node_.nodes.self()) && awaits_adoption(id);
       if (awaits_content || !begun_.insert(id).second) continue;
       auto state = node_.directory->take(id);
       if (node_.has_defect("wiped_voter") && state.marks.term != 0 && !group.adopts) {
@@ -358,8 +380,7 @@ private:
   }
 
   void start(const group_definition& group, group_state state) {
-    if (state.marks.term == 0 &&
-        std::count(group.founders.begin(), group.founders.end(), node_.nodes.self()) != 0) {
+    if (state.marks.term == 0 && is_founded_by(group, node_.nodes.self())) {
       const auto first = founding_of(group);
       state = {first.marks, first.snapshot, first.entries};
       // Nothing waits for this write: a crash before it leads here again.
@@ -375,6 +396,9 @@ private:
 
   void on_started(group_id group, group_replica& made) {
     if (is_retired_) made.retire();
+    if (!defined_.contains(group) || made.definition().is_halted) stop(group);
+    // Successors start where their predecessor was.
+    if (made.definition().is_shard && made.definition().is_filled) spreading_.on_change();
     if (auto asked = early_asks_.extract(group)) made.on_note(std::move(asked.mapped()));
     // Its leader may have spoken already, and clients are served by it before it speaks again.
     for (const auto& [store, claims] : last_claims_) made.on_claims(store, claims);

@@ -76,6 +76,7 @@ void group_replica::restart(group_state from) {
 // --- events ---
 
 void group_replica::on_note(raft_note note) {
+  if (is_halted_) return;
   if (note.what == raft_note::kind::ask_vote && node_.has_defect("elect_short_log"))
     note.index_term = note.term;
   if (node_.has_defect("wiped_voter")) note.acknowledged = 0;
@@ -90,6 +91,7 @@ void group_replica::on_note(raft_note note) {
 }
 
 void group_replica::on_claims(store_id from, const std::vector<leader_claim>& claims) {
+  if (is_halted_) return;
   const auto found =
       std::find_if(claims.begin(), claims.end(), [this](const auto& one) { return one.group == group_.id; });
   if (found == claims.end()) {
@@ -108,6 +110,7 @@ void group_replica::on_claims(store_id from, const std::vector<leader_claim>& cl
 }
 
 void group_replica::on_copy(store_id from, copy_frame what) {
+  if (is_halted_) return;
   auto* request = std::get_if<copy_request>(&what.what);
   if (request == nullptr) {
     if (copy_) copy_->on_piece(from, what.serial, std::move(std::get<copy_piece>(what.what)));
@@ -127,7 +130,7 @@ void group_replica::on_own_check(replica_check check) {
 }
 
 void group_replica::on_check(store_id from, const replica_check& check) {
-  if (copy_ || raft_.last_index() == 0) return;
+  if (copy_ || is_halted_ || raft_.last_index() == 0) return;
   const auto other_leader = raft_.leads() || leader_ ? store_id{} : leader();
   if (repair_.on_check(from, check, claim_.replicas, other_leader))
     give_up_store("the damaged replica is erased and rebuilt from node '" + node_.nodes.name_of(from) + "'");
@@ -153,7 +156,7 @@ void group_replica::on_tick(std::size_t trailing_max) {
   raft_.beat(node_.nodes.awake_time());
   fault_site("raft.tick", role());
   if (leader_) leader_->on_tick(trailing_max);
-  if (!copy_) repair_.on_tick(claim_.replicas, leading() != nullptr);
+  if (!copy_ && !is_halted_) repair_.on_tick(claim_.replicas, leading() != nullptr);
 }
 
 void group_replica::retire() {
@@ -161,10 +164,16 @@ void group_replica::retire() {
   hand_over({}, nullptr);
 }
 
-void group_replica::on_ended() {
+void group_replica::halt() {
+  expects(can_halt(), "a leader does not halt");
+  is_halted_ = true;
   raft_.stand_no_more();
-  if (raft_.last_index() > 0 && !raft_.leads() && !leader_)
-    give_up_store("it was removed, and its replica is erased");
+  claimant_ = {};
+}
+
+void group_replica::on_ended() {
+  expects(is_halted_, "a replica halts before it ends");
+  if (raft_.last_index() > 0) give_up_store("it was removed or replaced, and its replica ends");
 }
 
 void group_replica::hand_over(store_id to, group_context::outcome done) {
@@ -220,6 +229,7 @@ void group_replica::send() {
 }
 
 void group_replica::work() {
+  if (is_halted_) return work_while_halted();
   if (const auto now = node_.nodes.awake_time(); !raft_.leads() && now >= stands_at()) raft_.on_time(now);
   follow_role();
   if (copy_) work_on_copy();
@@ -227,6 +237,13 @@ void group_replica::work() {
   compact();
   if (leader_) leader_->work();
   if (!hand_overs_.empty()) answer_hand_overs();
+}
+
+void group_replica::work_while_halted() {
+  if (!hand_overs_.empty()) answer_hand_overs();
+  if (!copy_) return;
+  copy_->work(/*is_wanted=*/false);
+  compact();
 }
 
 void group_replica::give_up_store(const std::string& why) {
@@ -316,6 +333,7 @@ group_replica::time group_replica::deadline() const {
 }
 
 store_id group_replica::leader() const noexcept {
+  if (is_halted_) return {};
   return raft_.leads() || raft_.term() > claim_.term ? raft_.leader() : claimant_;
 }
 

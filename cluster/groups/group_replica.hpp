@@ -36,7 +36,11 @@ public:
   // `trailing_max` is the number of bytes of entries that the group may keep for slow replicas.
   void on_tick(std::size_t trailing_max);
   void retire();
-  // The group was removed from the cluster metadata.
+  // A halted replica ignores the others, applies nothing, and keeps its log. A leader cannot halt.
+  [[nodiscard]] bool can_halt() const noexcept { return !raft_.leads() && !leader_; }
+  void halt();
+  [[nodiscard]] bool is_halted() const noexcept { return is_halted_; }
+  // The group was removed from the cluster metadata. The replica must be halted.
   void on_ended();
   void hand_over(store_id to, group_context::outcome done);
 
@@ -79,6 +83,7 @@ private:
 
   void follow_role();
   void give_up_store(const std::string& why);
+  void work_while_halted();
   void work_on_copy();
   void carry_out();
   void give_to_store(change_ptr change);
@@ -105,6 +110,7 @@ private:
   replica_set settled_;  // the last committed replica set seen in a claim
   store_id claimant_{};
   std::vector<asked_hand_over> hand_overs_;
+  bool is_halted_ = false;
 };
 
 }  // namespace posthorn::cluster

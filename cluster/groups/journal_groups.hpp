@@ -89,12 +89,15 @@ public:
   virtual void listen(listener told) = 0;
   // Starts the groups. Call it when the broker is running.
   virtual void serve() = 0;
-  // Sets the current list of all groups of the cluster. The founder of an adopting group waits until its
-  // store is at index 1.
+  // Sets the current list of all groups of the cluster. The founders of an adopting group wait until their
+  // stores are at index 1.
   virtual void define(std::vector<group_definition> all) = 0;
   // Returns true if this node has never started the group and its store contains nothing of it. May be called
   // before the group is defined.
   [[nodiscard]] virtual bool awaits_adoption(group_id group) const = 0;
+
+  // Returns true if the group is halted or no longer defined, and its replica applies nothing any more.
+  [[nodiscard]] virtual bool has_stopped(group_id group) const = 0;
 
   [[nodiscard]] virtual bool can_submit(group_id group) const = 0;
   // Returns true if this node's disk is full, or if no majority has free space. `can_submit` then does not

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "mailbox/message/ids.hpp"
+#include "persist/replicas/group_succession.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -67,6 +68,11 @@ public:
   virtual void adopt(group_id group, std::vector<mailbox_id> mailboxes, std::function<void()> done) = 0;
   // Erases the group's content, because the node is no longer a replica of it.
   virtual void erase(group_id group, std::function<void()> done) = 0;
+
+  // Makes everything durable that was applied to the group so far.
+  virtual void write_out(group_id group, std::function<void()> done) = 0;
+  // Makes the content of a group that has stopped the content of its successors at index 1, in place.
+  virtual void pass_on(group_succession plan, std::function<void()> done) = 0;
 
   // Returns what is wrong with each damaged replica. A replica stays damaged until it is erased.
   [[nodiscard]] virtual std::map<group_id, std::string> damaged_groups() const = 0;

@@ -16,9 +16,24 @@ namespace posthorn::cluster {
 namespace {
 
 // The name is part of ids that are stored, so it never changes.
+std::string name_of_journal(const node_context& node, group_id group) {
+  return group != group_id{} ? "group " + std::to_string(group.value)
+                             : "node " + std::to_string(node.number.value);
+}
 std::string name_of_journal(const node_context& node, const journal* lead) {
-  return lead != nullptr ? "group " + std::to_string(lead->group().value)
-                         : "node " + std::to_string(node.number.value);
+  return name_of_journal(node, lead != nullptr ? lead->group() : group_id{});
+}
+
+std::vector<group_id> with_ancestors(const access_registry& access, group_id group) {
+  const auto* const found = access.find_group(group);
+  auto out = found != nullptr ? found->ancestors : std::vector<group_id>{};
+  out.push_back(group);
+  return out;
+}
+
+bool is_delivered(queue_port& outbox) {
+  const std::lock_guard guard{outbox.reserved_mutex};
+  return outbox.reserved_count == 0 && outbox.outbox.is_empty;
 }
 
 }  // namespace
@@ -40,6 +55,35 @@ mailbox_id journal_outboxes::outbox_for_actor(std::string_view name) const {
     to += '/' + (home ? std::to_string(home->value) : std::string{});
   }
   return outbox_between(lasting_hash(name_of_journal(node_, lead_.get()) + " to " + to), outbox_for::actors);
+}
+
+std::vector<mailbox_id> journal_outboxes::line_for(std::string_view actor) const {
+  const auto access = node_.access->snapshot();
+  const std::string kind{kind_in_name(actor)};
+  std::vector<std::string> receivers{kind};
+  for (const auto group : with_ancestors(*access, access->group_of_actor(actor)))
+    receivers.push_back(kind + '/' + std::to_string(group.value));
+  std::vector<mailbox_id> out;
+  for (const auto sender : with_ancestors(*access, lead_ ? lead_->group() : group_id{})) {
+    for (const auto& to : receivers)
+      out.push_back(
+          outbox_between(lasting_hash(name_of_journal(node_, sender) + " to " + to), outbox_for::actors));
+  }
+  return out;
+}
+
+bool journal_outboxes::has_earlier_messages(mailbox_id id, std::string_view actor) const {
+  const auto line = line_for(actor);
+  const auto own = std::find(line.begin(), line.end(), id);
+  return own != line.end() && std::any_of(line.begin(), own, [this](mailbox_id earlier) {
+           const auto found = outboxes_.find(earlier);
+           return found != outboxes_.end() && !is_delivered(*found->second.port);
+         });
+}
+
+bool journal_outboxes::are_empty() const {
+  return std::all_of(outboxes_.begin(), outboxes_.end(),
+                     [](const auto& one) { return is_delivered(*one.second.port); });
 }
 
 journal_outboxes::outbox& journal_outboxes::open(mailbox_id id, recovered_mailbox recovered) {

@@ -28,6 +28,13 @@ public:
   // Returns null if there is no outbox for this mailbox yet.
   [[nodiscard]] std::shared_ptr<queue_port> find(const queue_port& to) const;
 
+  // Each split or recovery of the sender's or the actor's group starts a new outbox for that actor. Returns the
+  // ids of all, the oldest first.
+  [[nodiscard]] std::vector<mailbox_id> line_for(std::string_view actor) const;
+  [[nodiscard]] bool has_earlier_messages(mailbox_id outbox, std::string_view actor) const;
+  // Returns true if every message was delivered.
+  [[nodiscard]] bool are_empty() const;
+
   // Returns the queues that have an outbox here but are not in this node's topology snapshots.
   [[nodiscard]] std::vector<mailbox_id> missing_queues(const address_registry& addresses);
   // Ends the outbox for a deleted queue, if there is one. The caller erases its messages.

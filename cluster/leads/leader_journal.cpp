@@ -31,8 +31,8 @@ bool is_parcel_for_stream(const write_batch& batch) noexcept {
 
 // Actors and operators read these from the store's tables.
 bool is_read_from_tables(const atomic_writes& writes) noexcept {
-  return !writes.states.empty() || !writes.timers.empty() || !writes.events.empty() ||
-         !writes.prune_events.empty() || !writes.binned.empty() || !writes.unbinned.empty();
+  return writes.has_turn() || !writes.timers.empty() || !writes.prune_events.empty() ||
+         !writes.binned.empty() || !writes.unbinned.empty();
 }
 
 // Whoever has the confirm of a new actor's first message finds that actor by its name.
@@ -72,6 +72,21 @@ void leader_journal::write(write_batch batch) {
                          : waiting_.end();
   waiting_.insert(place, {std::move(batch), size, std::move(change)});
   submit_soon(std::move(held));
+}
+
+void leader_journal::when_leading(std::function<void()> then) {
+  const std::lock_guard guard{mutex_};
+  if (is_over_) return;
+  awaiting_lease_.push_back(std::move(then));
+  if (awaiting_lease_.size() == 1) with_.network.post([self = shared_from_this()] { self->check_lease(); });
+}
+
+void leader_journal::check_lease() {
+  std::unique_lock held{mutex_};
+  if (is_over_ || awaiting_lease_.empty() || with_.network.now() >= with_.groups.lease_end(group_)) return;
+  const auto ready = std::exchange(awaiting_lease_, {});
+  held.unlock();
+  for (const auto& then : ready) then();
 }
 
 void leader_journal::drop(mailbox_id mailbox) {
@@ -145,7 +160,7 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   for (auto& waiting : batches) {
     auto& one = waiting.what;
     const bool goes_back = is_full && one.from;
-    if (goes_back && one.with && (!one.with->writes.states.empty() || !one.with->writes.events.empty())) {
+    if (goes_back && one.with && one.with->writes.has_turn()) {
       one.from->post(journal_unwritten{std::move(one.batch)});
       continue;
     }
@@ -212,9 +227,11 @@ void leader_journal::end() {
   under_way_.clear();
   unreadable_.clear();
   std::deque<waiting_batch> unwritten;
+  std::vector<std::function<void()>> unanswered;
   const std::lock_guard guard{mutex_};
   is_over_ = true;
   unwritten.swap(waiting_);
+  unanswered.swap(awaiting_lease_);
 }
 
 }  // namespace posthorn::cluster

@@ -28,6 +28,7 @@ public:
 
   [[nodiscard]] group_id group() const noexcept override { return group_; }
   void write(write_batch batch) override;
+  void when_leading(std::function<void()> then) override;
   [[nodiscard]] batch_limits batch_max() const noexcept override { return {}; }
   [[nodiscard]] bool hands_out_unwritten() const noexcept override { return false; }
   [[nodiscard]] result<std::vector<loaded_message>> load(mailbox_id mailbox,
@@ -39,6 +40,8 @@ public:
   void drop(mailbox_id mailbox);
   void submit_waiting();
   void on_committed();
+  // Calls the functions that wait in `when_leading`, if the lease is valid.
+  void check_lease();
   // After this call nothing is written, and no batch gets a reply.
   void end();
 
@@ -70,6 +73,7 @@ private:
   std::mutex mutex_;  // guards changes of the following
   std::deque<waiting_batch> waiting_;
   std::vector<mailbox_id> dropped_;
+  std::vector<std::function<void()>> awaiting_lease_;
   bool is_due_ = false;                       // `submit_waiting` is posted, or follows the next commit
   mutable std::atomic<bool> is_over_{false};  // a read that finds damage sets it, too
 };

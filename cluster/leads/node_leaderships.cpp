@@ -3,12 +3,16 @@
 #include "access/group_record.hpp"
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/actor_owners.hpp"
 #include "broker/port_factory.hpp"
+#include "broker/queues/outgoing.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/schema/shared_schema.hpp"
+#include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/replicas/replicas.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace posthorn::cluster {
@@ -17,6 +21,7 @@ namespace {
 
 constexpr std::chrono::seconds orphan_interval{2};
 constexpr std::chrono::milliseconds renewal_interval{50};
+constexpr unsigned metadata_waits_max = 200;
 
 // A receipt may name sequences of an outbox that was dropped since. No entry of a log has a million messages, so a lead's
 // sequences lie behind those of all earlier leads.
@@ -49,6 +54,10 @@ node_leaderships::node_leaderships(const leader_journal::parts& with, const shar
     if (is_between_journals(id)) recovered_outboxes_.emplace(id, content);
   }
   with_.groups.listen({.on_begun = [this](group_id group, std::uint64_t epoch) { on_won(group, epoch); },
+                       .on_lease =
+                           [this](group_id group) {
+                             if (const auto its = any_journal_of(group)) its->check_lease();
+                           },
                        .on_committed = [this](group_id group) { any_journal_of(group)->on_committed(); },
                        .on_room =
                            [this](group_id group) {
@@ -79,29 +88,53 @@ void node_leaderships::on_won(group_id group, std::uint64_t epoch) {
     leads_.emplace(group, lead{made, {with_.node, made, unused_by(epoch)}});
   }
   with_.replicas.when_readable(group, [this, group, epoch, made] {
-    if (!made->is_over()) begin(group, epoch);
+    if (!made->is_over()) begin(group, epoch, metadata_waits_max);
   });
 }
 
-void node_leaderships::begin(group_id group, std::uint64_t epoch) {
+void node_leaderships::begin(group_id group, std::uint64_t epoch, unsigned waits_left) {
+  const auto stored = with_.node.store.replicas().mailboxes_of(group);
+  if (!stored) return with_.node.on_fatal("cannot read from the store: " + stored.error().text);
+  const bool has_seal = is_sealed(group);
   {
     const std::lock_guard guard{mutex_};
     auto& one = leads_.at(group);
-    one.now = lead::phase::begun;
+    if (!has_seal && waits_left != 0 && !knows_outboxes(one, *stored)) {
+      return with_.network.after(renewal_interval,
+                                 [this, group, epoch, waits_left, its = std::weak_ptr{one.journal}] {
+                                   if (const auto alive = its.lock(); alive && !alive->is_over())
+                                     begin(group, epoch, waits_left - 1);
+                                 });
+    }
+    one.now = has_seal || kept_closed_.contains(group) ? lead::phase::closed : lead::phase::begun;
     for (const auto& [id, proxy] : proxies_[group])
       one.queues.emplace(id, add_led_queue(*proxy, one.journal));
-    take_stock(one);
+    if (!has_seal) take_stock(one, *stored);
+    if (one.now == lead::phase::closed) return;
   }
   for (const auto& told : listeners_) {
     if (told.on_begun) told.on_begun(group, epoch);
   }
 }
 
-void node_leaderships::take_stock(lead& of) {
+// An earlier leader may have known of a split that this node has yet to apply. New messages would then go into an
+// older outbox than those that it has left, and overtake them.
+bool node_leaderships::knows_outboxes(const lead& of, const std::vector<replicated_mailbox>& stored) const {
+  return std::all_of(stored.begin(), stored.end(), [&](const replicated_mailbox& one) {
+    if (!one.may_have_messages || !is_between_journals(one.id) || !is_outbox_for_actors(one.id)) return true;
+    // The outbox itself reports a message that cannot be read.
+    const auto first = with_.node.store.load(one.id, {{{1}, {UINT64_MAX}}, 1, 0, true});
+    if (!first || first->empty()) return true;
+    const auto letter = take_address(*first->front().message);
+    if (!letter || is_name_of_client(letter->to)) return true;
+    const auto line = of.outboxes.line_for(letter->to);
+    return std::find(line.begin(), line.end(), one.id) != line.end();
+  });
+}
+
+void node_leaderships::take_stock(lead& of, const std::vector<replicated_mailbox>& stored) {
   const auto group = of.journal->group();
-  const auto stored = with_.node.store.replicas().mailboxes_of(group);
-  if (!stored) return with_.node.on_fatal("cannot read from the store: " + stored.error().text);
-  for (const auto& one : *stored) {
+  for (const auto& one : stored) {
     if (!is_between_journals(one.id)) {
       if (one.path.empty() && !of.queues.contains(one.id)) of.unknown.insert(one.id);
     } else if (one.may_have_messages) {
@@ -137,11 +170,54 @@ void node_leaderships::end(group_id group) {
   held.unlock();
   if (one.now == lead::phase::waits_for_store) return;
   for (const auto& told : listeners_) {
-    if (told.on_ended) told.on_ended(group);
+    if (told.on_ended && one.now != lead::phase::closed) told.on_ended(group);
   }
   if (one.now == lead::phase::open) with_.node.actors->on_lead_ended(group);
   for (const auto& [id, led] : one.queues) led->post(journal_lead_lost{});
   for (const auto& outbox : one.outboxes.ports()) outbox->post(journal_lead_lost{});
+}
+
+// --- before a split -----------------------------------------------------------------------------------------------
+
+node_leaderships::lead_state node_leaderships::state_of(group_id group) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = leads_.find(group);
+  if (found == leads_.end()) return lead_state::none;
+  if (found->second.now == lead::phase::closed) return lead_state::closed;
+  return found->second.now == lead::phase::open ? lead_state::open : lead_state::none;
+}
+
+void node_leaderships::keep_closed(group_id group, bool is_closed) {
+  kept_closed_.erase(group);
+  if (is_closed) kept_closed_.insert(group);
+}
+
+bool node_leaderships::has_empty_outboxes(group_id group) const {
+  const std::lock_guard guard{mutex_};
+  return leads_.at(group).outboxes.are_empty();
+}
+
+bool node_leaderships::has_stalled_outbox(group_id group) const {
+  constexpr std::int64_t election_time = 1000;
+  const std::lock_guard guard{mutex_};
+  const auto all = leads_.at(group).outboxes.ports();
+  return std::any_of(all.begin(), all.end(), [now = with_.node.now()](const port_ptr& one) {
+    const std::int64_t since = one->outbox.stalled_since;
+    return since != 0 && now - since > election_time;
+  });
+}
+
+void node_leaderships::seal(group_id group) {
+  expects(state_of(group) == lead_state::closed, "nothing is written after the seal");
+  auto with = std::make_shared<outgoing>();
+  with->writes.records.push_back({receipts_of(group), std::string{seal_key}, "yes"});
+  any_journal_of(group)->write({nullptr, receipts_of(group), {}, std::move(with)});
+}
+
+bool node_leaderships::is_sealed(group_id group) const {
+  const auto seal = with_.node.store.replicas().record(receipts_of(group), seal_key);
+  if (!seal) with_.node.on_fatal("cannot read from the store: " + seal.error().text);
+  return !seal->empty();
 }
 
 // --- queues come and go -------------------------------------------------------------------------------------------
@@ -264,6 +340,12 @@ std::shared_ptr<queue_port> node_leaderships::outbox_for(const journal& from, co
   const std::lock_guard guard{mutex_};
   if (from.group() == group_id{}) return own_outboxes().find(to);
   return from.is_over() ? nullptr : leads_.at(from.group()).outboxes.find(to);
+}
+
+bool node_leaderships::has_earlier_messages(const journal& from, mailbox_id outbox, std::string_view actor) {
+  const std::lock_guard guard{mutex_};
+  if (from.group() == group_id{}) return own_outboxes().has_earlier_messages(outbox, actor);
+  return from.is_over() || leads_.at(from.group()).outboxes.has_earlier_messages(outbox, actor);
 }
 
 replication::way node_leaderships::way_through_outbox(const journal& from, const queue_port& to,

@@ -8,6 +8,7 @@
 #include "cluster/leads/group_leaderships.hpp"
 #include "cluster/leads/journal_outboxes.hpp"
 #include "cluster/leads/leader_journal.hpp"
+#include "persist/replicas/replicas.hpp"
 
 #include <map>
 #include <mutex>
@@ -33,6 +34,19 @@ public:
   // Returns true if the mailbox is in the node's topology, or if this node still runs it as the leader.
   [[nodiscard]] bool has_port_for(group_id group, mailbox_id id) const;
 
+  // A group that is about to be split gets a *closed* lead, which only empties its outboxes. A sealed group gets
+  // no other. The cluster's thread calls these functions.
+  enum class lead_state : std::uint8_t { none, open, closed };
+  [[nodiscard]] lead_state state_of(group_id group) const;
+  // Decides how the group's next lead on this node begins.
+  void keep_closed(group_id group, bool is_closed);
+  [[nodiscard]] bool has_empty_outboxes(group_id group) const;
+  [[nodiscard]] bool has_stalled_outbox(group_id group) const;
+  // The lead must be closed.
+  void seal(group_id group);
+  // Returns true if this node's replica has applied the seal.
+  [[nodiscard]] bool is_sealed(group_id group) const;
+
   void listen(listener told) override { listeners_.push_back(std::move(told)); }
   void open(group_id group, std::map<mailbox_id, std::shared_ptr<claims>> gathered) override;
   [[nodiscard]] std::shared_ptr<queue_port> find(group_id group, mailbox_id id,
@@ -48,12 +62,14 @@ public:
   [[nodiscard]] way way_through_outbox(const journal& from, const queue_port& to,
                                        const envelope_ptr& message) override;
   [[nodiscard]] std::shared_ptr<queue_port> outbox_for(const journal& from, const queue_port& to) override;
+  [[nodiscard]] bool has_earlier_messages(const journal& from, mailbox_id outbox,
+                                          std::string_view actor) override;
 
 private:
   using port_ptr = std::shared_ptr<queue_port>;
 
   struct lead {
-    enum class phase : std::uint8_t { waits_for_store, begun, open };
+    enum class phase : std::uint8_t { waits_for_store, begun, open, closed };
 
     std::shared_ptr<leader_journal> journal;
     journal_outboxes outboxes;
@@ -63,20 +79,22 @@ private:
   };
 
   void on_won(group_id group, std::uint64_t epoch);
-  void begin(group_id group, std::uint64_t epoch);
+  void begin(group_id group, std::uint64_t epoch, unsigned waits_left);
   void end(group_id group);
   void erase_orphans();
   void throw_away(group_id group, mailbox_id id);
   [[nodiscard]] std::shared_ptr<leader_journal> any_journal_of(group_id group) const;
 
   // These are called under the mutex.
-  void take_stock(lead& of);
+  [[nodiscard]] bool knows_outboxes(const lead& of, const std::vector<replicated_mailbox>& stored) const;
+  void take_stock(lead& of, const std::vector<replicated_mailbox>& stored);
   journal_outboxes& own_outboxes();
 
   const leader_journal::parts with_;
   const shared_schema& schema_;
   address_registry& addresses_;
   std::vector<listener> listeners_;
+  std::set<group_id> kept_closed_;
 
   mutable std::mutex mutex_;  // guards the following; the actor registry wakes no actor while it is held
   std::map<group_id, std::map<mailbox_id, port_ptr>> proxies_;

@@ -1,6 +1,7 @@
 #include "cluster/queues/outbox.hpp"
 
 #include "base/fault_injection.hpp"
+#include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
 #include "broker/queues/batch_writer.hpp"
@@ -8,6 +9,7 @@
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/salvaged_state.hpp"
 #include "broker/queues/succession.hpp"
+#include "broker/replication.hpp"
 #include "cluster/queues/outbox_relay.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/outbox_ids.hpp"
@@ -59,6 +61,7 @@ public:
     into.take_over_from(writer_);
     cancel_reservations(moving_);
     end_stall();
+    port_.outbox.is_empty = false;
     courier_.waiting -= std::exchange(count_, 0);
   }
 
@@ -69,6 +72,7 @@ public:
     if (sent_ || !writer_.is_free()) return;
     while (taken_.empty() && !sent_ && !is_resting_ && !waiting_.empty()) send_next();
     if (waiting_.empty()) set_count(0);
+    port_.outbox.is_empty = waiting_.empty();
     if (taken_.empty()) {
       if (waiting_.empty() && port_.retires == queue_port::retirement::due && end_retirement(port_)) end();
       return;
@@ -88,6 +92,7 @@ private:
   template <class Other>
   void handle(Other&) {}
   void handle(arrived& message) {
+    if (!message.stored.empty()) port_.outbox.is_empty = false;
     port_.take_reserved(message.stored);
     for (const auto& one : message.stored) {
       waiting_.add({one.at, one.at});
@@ -178,10 +183,31 @@ private:
         node_.on_fatal("cannot read from the store: " + port_.described + ": " + letter.error().text);
       next.letters.push_back({one.at, std::move(letter->to), std::move(letter->message)});
     }
-    if (is_outbox_for_actors(port_.id) && !next.letters.empty()) next.to.name = next.letters.front().actor;
+    if (is_outbox_for_actors(port_.id) && !next.letters.empty()) address_to_first_actor(next);
     if (has_addresses && !is_outbox_for_actors(port_.id))
       next.to = courier_.addresses().latest(std::move(next.to));
     return next;
+  }
+
+  // After a split, an outbox has letters for several groups. The first letter stays first until a receipt of its
+  // group names it, so a parcel in doubt is always settled by the group that may have taken it.
+  void address_to_first_actor(parcel& next) const {
+    next.to.name = next.letters.front().actor;
+    const auto access = node_.access->snapshot();
+    const auto group = access->group_of_actor(next.to.name);
+    if (const auto* const record = access->find_group(group); record == nullptr || record->ancestors.empty())
+      return;
+    std::erase_if(next.letters,
+                  [&](const parcel::letter& one) { return access->group_of_actor(one.actor) != group; });
+  }
+
+  // This outbox only waits for one that a split has left behind, and which is about to become empty.
+  bool must_wait_for_earlier(const parcel& next) {
+    if (!std::exchange(is_behind_earlier_, false)) return false;
+    is_behind_earlier_ = is_outbox_for_actors(port_.id) && is_between_journals(port_.id) &&
+                         node_.faults.in_cluster != "split_overtakes" &&
+                         node_.groups->has_earlier_messages(port_.origin->journal, port_.id, next.to.name);
+    return is_behind_earlier_;
   }
 
   void send_next() {
@@ -189,6 +215,8 @@ private:
     if (next.letters.empty()) return;
     const auto to = courier_.destination_of(next);
     addressee_ = next.to;
+    if (must_wait_for_earlier(next)) return rest();
+    if (std::exchange(group_, to.group) != to.group) last_receipt_ = unknown;
     if (!to.node) {
       // A kind may get a new home, and a group a new leader. A client has gone with its node.
       if (!is_name_of_client(next.letters.front().actor)) return rest();
@@ -284,6 +312,8 @@ private:
   std::vector<sequence_range> taken_;  // the receiver has these, and they are still to be erased
   std::optional<node_number> home_;    // where the last parcel went
   mailbox_id receiver_{};              // a queue that is recovered has new receipts
+  group_id group_{};                   // each successor of a group has its own receipts, too
+  bool is_behind_earlier_ = true;      // an earlier outbox for the same actors may still have messages
   std::uint64_t last_receipt_ = unknown;
   std::shared_ptr<const outbox_relay::errand> sent_;
   std::size_t sent_count_ = 0;  // The last parcel had this many messages.

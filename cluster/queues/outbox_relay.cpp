@@ -1,5 +1,6 @@
 #include "cluster/queues/outbox_relay.hpp"
 
+#include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
 #include "broker/queues/outgoing.hpp"
@@ -22,6 +23,15 @@ constexpr unsigned errand_looks_max = 40;
 // A group keeps a receipt as a record of the queue that has taken the messages.
 mailbox_record record_for(mailbox_id to, node_number from, group_id group) {
   return {is_outbox_for_actors(to) ? receipts_of(group) : to, 'r' + receipt_key(to, from), {}};
+}
+
+// The successors of a split group all inherit its last receipt. From then on their numbers must differ, or one
+// would accept a parcel that answers the receipt of another.
+std::uint64_t first_receipt_in(const node_context& node, group_id group) {
+  if (group == group_id{}) return 0;
+  const auto access = node.access->snapshot();
+  const auto* const record = access->find_group(group);
+  return record != nullptr && !record->ancestors.empty() ? group.value << 40U : 0;
 }
 
 void end_errand(outbox_relay::errand& one, std::optional<receipt> answer) {
@@ -135,7 +145,8 @@ void outbox_relay::on(node_number from, const parcel& come) {
   if (count == 0) return answer(last);
   sequence_set sequences;
   for (std::size_t i = 0; i < count; ++i) sequences.add({come.letters[i].at, come.letters[i].at});
-  const receipt next{key.second, key.first, last.number + 1, sequences.ranges()};
+  const receipt next{key.second, key.first, std::max(last.number, first_receipt_in(node, group)) + 1,
+                     sequences.ranges()};
   auto mailbox = come.to.id;
   if (lead) {
     auto& record = taken->writes.records.emplace_back(record_for(key.second, key.first, group));
@@ -189,6 +200,8 @@ std::size_t outbox_relay::take_for_actors(const parcel& come, const journal& in,
   for (const auto& letter : come.letters) {
     const auto actor = in.group() != group_id{} ? way_.node.actors->find_led(letter.actor)
                                                 : way_.find({id_of_actor(letter.actor), {}, letter.actor});
+    // The sender may not know yet that the group was split.
+    if (actor && actor->group != in.group()) break;
     if (actor ? !into.add(in, *actor, letter.message, now) : !is_name_of_client(letter.actor)) break;
     ++count;
   }

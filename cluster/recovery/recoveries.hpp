@@ -45,6 +45,8 @@ public:
   void bring_in(const std::string& vhost, const std::string& name, const std::vector<envelope_ptr>& messages,
                 const outcome<void>& done) override;
 
+  // Says why the group cannot be recovered from this node's replica now.
+  [[nodiscard]] result<void> may_recover(group_id group) const;
   // Returns false while the group's replica is being read, because a copy would erase it.
   [[nodiscard]] bool may_take_copy(group_id group) const { return !read_.contains(group); }
 
@@ -56,7 +58,6 @@ private:
   [[nodiscard]] queue_ptr replicated_queue(const std::string& vhost, const std::string& name) const;
   // Returns that queue, or else the mailbox of a replicated exchange with this name, or null.
   [[nodiscard]] queue_ptr recoverable_mailbox(const std::string& vhost, const std::string& name) const;
-  [[nodiscard]] result<void> may_recover(group_id group) const;
   [[nodiscard]] bool runs(node_number node) const;
   [[nodiscard]] bool hears_schema_majority() const;
   void await_lead(group_id group, mailbox_id filled, time deadline, const outcome<recovered_queue>& done);

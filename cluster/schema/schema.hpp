@@ -26,7 +26,7 @@
 namespace posthorn::cluster {
 
 // The newest member protocol that a `protocol_change` of this version may name.
-inline constexpr std::uint16_t schema_protocol_max = 5;
+inline constexpr std::uint16_t schema_protocol_max = 6;
 // From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
 inline constexpr std::uint16_t leasing_protocol = 4;
 
@@ -132,8 +132,26 @@ struct serving_change {
   std::uint64_t seen_index = 0;        // `stopped` does not cover an incarnation that began to serve later
 };
 
-using schema_change = std::variant<schema_image, access_change, vhost_change, replication_change,
-                                   departure_change, recovery_change, protocol_change, serving_change>;
+// A step in replacing a group of durable actors with successors (cluster/succession/successions.hpp). Its one
+// outcome reports no change if the step comes too late.
+struct succession_change {
+  // The values are stored on disk and must never be reused.
+  enum class step : std::uint8_t {
+    split = 0,    // the kind or service `name` is to have `count` shards
+    recover = 1,  // the groups stop, and are to be recovered from the replicas of the proposing node
+    report = 2,   // the proposing node has the final content of the groups in its store
+    replace = 3,  // the nodes that have reported found the successors
+  };
+  step what = step::split;
+  std::vector<group_id> groups{};
+  std::string name{};
+  std::uint32_t count = 0;
+  bool leads = false;  // for `report`: the node runs the group's actors, so it should lead the successors
+};
+
+using schema_change =
+    std::variant<schema_image, access_change, vhost_change, replication_change, departure_change,
+                 recovery_change, protocol_change, serving_change, succession_change>;
 
 // A node applies the topologies first and then the records. So a virtual host is empty before it is removed,
 // and a node that knows an adopting group knows all of its queues.
@@ -243,6 +261,12 @@ private:
   // Returns the exchanges of this node that keep state and have no group, with their virtual hosts.
   [[nodiscard]] std::vector<std::pair<std::string, exchange_definition>> unreplicated_exchanges(
       node_number home) const;
+
+  // Defined in schema_succession.cpp. The last three return false if they change nothing.
+  void change(const succession_change& asked, node_number from, schema_effects& out);
+  result<bool> begin_split(const succession_change& asked, schema_effects& out);
+  bool take_readiness(group_record group, node_number from, bool leads, schema_effects& out);
+  bool replace_group(const group_record& group, schema_effects& out);
 
   // Defined in schema_shards.cpp. Kinds without a shard rule are left alone. If `adopts`, the actors are
   // already in the store of `home`.

@@ -192,6 +192,15 @@ void put_change(wire::SharedChange::Builder root, const serving_change& change) 
   to.setSeenIndex(change.seen_index);
 }
 
+void put_change(wire::SharedChange::Builder root, const succession_change& change) {
+  auto to = root.initSuccession();
+  to.setStep(static_cast<std::uint8_t>(change.what));
+  put_ids(to.initGroups(length_of(change.groups)), change.groups);
+  to.setName(as_data(change.name));
+  to.setCount(change.count);
+  to.setLeads(change.leads);
+}
+
 void put_change(wire::SharedChange::Builder root, const recovery_change& change) {
   auto to = root.initRecovery();
   to.setStep(static_cast<std::uint8_t>(change.what));
@@ -360,7 +369,19 @@ recovery_change recovery_in(wire::SharedChange::Recovery::Reader from) {
   return out;
 }
 
+succession_change succession_in(wire::SharedChange::Succession::Reader from) {
+  succession_change out{static_cast<succession_change::step>(from.getStep()),
+                        {},
+                        text_of(from.getName()),
+                        from.getCount(),
+                        from.getLeads()};
+  KJ_REQUIRE(out.what <= succession_change::step::replace, "this version does not know the step of a split");
+  for (const auto group : from.getGroups()) out.groups.push_back({group});
+  return out;
+}
+
 schema_change change_in(wire::SharedChange::Reader root) {
+  if (root.isSuccession()) return succession_in(root.getSuccession());
   if (root.isRecovery()) return recovery_in(root.getRecovery());
   if (root.isFounding()) return image_in(root.getFounding());
   if (root.isDeparture()) return departure_change{};

@@ -36,7 +36,7 @@ bool replaces_a_queue(const topology::changes& changes) {
 bool adopts_own_mailboxes(const std::string& name, const std::string& text) {
   if (!name.starts_with(record_kind::group)) return false;
   const auto group = group_record::of_text(text).value();
-  return group.adopts && group.fills.empty();
+  return group.adopts && group.fills.empty() && group.ancestors.empty();
 }
 
 }  // namespace

@@ -24,6 +24,11 @@ void schema::place_sharded_kinds(const std::vector<std::string>& kinds, node_num
     };
     auto shards = access_.groups();
     std::erase_if(shards, [&](const auto& group) { return group->service != service.first; });
+    // Kinds of one service that were split separately have their own sets of shards. New kinds join the oldest.
+    if (!shards.empty()) {
+      const auto first = shards.front()->kinds.front();
+      std::erase_if(shards, [&](const auto& group) { return !group->keys.contains(first); });
+    }
     // A group adopts only when it is founded, so stored actors cannot join existing shards.
     if (adopts && !shards.empty()) continue;
     for (const auto& shard : shards) keep_with_kinds(*shard);

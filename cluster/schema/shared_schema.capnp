@@ -107,8 +107,16 @@ struct SharedChange {  # is one entry of the log: cluster/schema/schema.hpp.
     spreadReplication @6 :SpreadReplication;   # needs protocol 3
     protocol @7 :UInt16;                       # needs the protocol that it names, 4 or later
     serving @8 :Serving;                       # needs protocol 4
+    succession @9 :Succession;                 # needs protocol 6
   }
 
+  struct Succession {
+    step @0 :UInt8;
+    groups @1 :List(UInt64);
+    name @2 :Data;
+    count @3 :UInt32;
+    leads @4 :Bool;
+  }
   struct Serving {
     stopped @0 :List(UInt64);
     seenIndex @1 :UInt64;

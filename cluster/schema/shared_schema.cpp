@@ -52,7 +52,9 @@ std::vector<group_definition> groups_in(const access_registry& access) {
   std::vector<group_definition> out;
   for (const auto& one : access.groups()) {
     out.push_back({one->id, one->home, one->size, {}, one->adopts});
-    out.back().is_filled = !one->fills.empty();
+    out.back().is_filled = !one->fills.empty() || !one->ancestors.empty();
+    out.back().is_halted = one->survivor.has_value();
+    for (const auto store : one->learners) out.back().learners.push_back({store});
     out.back().chosen = one->chosen;
     out.back().is_shard = one->is_shard();
     for (const auto& [id, open] : one->recoveries)
@@ -199,6 +201,16 @@ public:
              if (!outcomes) return done(outcomes.error());
              done(std::any_of(outcomes->begin(), outcomes->end(),
                               [](const auto& one) { return one.has_changed; }));
+           }});
+  }
+  void succeed(succession_change step, std::function<void(const result<bool>&)> done) override {
+    if (protocol_ < succession_protocol) {
+      return done(
+          refused("splitting and recovering actors requires that all members run this version: upgrade "
+                  "the others, or forget those that are gone"));
+    }
+    enter({open_change::held{std::move(step)}, {}, [done = std::move(done)](const auto& outcomes) {
+             done(outcomes ? result<bool>{outcomes->front().has_changed} : result<bool>{outcomes.error()});
            }});
   }
   void avoid(std::vector<node_number> drained) override { drained_ = std::move(drained); }

@@ -22,6 +22,7 @@ class schema_log;
 namespace cluster {
 
 struct recovery_change;
+struct succession_change;
 
 class shared_schema : public state_machine {
 public:
@@ -58,6 +59,8 @@ public:
   virtual void let_groups_move(std::function<void(const result<void>&)> done) = 0;
   // `done` gets whether the step has changed anything, or `refused` if a member's version is too old for it.
   virtual void recover(recovery_change step, std::function<void(const result<bool>&)> done) = 0;
+  // The same for a step of a split, or of a recovery of actors.
+  virtual void succeed(succession_change step, std::function<void(const result<bool>&)> done) = 0;
   // These nodes become the owner of no new queue as long as another node can.
   virtual void avoid(std::vector<node_number> drained) = 0;
   // Places the replicas of each group on the named nodes. An empty list restores automatic placement.

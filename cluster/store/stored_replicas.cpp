@@ -123,6 +123,23 @@ public:
         group, [group](replica_writer& writer) { return writer.erase(group); }, std::move(done));
   }
 
+  void write_out(group_id group, std::function<void()> done) override {
+    insist(
+        group, [group](replica_writer& writer) { return writer.write_out(group); }, std::move(done));
+  }
+  // Each step is a job of its own, so that the committer serves other groups in between.
+  void pass_on(group_succession plan, std::function<void()> done) override {
+    const auto is_done = std::make_shared<bool>(false);
+    const auto step = [plan, is_done](replica_writer& writer) -> result<void> {
+      const auto passed = writer.pass_on(plan);
+      if (!passed) return passed.error();
+      *is_done = *passed;
+      return {};
+    };
+    insist(plan.from, step,
+           [this, plan, is_done, done = std::move(done)] { *is_done ? done() : pass_on(plan, done); });
+  }
+
   [[nodiscard]] std::map<group_id, std::string> damaged_groups() const override {
     // The groups must not begin to erase and refill in a file whose pages are damaged.
     if (const auto page = writer_.scrub().damaged_page())

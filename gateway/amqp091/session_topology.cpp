@@ -58,7 +58,7 @@ queue_ptr session::actor_named(std::string_view name) const {
   auto port = node.actors->find(name);
   if (!port) return nullptr;
   auto mailbox = std::make_shared<queue_definition>();
-  mailbox->id = node.others != nullptr ? id_of_actor(name) : port->id;  // as its bindings have it
+  mailbox->id = id_of_actor(name);  // as its bindings have it
   mailbox->name = name;
   mailbox->durable = mailbox->of_actor = true;
   mailbox->port = std::move(port);

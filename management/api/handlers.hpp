@@ -245,6 +245,14 @@ response show_actor_inside(const call& asked);
 void send_to_actor(const call& asked, const responder& answer);
 void ask_actor(const call& asked, const responder& answer);
 
+// actor_lifecycle.cpp
+void search_actors(const call& asked, const responder& answer);
+void forget_actors(const call& asked, const responder& answer);
+
+// shards.cpp
+response list_shards(const call& asked);
+void reshard_actors(const call& asked, const responder& answer);
+
 // streams.cpp
 response list_streams(const call& asked);
 void show_stream(const call& asked, const responder& answer);

@@ -1,5 +1,5 @@
 //   GET  /api/cluster/recover   the queues that stand still, and the recoveries that wait for nodes
-//   POST /api/cluster/recover   {"vhost": "/", "queue": "orders", "node": "mq1"}
+//   POST /api/cluster/recover   {"vhost": "/", "queue": "orders", "node": "mq1"}; for actors see shards.cpp
 //   GET  /api/cluster/recover/held         the messages that this node's replicas have: cli/cluster/recovery_note.hpp
 //   POST /api/cluster/recover/VHOST/QUEUE  takes envelopes, each behind its size in four octets
 #include "management/api/recovery.hpp"
@@ -11,6 +11,7 @@
 #include "management/api/groups.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
+#include "management/api/shards.hpp"
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 
@@ -38,7 +39,8 @@ std::string survivors_in_words(const group_summary& group) {
 response no_majority_of_nodes(const std::string& node) {
   return error_response(
       503,
-      "the cluster itself has no majority, so no single queue can be recovered: start more nodes. If they "
+      "the cluster itself has no majority, so no single queue or kind can be recovered: start more nodes. If "
+      "they "
       "are permanently lost, the same command with --force and the --url of " +
           in_quotes(node) +
           " creates a new cluster of only that node, as `posthorn cluster promote --force` does. All its "
@@ -100,7 +102,7 @@ response list_recoveries(const call& asked) {
   const auto* const cluster = if_member(asked.node.cluster);
   auto now = cluster != nullptr ? cluster->summary() : cluster_summary{};
   take_leaders_word(now);
-  json::array standing, open;
+  json::array standing, open, actors;
   for (const auto& where : topologies_of(asked)) {
     const auto add = [&](const std::string& name, group_id in) {
       const auto* const group = now.find(in);
@@ -117,6 +119,13 @@ response list_recoveries(const call& asked) {
         [&](const exchange_state& one) { add(one.definition.name, one.definition.group); });
   }
   for (const auto& group : asked.access->groups()) {
+    if (const auto* const known = now.find(group->id);
+        !group->kinds.empty() && known != nullptr && !known->leader) {
+      actors.push_back({{"name", text_of(name_of_actors(*group))},
+                        {"kinds", list_of(group->kinds)},
+                        {"group", group->id.value},
+                        {"survivors", list_of(survivors_of(*known))}});
+    }
     for (const auto& [id, one] : group->recoveries) {
       std::vector<std::string> names;
       for (const auto node : one.awaited) {
@@ -130,6 +139,7 @@ response list_recoveries(const call& asked) {
   out["majority"] = cluster == nullptr || now.spare_voters() >= 0;
   out["standing"] = std::move(standing);
   out["recovered"] = std::move(open);
+  out["actors"] = std::move(actors);
   return json_response(out);
 }
 
@@ -138,11 +148,22 @@ void recover_queue(const call& asked, const responder& answer) {
   if (cluster == nullptr) return answer(nothing_to_recover());
   const auto fields = json_body(asked.request);
   if (!fields) return answer(error_response(fields.error()));
+  if (const auto actors = text_in(*fields, "actors")) {
+    const auto from = text_in(*fields, "node");
+    if (!from)
+      return answer(
+          error_response(400, "choose the node whose replicas to use, with --from (the field 'node')"));
+    if (cluster->summary().spare_voters() < 0) return answer(no_majority_of_nodes(*from));
+    return recover_actors(asked, *actors, answer);
+  }
   const auto name = text_in(*fields, "queue");
   if (!name)
     return answer(error_response(400, R"(name a queue and a node: {"queue": "orders", "node": "mq1"})"));
   const auto group = group_named_by(asked);
   if (!group) return answer(error_response(group.error()));
+  if (!asked.access->kinds_of(group->id).empty())
+    return answer(error_response(
+        400, in_quotes(*name) + " is an actor: recover its kind, with --actors (the field 'actors')"));
   if (group->leader)
     return answer(
         error_response(409, "the queue " + in_quotes(*name) +

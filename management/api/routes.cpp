@@ -160,6 +160,10 @@ constexpr route table[] = {
   {"GET",    "/api/actors/inside",                 any_tag,              show_actor_inside,  answered::home},
   {"POST",   "/api/actors/send",                   any_tag,              send_to_actor,      answered::home},
   {"POST",   "/api/actors/ask",                    any_tag,              ask_actor,          answered::home},
+  {"GET",    "/api/actors/search",                 known_operators,      search_actors},
+  {"POST",   "/api/actors/forget",                 any_tag,              forget_actors},
+  {"GET",    "/api/actors/shards",                 known_operators,      list_shards,        answered::surveyed},
+  {"POST",   "/api/actors/reshard",                administrators,       reshard_actors},
   {"POST",   "/api/actors/kill",                   operators,            kill_actor,         body_rule::none, answered::home},
   {"POST",   "/api/actors/restart",                operators,            restart_actor,      body_rule::none, answered::home},
 

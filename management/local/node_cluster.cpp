@@ -4,7 +4,9 @@
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/schema_log.hpp"
+#include "cluster/actors/remote_actors.hpp"
 #include "cluster/groups/journal_groups.hpp"
+#include "cluster/succession/successions.hpp"
 #include "gateway/amqp091/server.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/peers/backup_source.hpp"
@@ -22,6 +24,10 @@ namespace {
 constexpr std::chrono::milliseconds status_interval{100};
 // Live pages start a survey after so many milliseconds, and show no figures that are older than the second.
 constexpr std::int64_t survey_interval = 900, survey_age_max = 5000;
+
+cluster::successions::outcome without_value(std::function<void(const result<void>&)> tell) {
+  return [tell = std::move(tell)](const result<bool>& how) { tell(how ? result<void>{} : how.error()); };
+}
 
 }  // namespace
 
@@ -372,6 +378,29 @@ void node_cluster::order_recovery(
     };
     its->part.network().post([&part = its->part, order, on_answer] { order(part.recovery(), on_answer); });
   });
+}
+
+void node_cluster::reshard(std::string name, std::uint32_t count,
+                           std::function<void(const result<void>&)> done) {
+  state_->order(
+      [&part = state_->part, name = std::move(name), count](const state::outcome& tell) {
+        part.successors().split(name, count, without_value(tell));
+      },
+      std::move(done));
+}
+
+void node_cluster::recover_actors(group_id group, std::function<void(const result<void>&)> done) {
+  state_->order([&part = state_->part, group](
+                    const state::outcome& tell) { part.successors().recover(group, without_value(tell)); },
+                std::move(done));
+}
+
+result<std::vector<std::string>> node_cluster::select_actors(const actor_selection& which) {
+  return state_->part.actors().select(which);
+}
+
+result<std::vector<std::string>> node_cluster::forget_actors(const std::vector<std::string>& names) {
+  return state_->part.actors().forget(names);
 }
 
 void node_cluster::hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) {

@@ -74,6 +74,11 @@ public:
   void forget(node_number who, std::function<void(const result<void>&)> done) override;
   void order_recovery(std::function<void(cluster::recovery_commands&, const http::responder&)> order,
                       http::responder answer) override;
+  void reshard(std::string name, std::uint32_t count, std::function<void(const result<void>&)> done) override;
+  void recover_actors(group_id group, std::function<void(const result<void>&)> done) override;
+  [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) override;
+  [[nodiscard]] result<std::vector<std::string>> forget_actors(
+      const std::vector<std::string>& names) override;
   void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) override;
   void spread(std::function<void(const result<void>&)> done) override;
   void choose_replicas(http::replica_choices chosen, std::function<void(const result<void>&)> done) override;

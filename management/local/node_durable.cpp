@@ -2,7 +2,9 @@
 
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/forgetting.hpp"
 #include "broker/durable/history.hpp"
+#include "broker/durable/patient_read.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "mailbox/message/properties.hpp"
 #include "management/local/node_status.hpp"
@@ -182,7 +184,7 @@ result<http::durable_inside> node_durable::look_inside(const std::string& actor,
                                                        std::uint64_t events_before) const {
   const node_context* const node = node_;
   if (node == nullptr) return not_yet();
-  auto stored = node->store.read_state(actor_registry::path_of(actor));
+  auto stored = node->actors->state_of(actor);
   if (!stored) return stored.error();
   if (!*stored)
     return error{errc::unreachable,
@@ -226,6 +228,18 @@ result<void> node_durable::check_message(std::string_view actor, const http::typ
                    plain_complaint(failure.what()) + "; `posthorn actors kinds` lists them");
   }
   return {};
+}
+
+result<std::vector<std::string>> node_durable::select_actors(const actor_selection& which) {
+  const node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  return retry_while_unreachable([&] { return node->actors->names(which); });
+}
+
+result<std::vector<std::string>> node_durable::forget_actors(const std::vector<std::string>& names) {
+  const node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  return posthorn::forget_actors(*node, names);
 }
 
 result<std::string> node_durable::await_answer(std::chrono::milliseconds within,

@@ -27,6 +27,9 @@ public:
                                                          std::uint64_t events_before) const override;
   [[nodiscard]] result<void> check_message(std::string_view actor,
                                            const http::typed_json& message) const override;
+  [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) override;
+  [[nodiscard]] result<std::vector<std::string>> forget_actors(
+      const std::vector<std::string>& names) override;
   result<std::string> await_answer(std::chrono::milliseconds within,
                                    std::function<void(std::optional<http::typed_json>)> take) override;
   bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }

@@ -74,7 +74,7 @@ result<http::actor_state_summary> node_messages::show_state(std::string_view act
   broker* const running = broker_;
   if (running == nullptr) return not_yet();
   auto& node = running->context();
-  const auto state = node.store.read_state(actor_registry::path_of(actor));
+  const auto state = node.actors->state_of(actor);
   if (!state) return state.error();
   if (!*state) {
     return error{errc::unreachable,

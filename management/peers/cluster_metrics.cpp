@@ -102,6 +102,11 @@ std::string recovery_metrics(const access_registry& access) {
   metrics_text out;
   out.gauge("posthorn_cluster_recoveries_open",
             "Recovered queues for which other nodes may still have messages.", count);
+  const auto groups = access.groups();
+  out.gauge("posthorn_cluster_shards_splitting",
+            "Shards of durable actors that are being split, or wait for that.",
+            static_cast<std::size_t>(std::count_if(groups.begin(), groups.end(),
+                                                   [](const auto& one) { return one->pieces != 0; })));
   return out.text();
 }
 

@@ -24,6 +24,10 @@
 #include <utility>
 #include <vector>
 
+namespace posthorn {
+struct actor_selection;
+}
+
 namespace posthorn::cluster {
 class recovery_commands;
 }
@@ -174,6 +178,15 @@ public:
   // Runs `order` on the cluster's thread, and forwards its first response to `answer`.
   virtual void order_recovery(std::function<void(cluster::recovery_commands&, const responder&)> order,
                               responder answer) = 0;
+  // `done` is called when the cluster metadata has the plan. The shards are split afterwards.
+  virtual void reshard(std::string name, std::uint32_t count,
+                       std::function<void(const result<void>&)> done) = 0;
+  // Recovers a group of durable actors from this node's replica. The group gets its successor after `done`.
+  virtual void recover_actors(group_id group, std::function<void(const result<void>&)> done) = 0;
+  // These two block: see `durable_view`, whose work they do at the leaders.
+  [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection& which) = 0;
+  [[nodiscard]] virtual result<std::vector<std::string>> forget_actors(
+      const std::vector<std::string>& names) = 0;
   // Transfers the leadership of a group that this node leads. `done` is called when node `to` is the leader.
   virtual void hand_over(group_id group, node_number to, std::function<void(const result<void>&)> done) = 0;
   // Starts rebalancing the groups. `done` is called when the summary shows `is_spreading`.

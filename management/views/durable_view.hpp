@@ -15,6 +15,10 @@
 #include <string_view>
 #include <vector>
 
+namespace posthorn {
+struct actor_selection;
+}
+
 namespace posthorn::http {
 
 // A message or an event with the name of its struct.
@@ -93,6 +97,11 @@ public:
   // Fails with `refused` if the actor could not decode this message.
   [[nodiscard]] virtual result<void> check_message(std::string_view actor,
                                                    const typed_json& message) const = 0;
+
+  // These two block, and are for a standalone node. The second returns the names of those that existed.
+  [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection& which) = 0;
+  [[nodiscard]] virtual result<std::vector<std::string>> forget_actors(
+      const std::vector<std::string>& names) = 0;
 
   // Creates a mailbox for one reply, and returns its name. Unless `give_up` cancels the wait, `take` is
   // called once, on any thread: with the reply, or with nullopt on timeout.

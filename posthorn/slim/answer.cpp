@@ -9,6 +9,8 @@ std::optional<error> check_answer(std::string_view from, const result<envelope_p
   if (!answer) return answer.error();
   const auto found = text_property((*answer)->properties(), property::type);
   if (found == type) return std::nullopt;
+  if (found == error_reply_type)
+    return refused("the query to '" + std::string{from} + "' failed: " + error_in(**answer));
   return refused("'" + std::string{from} + "' replied with a message of type '" +
                  std::string{found.value_or("")} + "', not " + type);
 }

@@ -69,6 +69,8 @@ void add_handler(actor_kind& kind, const std::string& type, capnp::StructSchema 
                       }};
   kind.handlers[type] = run;
   kind.handlers[name] = run;
+  kind.queries.erase(type);
+  kind.queries.erase(name);
 }
 
 void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to) {

@@ -16,10 +16,13 @@
 #include "posthorn/standard.hpp"
 
 #include "broker/durable/actor_kind.hpp"
+#include "posthorn/slim/actor_search.hpp"
 #include "posthorn/slim/turn.hpp"
+#include "posthorn/slim/view.hpp"
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -59,6 +62,28 @@ void with_body(std::span<const std::byte> body, body_format format, const Use& u
   }
 }
 
+// Calls `use(State::Reader)` with a stored state, which has the schema's defaults if it is empty.
+template <class State, class Use>
+auto with_state(std::span<const std::byte> stored, const Use& use) {
+  if (stored.empty()) return use(typename State::Reader{});
+  const auto words = aligned_words(stored);
+  capnp::FlatArrayMessageReader reader{words, without_limits()};
+  return use(reader.getRoot<State>());
+}
+
+// The type of a query's reply: `Answer`, or else that of the builder which the handler takes last.
+template <class Answer, class Handler>
+struct answer_type {
+  using type = Answer;
+};
+template <class Handler>
+struct answer_type<void, Handler> {
+  template <class View, class Question, class Out>
+  static Out last_of(std::function<void(View, Question, Out)>);
+  using type =
+      typename std::remove_cvref_t<decltype(last_of(std::function{std::declval<Handler>()}))>::Builds;
+};
+
 }  // namespace detail
 
 // A shard key for `durable::shard_by`: the id up to the first `separator`, or the whole id if it has none.
@@ -91,6 +116,53 @@ public:
   template <class Message, class Handler>
   durable&& on(Handler handler) && {
     on<Message>(std::move(handler));
+    return std::move(*this);
+  }
+
+  // Answers messages of this type without a write: `handler(view<State>, Question::Reader, Answer::Builder)`.
+  // A query creates no actor, and sees every turn that was answered before it was sent. If the handler throws,
+  // the sender gets the reason as an error. `Answer` is only needed if the handler has `auto` parameters.
+  template <class Question, class Answer = void, class Handler>
+  durable&& query(Handler handler) && {
+    using reply = typename detail::answer_type<Answer, Handler>::type;
+    const actor_kind::handler run = [handler = std::move(handler)](
+                                        raw_turn& raw, std::span<const std::byte> body, body_format format) {
+      capnp::MallocMessageBuilder out;
+      detail::with_body<Question>(body, format, [&](typename Question::Reader question) {
+        detail::with_state<State>(raw.state_bytes(), [&](typename State::Reader state) {
+          auto builder = out.initRoot<reply>();
+          handler(view<State>{raw, state}, question, builder);
+        });
+      });
+      detail::reply_with(raw, type_of<reply>(), capnp::Schema::from<reply>(), out);
+    };
+    detail::add_handler(*kind_, type_of<Question>(), capnp::Schema::from<Question>(), run);
+    kind_->queries.insert({type_of<Question>(), detail::name_of<Question>()});
+    return std::move(*this);
+  }
+  // Adds an index for `node::find`. `value(State::Reader)` returns a text of up to 200 bytes, an integer, a bool
+  // or an enum; an empty `std::optional` leaves the actor out. It must depend on the state alone. If it throws,
+  // the turn fails. To change what it returns, give the index a new name or raise `schema_version`.
+  template <class Value>
+  durable&& index(std::string name, Value value) && {
+    kind_->indexes[std::move(name)] = [value = std::move(value)](std::span<const std::byte> stored) {
+      return detail::with_state<State>(
+          stored, [&](typename State::Reader state) { return detail::index_text(value(state)); });
+    };
+    return std::move(*this);
+  }
+  // Forgets an actor, as `turn.forget` does, when it has had no turn for this long and no message waits for it.
+  // Queries do not count as turns. Default: never.
+  durable&& forget_after(std::chrono::milliseconds time) && {
+    kind_->forget_after = time;
+    return std::move(*this);
+  }
+  // Sends each new state to this exchange, with the actor's name as the routing key, or else to this queue or
+  // stream. The message is part of the turn, and has the header `x-actor`. A forgotten actor sends a default state
+  // with the header `x-forgotten`.
+  durable&& changes_to(std::string name, body_format format = body_format::capnp) && {
+    kind_->changes = {std::move(name), format,
+                      format == body_format::json ? detail::name_of<State>() : type_of<State>()};
     return std::move(*this);
   }
 
@@ -223,8 +295,9 @@ public:
     kind_->is_strictly_ordered = true;
     return std::move(*this);
   }
-  // Spreads the actors over 1 to 256 Raft groups, and so over the nodes of a cluster. The number is fixed when
-  // the cluster first gets the kind. In a `service`, the service's number applies. Default: no shards.
+  // Spreads the actors over 1 to 256 Raft groups, and so over the nodes of a cluster. The number applies when
+  // the cluster first gets the kind; `posthorn actors reshard` raises it later. In a `service`, the service's
+  // number applies. Default: no shards.
   durable&& shards(std::uint32_t count) && {
     kind_->shards.service = kind_->name;
     kind_->shards.count = count;

@@ -4,6 +4,7 @@
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/patient_read.hpp"
 #include "broker/durable/router.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/cluster_node.hpp"
@@ -127,6 +128,22 @@ result<std::vector<std::string>> node::find_actors(std::string_view prefix, std:
   return broker_->context().actors->names(prefix, after, count_max);
 }
 
+actor_search node::find(std::string_view kind) const {
+  return {kind, [this](const actor_selection& which) {
+            if (others_) return others_->select(which);
+            return retry_while_unreachable([&] { return broker_->context().actors->names(which); });
+          }};
+}
+
+result<std::vector<past_event>> node::history_of(std::string_view name, std::uint64_t from,
+                                                 std::size_t count_max) const {
+  auto stored = others_ ? others_->history(name, from, count_max)
+                        : posthorn::history_of(broker_->context(), name, from, count_max);
+  if (!stored) return stored.error();
+  return std::vector<past_event>(std::make_move_iterator(stored->begin()),
+                                 std::make_move_iterator(stored->end()));
+}
+
 result<std::vector<std::byte>> node::stored_state(std::string_view name, capnp::StructSchema schema) const {
   auto found =
       others_ ? others_->state(name) : broker_->context().store.read_state(actor_registry::path_of(name));
@@ -145,9 +162,16 @@ result<actor_reference> node::find_actor(std::string_view path) const {
 }
 
 result<void> node::offer_child(const std::string& name, const child& starter) {
+  return offer_fenced(name, [starter](std::uint64_t) { return starter; });
+}
+
+result<void> node::offer_fenced(const std::string& name, std::function<child(std::uint64_t)> starter_for) {
   if (!others_)
     return refused("this node is not in a cluster: start it with cluster_settings to offer '" + name + "'");
-  return others_->offer(name, starter.definition().start);
+  return others_->offer_fenced(
+      name, [make = std::move(starter_for)](caf::actor_system& system, std::uint64_t fence) {
+        return make(fence).definition().start(system);
+      });
 }
 
 subscription node::on_event(std::function<void(const event&)> tell) { return on_event(std::move(tell), {}); }

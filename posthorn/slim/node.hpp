@@ -22,6 +22,7 @@
 #include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/answer.hpp"
 #include "posthorn/slim/durable.hpp"
+#include "posthorn/slim/past_event.hpp"
 #include "posthorn/slim/router.hpp"
 #include "posthorn/slim/service.hpp"
 
@@ -32,6 +33,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -173,6 +175,12 @@ public:
   [[nodiscard]] result<std::vector<std::string>> find_actors(std::string_view prefix,
                                                              std::size_t count_max = 100,
                                                              std::string_view after = "") const;
+  // Starts a search among the actors of a kind: `find("booking").where("step", Step::CHARGING).page(100)`.
+  [[nodiscard]] actor_search find(std::string_view kind) const;
+  // Returns up to `count_max` events that an actor has recorded, from the number `from` on. Events that the
+  // stored state includes are gone, unless the kind has `keep_events(true)`.
+  [[nodiscard]] result<std::vector<past_event>> history_of(std::string_view name, std::uint64_t from = 1,
+                                                           std::size_t count_max = 1000) const;
   // Reads the state of an actor, as of its last turn that is on disk. Returns `unreachable` if the actor has
   // no state, or its Raft group has no leader.
   template <class State>
@@ -190,10 +198,19 @@ public:
   // so do not make it in an actor's handler. "mq2:/user/workers/parser" queries only that node.
   [[nodiscard]] result<actor_reference> find_actor(std::string_view path) const;
   // Lets supervisors in the cluster start children on this node, which `start(caf::actor_system&)` spawns:
-  // see `on_node`. Returns `refused` if the name is empty or in use, or if the node is not in a cluster.
+  // see `on_node` and `singleton`. A starter may take a `std::uint64_t` as its second parameter: the fencing
+  // number, which grows with each move of a singleton, and is 0 for other children. Returns `refused` if the
+  // name is empty or in use, or if the node is not in a cluster.
   template <class Start>
   [[nodiscard]] result<void> offer(const std::string& name, Start start) {
-    return offer_child(name, {name, std::move(start)});
+    if constexpr (std::is_invocable_v<Start&, caf::actor_system&>) {
+      return offer_child(name, {name, std::move(start)});
+    } else {
+      return offer_fenced(name, [name, shared = std::make_shared<Start>(std::move(start))](auto fence) {
+        using made = std::conditional_t<std::is_integral_v<decltype(fence)>, child, void>;
+        return made{name, [shared, fence](caf::actor_system& system) { return (*shared)(system, fence); }};
+      });
+    }
   }
   // Calls `tell` for each event of an actor in the supervision tree, on all nodes of a cluster, for as long
   // as the subscription exists.
@@ -236,6 +253,8 @@ private:
   [[nodiscard]] result<std::vector<std::byte>> stored_state(std::string_view name,
                                                             capnp::StructSchema schema) const;
   [[nodiscard]] result<void> offer_child(const std::string& name, const child& starter);
+  [[nodiscard]] result<void> offer_fenced(const std::string& name,
+                                          std::function<child(std::uint64_t)> starter_for);
 
   std::shared_ptr<cluster::cluster_node> part_;  // null on a standalone node
   std::unique_ptr<posthorn::broker> broker_;

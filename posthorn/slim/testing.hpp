@@ -20,6 +20,7 @@
 #include "mailbox/message/properties.hpp"
 #include "posthorn/slim/activity.hpp"
 #include "posthorn/slim/durable.hpp"
+#include "posthorn/slim/past_event.hpp"
 #include "posthorn/slim/router.hpp"
 #include "posthorn/slim/service.hpp"
 
@@ -175,6 +176,8 @@ public:
     const auto answer =
         detail::with_message<Question>(fill, [&](const typed_message& m) { return ask_raw(to, m, within); });
     const auto type = text_property(answer->properties(), property::type);
+    if (type == error_reply_type)
+      throw test_failure{"the query to '" + std::string{to} + "' failed: " + error_in(*answer)};
     if (type != type_of<Answer>()) {
       throw test_failure{"'" + std::string{to} + "' replied with a message of type '" +
                          std::string{type.value_or("")} + "', not " + detail::name_of<Answer>()};
@@ -213,6 +216,16 @@ public:
     const auto found = stored(name);
     return read_struct<State>{found ? std::span<const std::byte>{found->state}
                                     : std::span<const std::byte>{}};
+  }
+  // Like `node::find`, but the node runs first, so that an index is complete.
+  [[nodiscard]] actor_search find(std::string_view kind) {
+    return {kind, [this](const actor_selection& which) { return select(which); }};
+  }
+  // Like `node::history_of`.
+  [[nodiscard]] std::vector<past_event> history_of(std::string_view name, std::uint64_t from = 1,
+                                                   std::size_t count_max = 1000) {
+    auto stored = events_of(name, from, count_max);
+    return {std::make_move_iterator(stored.begin()), std::make_move_iterator(stored.end())};
   }
   // Stores a state as an earlier version of the program would have, to test that this version can read it.
   // The actor must not have received a message since the node started.

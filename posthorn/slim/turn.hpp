@@ -35,6 +35,10 @@
 
 namespace posthorn {
 
+// Defined in posthorn/slim/actor_map.hpp.
+template <class Value>
+class actor_map;
+
 // Returns the `type` property of a message: its schema's 64-bit id, as 0x and 16 hexadecimal digits.
 template <class Message>
 [[nodiscard]] std::string type_of() {
@@ -262,6 +266,16 @@ public:
   void stash() { raw_.stash(); }
   // Redelivers the messages that were stashed before this turn, in order and before newer messages.
   void unstash_all() { raw_.unstash_all(); }
+
+  // One of the actor's maps, for data that is too large for its state (posthorn/slim/actor_map.hpp).
+  template <class Value>
+  [[nodiscard]] actor_map<Value> map(std::string_view name) {
+    return {raw_, name};
+  }
+
+  // Ends the actor with this turn: its state, reminders, timers, events, maps and index values are erased. The
+  // messages of this turn are still sent. Waiting and later messages go to a fresh actor of the same name.
+  void forget() { raw_.forget(); }
 
   // Dead-letters the message, and discards all other effects of this turn.
   void reject(std::string why = "the actor rejected it") { raw_.reject(std::move(why)); }

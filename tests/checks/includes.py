@@ -21,7 +21,7 @@ LAYERS = {
     "net": ["http"],
     "broker": ["queues", "journal", "durable"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
-                "recovery", "standby", "discovery", "clock"],
+                "recovery", "succession", "standby", "discovery", "clock"],
     "dashboard": [],
     "gateway": ["core", "amqp091"],
     "client": [],

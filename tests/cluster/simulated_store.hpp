@@ -63,6 +63,9 @@ public:
     if (!std::exchange(is_flushing_, true)) flush_later();
   }
 
+  void write_out(group_id, work) override { demand(false, "the groups alone write nothing out"); }
+  void pass_on(group_succession, work) override { demand(false, "the groups alone have no successors"); }
+
   // A slice has one key.
   void read_slice(group_id group, std::string name, std::function<void(slice)> done) override {
     thread_.after(disk_.delay, [this, group, name, done] {

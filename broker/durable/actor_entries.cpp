@@ -1,0 +1,81 @@
+#include "broker/durable/actor_entries.hpp"
+
+#include "broker/node_context.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn {
+
+void actor_entries::changes::erase_prefix(const std::string& prefix) {
+  for (auto at = values.lower_bound(prefix); at != values.end() && at->first.starts_with(prefix);)
+    at = values.erase(at);
+  if (!erases(prefix)) erased_prefixes.push_back(prefix);
+}
+
+void actor_entries::changes::add(changes&& later) {
+  for (const auto& prefix : later.erased_prefixes) erase_prefix(prefix);
+  for (auto& [key, one] : later.values) values.insert_or_assign(key, std::move(one));
+  later = {};
+}
+
+bool actor_entries::changes::erases(std::string_view key) const {
+  return std::any_of(erased_prefixes.begin(), erased_prefixes.end(),
+                     [key](const std::string& prefix) { return key.starts_with(prefix); });
+}
+
+std::vector<actor_entry> actor_entries::stored(const std::string& prefix, const std::string& from,
+                                               std::size_t count_max) const {
+  auto read = node_.store.read_entries({path_, prefix, from, count_max});
+  if (!read) node_.on_fatal("cannot read from the store: the entries of " + path_ + ": " + read.error().text);
+  return std::move(*read);
+}
+
+std::optional<actor_entries::value> actor_entries::get(const std::string& key) const {
+  for (const auto* layer : {&turn_, &open_, &under_way_}) {
+    if (const auto found = layer->values.find(key); found != layer->values.end()) return found->second;
+    if (layer->erases(key)) return std::nullopt;
+  }
+  auto found = stored(key, key, 1);
+  if (found.empty() || found.front().key != key) return std::nullopt;
+  return std::move(found.front().value);
+}
+
+std::vector<actor_entry> actor_entries::page(const std::string& prefix, const std::string& from,
+                                             std::size_t count_max) const {
+  // The newest change of a key comes first, and `emplace` keeps it.
+  std::map<std::string, std::optional<value>> merged;
+  bool is_erased = false;
+  for (const auto* layer : {&turn_, &open_, &under_way_}) {
+    for (auto at = layer->values.lower_bound(std::max(prefix, from));
+         at != layer->values.end() && at->first.starts_with(prefix); ++at)
+      merged.emplace(*at);
+    is_erased = layer->erases(prefix);
+    if (is_erased) break;
+  }
+  // Each change may hide one stored entry.
+  if (!is_erased) {
+    for (auto& one : stored(prefix, from, std::min(count_max, SIZE_MAX - merged.size()) + merged.size()))
+      merged.emplace(std::move(one.key), std::move(one.value));
+  }
+  std::vector<actor_entry> out;
+  for (auto& [key, one] : merged) {
+    if (one && out.size() < count_max) out.push_back({key, std::move(*one)});
+  }
+  return out;
+}
+
+void actor_entries::set(std::string key, std::optional<value> to) {
+  turn_.values.insert_or_assign(std::move(key), std::move(to));
+}
+
+void actor_entries::commit_turn(atomic_writes& writes) {
+  using action = entry_write::action;
+  for (const auto& prefix : turn_.erased_prefixes)
+    writes.entries.push_back({path_, {prefix}, action::erase_prefix});
+  for (const auto& [key, one] : turn_.values)
+    writes.entries.push_back({path_, {key, one.value_or(value{})}, one ? action::put : action::erase});
+  open_.add(std::move(turn_));
+}
+
+}  // namespace posthorn

@@ -1,0 +1,61 @@
+// The map entries and index values of one durable actor, as its turns see them: those in the store, with the
+// changes of the current turn and of earlier turns that are not readable in the store yet.
+//
+// Threads   the actor's.
+#pragma once
+
+#include "persist/tables/actor_records.hpp"
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+struct node_context;
+
+class actor_entries {
+public:
+  using value = std::vector<std::byte>;
+
+  // `path` outlives it.
+  actor_entries(node_context& node, const std::string& path) : node_{node}, path_{path} {}
+
+  [[nodiscard]] std::optional<value> get(const std::string& key) const;
+  // Returns the entries whose keys start with `prefix` and are not less than `from`, in the order of their keys.
+  [[nodiscard]] std::vector<actor_entry> page(const std::string& prefix, const std::string& from,
+                                              std::size_t count_max) const;
+  // Without a value, the entry is erased.
+  void set(std::string key, std::optional<value> to);
+  void erase_prefix(const std::string& prefix) { turn_.erase_prefix(prefix); }
+
+  void discard_turn() { turn_ = {}; }
+  // Appends the changes of the current turn to `writes`.
+  void commit_turn(atomic_writes& writes);
+  void on_batch_taken() { under_way_.add(std::move(open_)); }
+  void on_batch_written() { under_way_ = {}; }
+
+private:
+  // The prefixes are erased first.
+  struct changes {
+    std::vector<std::string> erased_prefixes;
+    std::map<std::string, std::optional<value>> values;
+
+    void erase_prefix(const std::string& prefix);
+    // Leaves `later` empty.
+    void add(changes&& later);
+    [[nodiscard]] bool erases(std::string_view key) const;
+  };
+
+  [[nodiscard]] std::vector<actor_entry> stored(const std::string& prefix, const std::string& from,
+                                                std::size_t count_max) const;
+
+  node_context& node_;
+  const std::string& path_;
+  changes under_way_, open_, turn_;  // from the oldest to the newest
+};
+
+}  // namespace posthorn

@@ -1,0 +1,62 @@
+// An order is something that the node itself asks of a durable actor. It runs as a turn without a handler. A
+// due timer sends it through the mailbox, and an operator or a sweep sends it directly.
+//
+// Threads   any.
+#pragma once
+
+#include "base/result.hpp"
+#include "mailbox/message/envelope.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+namespace posthorn {
+
+struct node_context;
+
+struct order_text {
+  // The values are stored in timers.
+  enum class verb : std::uint8_t {
+    forget = 0,
+    refresh = 1,  // writes the index values and the `forget_after` timer that the kind has by now
+    expire = 2,   // the actor has had no turn for `idle_time`
+    remove = 3,   // the records of a forgotten actor are no longer needed
+  };
+  verb what = verb::refresh;
+  std::chrono::milliseconds idle_time{0};
+
+  [[nodiscard]] envelope_ptr as_message(std::string_view actor) const;
+  // Returns nullopt for an ordinary message.
+  [[nodiscard]] static std::optional<order_text> in(const envelope& message);
+};
+
+// Reports exactly once, also if the actor stops or its lead ends before the order is durable.
+class actor_order {
+public:
+  using outcome = std::function<void(const result<void>&)>;
+
+  actor_order(order_text::verb verb, outcome done) : what{verb}, done_{std::move(done)} {}
+  ~actor_order() { report(overloaded("the actor is restarting or changing its leader: try again")); }
+  actor_order(const actor_order&) = delete;
+  actor_order& operator=(const actor_order&) = delete;
+
+  void report(const result<void>& how) {
+    if (done_) std::exchange(done_, nullptr)(how);
+  }
+
+  const order_text::verb what;
+
+private:
+  outcome done_;
+};
+
+// Returns true if all members of the cluster can store forgotten actors, maps and indexes.
+[[nodiscard]] bool supports_orders(const node_context& node);
+inline constexpr std::string_view orders_need_upgrade =
+    " requires that all members of the cluster run this version of Posthorn: upgrade the others";
+
+}  // namespace posthorn

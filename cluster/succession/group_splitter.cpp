@@ -1,0 +1,121 @@
+#include "cluster/succession/group_splitter.hpp"
+
+#include "base/fault_injection.hpp"
+#include "broker/access_registry.hpp"
+
+#include <algorithm>
+
+namespace posthorn::cluster {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+// Clients wait meanwhile, so the group then serves them for a while before it tries again.
+constexpr auto closed_time_max = 5000ms, split_retry_pause = 5000ms;
+// A replica that reports later needs a full copy of each successor.
+constexpr auto straggler_wait = 1000ms;
+constexpr auto seal_repeat_pause = 500ms, split_warning_pause = 60'000ms;
+
+// Two closed groups could wait for each other's outboxes.
+const group_record* next_to_split(const access_registry& access) {
+  const group_record* out = nullptr;
+  for (const auto& one : access.groups()) {
+    if (one->pieces != 0 && !one->survivor && (out == nullptr || one->id < out->id)) out = one.get();
+  }
+  return out;
+}
+
+}  // namespace
+
+void group_splitter::go_on(const access_registry& access) {
+  const auto* const group = next_to_split(access);
+  const auto id = group != nullptr ? group->id : group_id{};
+  if (id != current_) {
+    if (closed_since_) reopen();
+    current_ = id;
+    majority_since_.reset();
+    next_try_ = {};
+  }
+  // A split that has to wait for an earlier one, or for a recovery, serves its clients until then.
+  for (const auto& one : access.groups()) {
+    const bool must_open = one->pieces != 0 && (one->id != id || !closed_since_);
+    if (must_open && with_.leads.state_of(one->id) == state::closed && !with_.leads.is_sealed(one->id))
+      with_.groups.lead_anew(one->id);
+  }
+  if (group == nullptr) return;
+  if (with_.groups.leader_of(id) != with_.node.number) return closed_since_ ? reopen() : void();
+  if (with_.leads.is_sealed(id)) return replace_if_ready(*group);
+  close_and_seal(access, id);
+}
+
+void group_splitter::close_and_seal(const access_registry& access, group_id group) {
+  const auto now = with_.network.now();
+  const auto lead = with_.leads.state_of(group);
+  if (!closed_since_) {
+    if (lead != state::open || now < next_try_) return;
+    // The successors of the last split may have messages to take.
+    const auto all = access.groups();
+    if (std::any_of(all.begin(), all.end(), [this](const auto& one) {
+          return !one->ancestors.empty() && !with_.groups.leader_of(one->id);
+        }))
+      return;
+    if (with_.groups.is_full(group)) return postpone("a disk is full");
+    if (with_.leads.has_stalled_outbox(group))
+      return postpone("it has messages that their receiver does not take");
+    with_.leads.keep_closed(group, true);
+    closed_since_ = now;
+  }
+  if (now - *closed_since_ > closed_time_max) {
+    reopen();
+    return postpone("its outgoing messages were not delivered in time");
+  }
+  if (lead == state::open) return with_.groups.lead_anew(group);
+  if (lead != state::closed || now < next_seal_) return;
+  if (!with_.leads.has_empty_outboxes(group) && with_.node.faults.in_cluster != "split_undrained") return;
+  next_seal_ = now + seal_repeat_pause;
+  fault_site("split.sealing");
+  with_.leads.seal(group);
+}
+
+void group_splitter::replace_if_ready(const group_record& group) {
+  const auto is_ready = [&group](node_number node) {
+    return std::find(group.ready.begin(), group.ready.end(), node) != group.ready.end();
+  };
+  int surplus = 0;
+  bool are_all_ready = true;
+  for (const auto& figures : with_.groups.figures()) {
+    if (figures.id != group.id) continue;
+    for (const auto& replica : figures.replicas) {
+      if (!replica.votes) continue;
+      surplus += is_ready(replica.node) ? 1 : -1;
+      are_all_ready = are_all_ready && is_ready(replica.node);
+    }
+  }
+  if (surplus <= 0) return;
+  const auto members = with_.members.members();
+  for (const auto& one : members->members)
+    are_all_ready = are_all_ready && (!one.is_standby || is_ready(one.number));
+  const auto now = with_.network.now();
+  majority_since_ = majority_since_.value_or(now);
+  if (!are_all_ready && now - *majority_since_ < straggler_wait) return;
+  fault_site("split.replacing");
+  with_.propose({succession_change::step::replace, {group.id}});
+}
+
+void group_splitter::reopen() {
+  with_.leads.keep_closed(current_, false);
+  closed_since_.reset();
+}
+
+void group_splitter::postpone(const std::string& why) {
+  const auto now = with_.network.now();
+  next_try_ = now + split_retry_pause;
+  if (now < next_warning_) return;
+  next_warning_ = now + split_warning_pause;
+  with_.node.log(node_context::severity::warning, "the split of Raft group " +
+                                                      std::to_string(current_.value) + " waits, because " +
+                                                      why + ": see `posthorn status`");
+}
+
+}  // namespace posthorn::cluster
