@@ -9,17 +9,16 @@
 #include "broker/durable/history.hpp"
 #include "broker/durable/known_senders.hpp"
 #include "broker/durable/message_tree.hpp"
+#include "broker/durable/state_loading.hpp"
 #include "broker/durable/trace_context.hpp"
 #include "broker/durable/turn.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <capnp/message.h>
-#include <capnp/serialize.h>
 
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
 #include <exception>
 #include <map>
 #include <optional>
@@ -28,24 +27,9 @@ namespace posthorn {
 
 namespace {
 
-// Events that are read from the store at once.
-constexpr std::size_t page_max = 256;
 // An unchanged state up to this size is written anyway. That touches one page, as the record of the mailbox
 // would, and keeps the actor's count of turns exact.
 constexpr std::size_t rewritten_size_max = 1024;
-
-std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message) {
-  const auto words = capnp::messageToFlatArray(message);
-  const auto bytes = words.asBytes();
-  const auto* first = reinterpret_cast<const std::byte*>(bytes.begin());
-  return {first, first + bytes.size()};
-}
-
-// Matches the correlation ids that `raw_turn::ask_raw` makes.
-bool is_id_of_question(std::string_view id) {
-  return id.starts_with("ask-") && std::count(id.begin(), id.end(), '-') == 3 &&
-         id.find_first_not_of("0123456789-", 3) == std::string_view::npos;
-}
 
 // Tells the program's tracer of a turn when it is over, however it ends.
 class span_teller {
@@ -136,13 +120,18 @@ public:
                      std::to_string(kind_->schema_version) + ": start a newer program");
     }
     if (!recovered_) {
-      if (auto r = migrate(); !r) return r;
+      const auto stored_version = state_.schema_version;
+      auto migrated = migrate_state(*kind_, name_, state_);
+      to_be_written_ = to_be_written_ || state_.schema_version != stored_version;
+      if (!migrated) return migrated;
       // A turn could not read it, and its message would go to the dead letters for that.
       if (const auto checked = state_.state.empty() ? result<void>{} : check_tree(state_.state); !checked) {
         return refused("the state of actor '" + name_ + "' " + checked.error().text +
                        "; its messages are kept, and nothing was changed");
       }
-      if (auto r = recover(); !r) return r;
+      const auto last = replay_events(node_, *kind_, name_, state_);
+      if (!last) return last.error();
+      last_event_ = *last;
       recovered_ = true;
     }
     return {};
@@ -225,9 +214,6 @@ public:
     const auto open = std::find(state_.questions.begin(), state_.questions.end(), question.value_or(""));
     // An answer races with its deadline, and the other of the two has come first.
     if (is_answer && open == state_.questions.end()) return without_effect();
-    // The same for the reply to an earlier actor of this name, which must not create a new one.
-    if (!exists() && question && is_id_of_question(*question) && !reply_to_of(envelope.properties()))
-      return end_if_unborn(sent, when);
     const auto where = vhost->snapshot();
     const auto trace = trace_of(message);
     auto parts = parts_for(*where, message, sent, when);
@@ -277,7 +263,7 @@ public:
                        "turn.record: record an event, or let the state be written");
     }
     if (only_reads) return end_if_unborn(sent, when);
-    if (turn.forgets()) return forget(sent, when);
+    if (turn.forgets()) return forget(sent, when, !turn.asked().empty());
     auto event = last_event_;
     for (const auto& e : turn.events()) {
       sent.writes.events.push_back({state_.path, ++event, encode_event(e.type, e.body)});
@@ -460,7 +446,8 @@ private:
 
   // The mailbox stays, so that waiting messages go to a fresh actor, and duplicates are still recognised. The
   // numbers of turns and events go on, because the same batch may contain turns of that actor.
-  answer forget(outgoing& sent, const occasion& when) {
+  answer forget(outgoing& sent, const occasion& when, bool has_asked = false) {
+    const bool awaits_replies = has_asked || !state_.questions.empty();
     if (exists()) figures_.on_forgotten();
     entries_.discard_turn();
     entries_.erase_prefix({});
@@ -473,14 +460,15 @@ private:
     ++state_.turn;
     changed_ = to_be_written_ = recovered_ = true;
     is_indexed_ = false;
-    plan_removal(sent, when.now);
+    // A late reply must not create a fresh actor.
+    plan_removal(sent, when.now, awaits_replies ? known_senders::silence_max : 0);
     answer out;
     out.is_forgotten = true;
     return out;
   }
 
-  void plan_removal(outgoing& sent, std::int64_t now) {
-    const auto retention = port_.is_replicated() ? forget_timer::replicated_retention.count() : 0;
+  void plan_removal(outgoing& sent, std::int64_t now, std::int64_t retention = 0) {
+    if (port_.is_replicated()) retention = std::max(retention, forget_timer::replicated_retention.count());
     end_.on_forgotten(sent.writes, now, std::max(now + retention, senders_.needed_until()));
   }
 
@@ -575,98 +563,12 @@ private:
     return !kind_->journal.same_state(*next, flat_bytes(expected));
   }
 
-  // The state as this program's version of the kind has it. It is written with the next turn.
-  result<void> migrate() {
-    if (state_.state.empty()) return {};
-    const auto text = [](std::uint64_t type) {
-      char out[19];
-      std::snprintf(out, sizeof out, "0x%016llx", static_cast<unsigned long long>(type));
-      return std::string{out};
-    };
-    const auto fits = [&](std::uint64_t wanted) {
-      return state_.type == 0 || wanted == 0 || state_.type == wanted ||
-             kind_->former_state_types.contains(state_.type);
-    };
-    for (auto step = kind_->migrations.lower_bound(static_cast<std::uint32_t>(state_.schema_version));
-         step != kind_->migrations.end() && step->first < kind_->schema_version; ++step) {
-      const auto which = "the state of actor '" + name_ + "', of version " + std::to_string(step->first);
-      if (!fits(step->second.from)) {
-        return refused(which + ", has the type " + text(state_.type) + ", and its migration expects " +
-                       text(step->second.from) + "; nothing was changed");
-      }
-      try {
-        state_.state = step->second.run(state_.state);
-      } catch (const std::exception& e) {
-        return refused(which + ", cannot be migrated: " + e.what() + "; nothing was changed");
-      } catch (...) {
-        return refused(which +
-                       ", cannot be migrated: the function threw an exception that is not a std::exception");
-      }
-      state_.type = step->second.to;
-      state_.schema_version = step->first + 1;
-      to_be_written_ = true;
-    }
-    if (fits(kind_->state_type)) return {};
-    return refused("the state of actor '" + name_ + "' has the type " + text(state_.type) +
-                   ", and the kind '" + kind_->name + "' has " + text(kind_->state_type) +
-                   ": if the struct was only renamed, declare that with state_alias(" + text(state_.type) +
-                   "), otherwise migrate it; nothing was changed");
-  }
-
   // The turn's part of the trace that its message belongs to.
   std::optional<trace_context> trace_of(const delivery& message) const {
     const auto parent = trace_context::of(message.message->properties());
     if (!parent) return std::nullopt;
     return parent->child(name_ + '#' + std::to_string(message.at.value) + '.' +
                          std::to_string(message.attempts));
-  }
-
-  // The state is what was written last, and the events that came since. Of a kind without a journal, there are none.
-  result<void> recover() {
-    std::optional<capnp::MallocMessageBuilder> state;
-    auto next = state_.last_event + 1;
-    for (std::size_t read = page_max; read == page_max;) {
-      const auto page = node_.store.read_history(state_.path, next, page_max);
-      if (!page) {
-        node_.on_fatal("cannot read from the store: the events of " + state_.path + ": " + page.error().text);
-      }
-      read = page->size();
-      for (const auto& stored : *page) {
-        if (auto r = apply(stored, next++, state); !r) return r;
-      }
-    }
-    if (!state) return {};
-    state_.state = flat_bytes(*state);
-    last_event_ = next - 1;
-    return {};
-  }
-
-  result<void> apply(const actor_event& stored, std::uint64_t number,
-                     std::optional<capnp::MallocMessageBuilder>& state) const {
-    if (stored.number != number) {
-      return corrupted(
-          "event " + std::to_string(number) + " of actor '" + name_ + "' is missing: the next is " +
-          std::to_string(stored.number) +
-          "; restore a backup, or on a member of a cluster move the leadership to another replica");
-    }
-    const auto event = decode_event(stored);
-    if (!event) return event.error();
-    const auto which =
-        "event " + std::to_string(number) + " of actor '" + name_ + "', of type " + event->type;
-    const auto found = kind_->journal.appliers.find(event->type);
-    if (found == kind_->journal.appliers.end()) {
-      return refused(which + ", is not known to the kind '" + kind_->name +
-                     "': start a program whose kind has on_event for it; nothing was changed");
-    }
-    try {
-      if (!state) kind_->journal.load_state(state.emplace(), state_.state);
-      found->second(*state, event->body);
-    } catch (const std::exception& e) {
-      return refused(which + ", cannot be applied: " + e.what());
-    } catch (...) {
-      return refused(which + ", cannot be applied: on_event threw an exception that is not a std::exception");
-    }
-    return {};
   }
 
   // fixed after construction

@@ -34,7 +34,6 @@ void group_splitter::go_on(const access_registry& access) {
   if (id != current_) {
     if (closed_since_) reopen();
     current_ = id;
-    majority_since_.reset();
     next_try_ = {};
   }
   // A split that has to wait for an earlier one, or for a recovery, serves its clients until then.
@@ -42,11 +41,16 @@ void group_splitter::go_on(const access_registry& access) {
     const bool must_open = one->pieces != 0 && (one->id != id || !closed_since_);
     if (must_open && with_.leads.state_of(one->id) == state::closed && !with_.leads.is_sealed(one->id))
       with_.groups.lead_anew(one->id);
+    // A group with a lower id may be planned after the seal, and have messages for this one's successors.
+    if (one->pieces != 0 && !one->survivor && with_.groups.leader_of(one->id) == with_.node.number &&
+        with_.leads.is_sealed(one->id))
+      replace_if_ready(*one);
   }
+  std::erase_if(majority_since_,
+                [&access](const auto& one) { return access.find_group(one.first) == nullptr; });
   if (group == nullptr) return;
   if (with_.groups.leader_of(id) != with_.node.number) return closed_since_ ? reopen() : void();
-  if (with_.leads.is_sealed(id)) return replace_if_ready(*group);
-  close_and_seal(access, id);
+  if (!with_.leads.is_sealed(id)) close_and_seal(access, id);
 }
 
 void group_splitter::close_and_seal(const access_registry& access, group_id group) {
@@ -97,8 +101,8 @@ void group_splitter::replace_if_ready(const group_record& group) {
   for (const auto& one : members->members)
     are_all_ready = are_all_ready && (!one.is_standby || is_ready(one.number));
   const auto now = with_.network.now();
-  majority_since_ = majority_since_.value_or(now);
-  if (!are_all_ready && now - *majority_since_ < straggler_wait) return;
+  const auto since = majority_since_.try_emplace(group.id, now).first->second;
+  if (!are_all_ready && now - since < straggler_wait) return;
   fault_site("split.replacing");
   with_.propose({succession_change::step::replace, {group.id}});
 }

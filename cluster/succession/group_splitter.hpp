@@ -15,6 +15,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <optional>
 
 namespace posthorn::cluster {
@@ -45,7 +46,8 @@ private:
 
   parts with_;
   group_id current_{};
-  std::optional<time> closed_since_, majority_since_;
+  std::optional<time> closed_since_;
+  std::map<group_id, time> majority_since_;  // a majority has reported the seal since then
   time next_try_{0}, next_seal_{0}, next_warning_{0};
 };
 
