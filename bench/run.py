@@ -29,7 +29,7 @@ from results_page import OLD, OWN, PEER, Results
 HERE = pathlib.Path(__file__).resolve().parent
 MANUAL_SECONDS_MAX = 310
 # Longer experiments, each with options and a report of its own. Each is the script of that name in this folder.
-STUDIES = ("compare", "versions", "instructions", "few", "across", "replicated", "everywhere", "curves", "lists", "watched",
+STUDIES = ("compare", "versions", "instructions", "few", "across", "replicated", "shards", "everywhere", "curves", "lists", "watched",
            "answers_under_load")
 
 

@@ -8,3 +8,4 @@ struct Counter { count @0 :UInt64; }
 struct Tick { pass @0 :Bool; }
 struct Ask {}
 struct Answer { count @0 :UInt64; }
+struct Hop { seed @0 :UInt32; crosses @1 :Bool; }  # shard_node.cpp passes this from actor to actor for ever

@@ -55,6 +55,7 @@ struct typed_message {
 inline constexpr std::string_view schedule_header = "x-schedule";
 // A query that fails gets a reply of this type, whose body is the reason as a JSON string.
 inline constexpr std::string_view error_reply_type = "posthorn.error";
+// Returns the reason in such a reply.
 [[nodiscard]] std::string error_in(const envelope& reply);
 // The correlation ids of this actor's questions begin with this.
 [[nodiscard]] std::string question_prefix(mailbox_id asker);

@@ -17,6 +17,7 @@ struct Account {
   receivedMark @7 :UInt64;
   refusedMark @8 :UInt64;
   lastOrders @9 :List(UInt64);  # the number of each client's last order; 0: none
+  currency @10 :Text;           # from version 1 on: see `--currency`
 }
 
 # Gives the account its first money, once.

@@ -5,6 +5,8 @@
 #include "posthorn/http.hpp"
 #include "posthorn/node.hpp"
 
+#include <capnp/dynamic.h>
+
 #include <CLI/CLI.hpp>
 
 #include <chrono>
@@ -33,6 +35,7 @@ struct settings {
   std::optional<std::uint16_t> http_port;  // 0: any free one
   std::string branch;                      // empty: the node is alone
   std::uint32_t shards = 0;                // for each branch; 0: none
+  std::string currency;                    // empty: the accounts have version 0
   posthorn::cluster_settings cluster;
   posthorn::amqp_settings amqp{.host = "127.0.0.1"};
 };
@@ -44,6 +47,14 @@ int fail(const posthorn::error& why) {
 
 posthorn::result<void> add_accounts(const settings& s, posthorn::node& node, const std::string& kind) {
   auto all = accounts(kind).idle_after(std::chrono::milliseconds{s.idle_after});
+  if (!s.currency.empty()) {
+    all = posthorn::durable<bank::Account>{all}.schema_version(1).migrate<bank::Account>(
+        0, [currency = s.currency](auto before, auto now) {
+          for (const auto field : capnp::Schema::from<bank::Account>().getFields())
+            capnp::toDynamic(now).set(field, capnp::toDynamic(before).get(field));
+          now.setCurrency(currency);
+        });
+  }
   return s.shards == 0 ? node.add(all) : node.add(std::move(all).shards(s.shards));
 }
 
@@ -124,6 +135,7 @@ void add_branch_options(CLI::App& app, settings& s) {
   app.add_option("--amqp-host", s.amqp.host, "for tellers")->capture_default_str()->needs(branch);
   app.add_option("--shards", s.shards, "spread each branch over all nodes, in this many shards")
       ->needs(branch);
+  app.add_option("--currency", s.currency, "a newer release, which adds this currency to existing accounts");
   for (const auto* of_clerk : {"--clients", "--transfers", "--check", "--kill-every"})
     branch->excludes(of_clerk);
 }

@@ -115,7 +115,13 @@ public:
             say("* took " + std::to_string(number.getValue()));
           })));
     } else if (verb == "offer") {
-      checked(node_.offer("echo", start_echo));
+      checked(node_.offer("echo", [start_echo](caf::actor_system& system, std::uint64_t fence) {
+        if (fence != 0) say("* runs the singleton with fence " + std::to_string(fence));
+        return start_echo(system);
+      }));
+    } else if (verb == "singleton") {
+      checked(node_.supervise(
+          posthorn::group(name).intensity(10, 60s).with({"echo", posthorn::singleton{"echo"}})));
     } else if (verb == "supervise") {
       const auto child = more.empty() ? posthorn::child("echo", start_echo)
                                       : posthorn::child("echo", posthorn::on_node{more, "echo"});
@@ -128,8 +134,8 @@ public:
       watches_.push_back(node_.on_event(print, {.below = name}));
     } else {
       throw std::runtime_error{
-          "the commands are add, count, send, ask, state, list, consume, offer, supervise, tell, request and "
-          "watch"};
+          "the commands are add, count, send, ask, state, list, consume, offer, supervise, singleton, tell, "
+          "request and watch"};
     }
     return "done";
   }

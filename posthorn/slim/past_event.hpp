@@ -1,4 +1,4 @@
-// An event from the history of a durable actor, as `node::history_of` returns it.
+// An event from the history of a durable actor, as the node's `history_of` returns it.
 #pragma once
 
 #include "posthorn/standard.hpp"
@@ -13,7 +13,7 @@ namespace posthorn {
 
 class past_event {
 public:
-  // Called by `node::history_of`.
+  // Called by the node.
   explicit past_event(history_event stored) : stored_{std::move(stored)} {}
 
   // An actor's events are numbered without gaps.

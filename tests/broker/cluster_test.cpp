@@ -119,6 +119,55 @@ caf::error next_down(const caf::scoped_actor& self) {
 
 }  // namespace
 
+TEST_CASE_METHOD(two_nodes, "a program without the kind queries, searches and reads histories", "[cluster]") {
+  REQUIRE(why_not(b->add(
+              durable<bank::Account>("account")
+                  .shards(3)
+                  .keep_events(true)
+                  .on_event<bank::Deposit>([](auto state, auto m) { state.setBalance(m.getAmount()); })
+                  .on<bank::Deposit>([](auto& t, auto m) {
+                    t.template record<bank::Deposit>([&](auto event) { event.setAmount(m.getAmount()); });
+                  })
+                  .query<bank::Ask, bank::Balance>([](auto account, auto, auto out) {
+                    if (!account.exists()) throw std::runtime_error{"no such account"};
+                    out.setAmount(account.state().getBalance());
+                  })
+                  .index("odd", [](auto account) { return account.getBalance() % 2 != 0; }))) == "");
+  REQUIRE(eventually([this] { return a->find("account").where("odd", true).page(1).has_value(); }));
+  for (int id = 0; id < 6; ++id) {
+    const auto name = "account/" + std::to_string(id);
+    // The query does not overtake the message before it.
+    auto sent = a->send<bank::Deposit>(name, [id](auto m) { m.setAmount(id); });
+    CHECK(a->ask<bank::Ask, bank::Balance>(name, patience, [](auto) {}).value()->get().getAmount() == id);
+    CHECK(why_not(sent.get()) == "");
+  }
+  CHECK_THAT(why_not(a->ask<bank::Ask, bank::Balance>("account/x", patience, [](auto) {})),
+             ContainsSubstring("no such account"));
+  CHECK(a->find("account").page(100).value().size() == 6);
+  CHECK(a->find("account").where("odd", true).page(5, "account/1").value() ==
+        std::vector<std::string>{"account/3", "account/5"});
+  CHECK(a->history_of("account/4").value().at(0).as<bank::Deposit>()->get().getAmount() == 4);
+  CHECK(a->history_of("account/4", 2).value().empty());
+}
+
+TEST_CASE_METHOD(two_nodes, "two supervisors share one singleton, and restart it", "[cluster]") {
+  const auto starts = std::make_shared<std::atomic<int>>(0);
+  REQUIRE(b->offer("servant", [starts](caf::actor_system& system, std::uint64_t fence) {
+    *starts += fence != 0 ? 1 : 100;
+    return start_servant(system);
+  }));
+  const auto staff = group("staff").intensity(10, 60s).with(child("servant", singleton{"servant"}));
+  REQUIRE(why_not(a->supervise(staff)) == "");
+  REQUIRE(why_not(b->supervise(staff)) == "");
+  const auto far = a->find_actor("/user/staff/servant").value();
+  CHECK(order(far, "hello") == "hello!");
+  CHECK(*starts == 1);
+  CHECK(order(far, "fail") == "fail!");
+  REQUIRE(eventually([&] { return *starts == 2 && far.get() && order(far, "hello") == "hello!"; }));
+  CHECK_THAT(why_not(a->supervise(group("wrong").with(child("x", singleton{"a b"})))),
+             ContainsSubstring("cannot be the name of a singleton"));
+}
+
 TEST_CASE_METHOD(two_nodes, "a program without a sharded kind reaches all of its shards", "[cluster]") {
   REQUIRE(why_not(b->add(durable<bank::Account>("account")
                              .shards(4)

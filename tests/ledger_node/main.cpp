@@ -6,6 +6,8 @@
 // LEDGER_SHARDS=N makes a service with N shards of the two kinds and the activity "detour". Then LEDGER_SECOND_SHARDS=N gives
 // "second" shards of its own, LEDGER_RELEASE=N is the release, LEDGER_MIGRATES=1 raises the schema version of "first", and
 // LEDGER_SEPARATOR=C changes its shard key.
+//
+// With LEDGER_NOTES=N, the node has only the kind "note", in N shards. It has a query and an index, and the number 0 forgets it.
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "node/daemon.hpp"
@@ -112,7 +114,27 @@ posthorn::result<void> add_service(posthorn::broker& node, std::uint32_t shards)
   return node.context().actors->add(std::move(*kinds));
 }
 
+posthorn::durable<ledger::Total> notes() {
+  return posthorn::durable<ledger::Total>("note")
+      .idle_after(std::chrono::milliseconds{100})
+      .on<ledger::Add>([](turn& t, ledger::Add::Reader add) {
+        if (add.getNumber() == 0) return t.forget();
+        add_to(t.state(), add);
+        t.map<ledger::Add>("numbers").put(std::to_string(add.getNumber()), [](auto) {});
+      })
+      .query<ledger::Show, ledger::Total>([](auto note, auto, auto out) {
+        if (note.id() == "broken") throw std::runtime_error{"it is unreadable"};
+        out.setCount(note.state().getCount());
+        out.setSum(note.template map<ledger::Add>("numbers").page(100).size());
+      })
+      .index("sum", [](auto note) { return note.getSum(); });
+}
+
 posthorn::result<void> add_kinds(posthorn::broker& node) {
+  if (std::getenv("LEDGER_NOTES") != nullptr) {
+    const auto shards = number_in_environment("LEDGER_NOTES");
+    return node.context().actors->add({shards == 0 ? notes().kind() : notes().shards(shards).kind()});
+  }
   if (const auto shards = number_in_environment("LEDGER_SHARDS"); shards != 0)
     return add_service(node, shards);
   std::vector<std::shared_ptr<const posthorn::actor_kind>> kinds{

@@ -79,6 +79,8 @@ void harm_disk(world& all, std::size_t place) {
   }
 }
 
+}  // namespace
+
 void harm(trial& run, bool may_wipe) {
   auto& all = run.all;
   auto& chance = all.time.chance;
@@ -108,8 +110,6 @@ void harm(trial& run, bool may_wipe) {
   all.crash(place);
   if (chance.one_in(3)) all.start(place);
 }
-
-}  // namespace
 
 void storm(trial& run) {
   auto& all = run.all;

@@ -30,13 +30,13 @@ public:
 
   [[nodiscard]] node_client& client(std::size_t place) const { return *present_[place]; }
   void await(const char* promise, ms limit, const std::function<bool()>& is_done);
+  void administrate(std::size_t place, access_command command);
   void hand_over(group_id group, std::optional<std::size_t> to);
 
 private:
   void connect(process& to);
   void tick();
   void act(std::size_t place);
-  void administrate(std::size_t place, access_command command);
   [[nodiscard]] std::string what_is_left() const;
   [[nodiscard]] bool are_stores_equal() const;
 
@@ -45,6 +45,8 @@ private:
   bool has_begun_ = false;
 };
 
+// The seed chooses one fault.
+void harm(trial& run, bool may_wipe);
 // The seed chooses the limits, one fault whose pause is measured, and then faults on top of each other.
 void storm(trial& run);
 

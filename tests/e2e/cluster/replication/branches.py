@@ -11,7 +11,8 @@ class branch(member):
     def command(self):
         return [self.binary, "--branch", self.name, "--data-dir", self.data_dir, "--amqp-port", str(self.port),
                 "--http-port", str(self.http_port), "--cluster", self.listen, "--cluster-nodes", ",".join(self.listed),
-                "--cluster-secret-file", self.secret_file, *self.options]
+                "--cluster-secret-file", self.secret_file, *(["--cluster-advertise", self.address] if self.address != self.listen else []),
+                *self.options]
 
     def spawn(self):
         self.starts = getattr(self, "starts", 0) + 1
@@ -25,8 +26,8 @@ class branch(member):
 class branches(cluster):
     member_type = branch
 
-    def __init__(self, t, options=()):
-        super().__init__(t, 0, options, start=False)
+    def __init__(self, t, options=(), relayed=False):
+        super().__init__(t, 0, options, start=False, relayed=relayed)
         for name in NAMES:
             self.add(name, binary=program(t, "bank"))
         for each in self.nodes:

@@ -242,3 +242,47 @@ def test_a_child_on_another_node_follows_its_supervisor(t):
     mq3.comes_to(f"request {path} c", "c from mq2")
     mq1.end()
     mq2.prints(f"{guest} stopped", 2)
+
+
+def test_a_singleton_moves_when_its_node_dies_or_freezes(t):
+    group = programs(t, 3, brokers=1)
+    hosts = group[:3]
+    for each in hosts:
+        each.do("offer", "singleton one")
+
+    def fences(nodes):
+        return sorted((int(line.split()[-1]), each.name) for each in nodes for line in each.lines(True) if "with fence" in line)
+
+    def newest(nodes, above):
+        """Waits until all these nodes reach the one that has started it last."""
+        def agreed():
+            found = [each for each in fences(nodes) if each[0] > above]
+            return found and all(each.answer("request /user/one/echo hi") == f"hi from {found[-1][1]}" for each in nodes) and found[-1]
+        fence, name = poll("all nodes reach one singleton", agreed, WITHIN)
+        return fence, next(each for each in nodes if each.name == name)
+
+    fence, host = newest(hosts, 0)
+    poll("the programs have the replicas", lambda: {each.name for each in hosts} == {
+        one["node"] for one in group[3].api("GET", "actors/shards")[0]["replicas"] if one["votes"]}, WITHIN)
+    for harm in ("kill", "freeze"):
+        fence, host = newest(hosts, 0)
+        began = time.monotonic()
+        getattr(host, harm)()
+        others = [each for each in hosts if each is not host]
+        poll("another node starts it", lambda others=others, fence=fence: any(each[0] > fence for each in fences(others)), WITHIN)
+        t.note(f"after a {harm}, it runs again in {time.monotonic() - began:.2f} s")
+        if harm == "kill":
+            host.start()
+            host.do("offer", "singleton one")
+        else:
+            host.thaw()
+        newest(hosts, fence)
+        group.wait_formed()
+
+    def running():
+        return sum("singleton:echo" in each.posthorn("actors", "tree", "/guests").stdout for each in hosts)
+    for each in hosts:
+        each.installed_command = group[3].installed_command
+    poll("it runs once", lambda: running() == 1, WITHIN)
+    numbers = [number for number, _ in fences(hosts)]
+    equal(len(set(numbers)), len(numbers), "the fencing numbers")

@@ -3,9 +3,7 @@ import collections
 import itertools
 import re
 
-from branches import branches
 from cluster_backup import back_up, found_with, restore
-from cluster_bank import teller
 from cluster_harness import cluster
 from cluster_standby import add_standbys, start_following, wait_followed
 from cluster_turns import audit, confirming
@@ -148,25 +146,6 @@ def test_turns_between_shards_take_effect_once_under_kill_9(t):
         busy.go_on([each for each in group if each is not victim], 40)
         victim.start(WITHIN)
     audit(t, busy)
-
-
-def test_the_sharded_bank_keeps_every_cent(t):
-    """`--rounds 100` is the long form."""
-    group = branches(t, ["--shards", "3"])
-    books = teller(t, group)
-    books.begin()
-    for number in range(t.rounds(3)):
-        victims = t.random.sample(group.nodes, 1 + number % 3)
-        for each in victims:
-            each.kill()
-        if len(victims) == 1:
-            books.go_on()
-        group.start()
-        books.go_on()
-    books.finish()
-    books.check("in the end")
-    equal(len(group[0].api("GET", "cluster")["groups"]), 9)
-    t.note(f"{sum(books.confirmed)} transfers confirmed, sum {books.output()[-1][1]}")
 
 
 def test_a_standalone_service_grows_to_three_and_five_nodes_and_shrinks(t):
