@@ -14,6 +14,7 @@ import { supervisionOf } from '../parts/problem';
 import { openSheet } from '../parts/sheet';
 import { Answer, When } from '../parts/states';
 import { bytes, count, counted, duration, printable, shortened } from '../parts/words';
+import { ForgetActors, mayForget } from './actor-forget';
 import { ActorMessage } from './actor-message';
 import { giveOrder } from './supervision-orders';
 import { StartTrace } from './trace-start';
@@ -166,6 +167,11 @@ function Orders({ name, mayRead, isAwake }: { name: string; mayRead: boolean; is
         <StartTrace watch={{ vhost: '/', queue: name }} />
         {isAdministrator.value && order('restart', 'Restart')}
         {isAdministrator.value && order('kill', 'Kill', 'no')}
+        {mayForget(name) && (
+          <Open kind="no" run={() => openSheet(<ForgetActors name={name} />)}>
+            Forget…
+          </Open>
+        )}
       </div>
       {mayRead && (
         <p class="hint">

@@ -15,6 +15,7 @@ import { openSheet } from '../parts/sheet';
 import { Command, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { bytes, count, counted, shortened } from '../parts/words';
+import { ForgetActors, mayForget } from './actor-forget';
 import { ActorMessage } from './actor-message';
 import { ActorPanel, actorPath, type DurableActor, maySend } from './actor-panel';
 
@@ -98,6 +99,11 @@ export function Actors() {
             <button type="button" onClick={() => setQuery({ after: next }, 'push')}>
               Next {count(most)}
             </button>
+          )}
+          {shown > 0 && prefix.includes('/') && mayForget(prefix) && (
+            <Open kind="no" run={() => openSheet(<ForgetActors name={prefix} isPrefix />)}>
+              Forget these…
+            </Open>
           )}
           {kinds[0] && maySend() && (
             <Open run={() => openSheet(<ActorMessage to={prefix.includes('/') ? prefix : `${kinds[0]?.name}/`} />)}>

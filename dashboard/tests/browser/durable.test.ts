@@ -207,4 +207,20 @@ describe('durable actors', { skip: !shopProgram && 'POSTHORN_SHOP does not say w
     assert.ok(await page.getByRole('button', { name: 'Kill' }).isDisabled());
     assert.equal((await shop.ask<{ awake: boolean }>('GET', 'actors/inside?name=cart/dora')).awake, false);
   });
+
+  test('one actor, or all with a prefix, are forgotten after their name is typed', async () => {
+    for (const id of ['old1', 'old2', 'old3']) await posthorn('actors', 'send', `order/${id}`, 'Charge');
+    const { page } = await look(shop, '/actors?name=order%2Fold&actor=order%2Fold1');
+    const sheet = page.getByRole('dialog');
+    await page.getByRole('button', { name: 'Forget…' }).click();
+    assert.ok(await sheet.getByRole('button', { name: 'Forget it' }).isDisabled());
+    await sheet.getByRole('textbox').fill('order/old1');
+    await sheet.getByRole('button', { name: 'Forget it' }).click();
+    await page.getByText('2 actors', { exact: true }).waitFor();
+    await page.getByRole('button', { name: 'Forget these…' }).click();
+    await sheet.getByRole('textbox').fill('order/old');
+    await sheet.getByRole('button', { name: 'Forget them all' }).click();
+    await page.getByText('Forgot 2 actors').waitFor();
+    assert.equal(await posthorn('actors', 'find', 'order/old'), '');
+  });
 });

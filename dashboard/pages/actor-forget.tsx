@@ -1,0 +1,47 @@
+// This sheet forgets one durable actor, or all whose names have a prefix.
+
+import { useState } from 'preact/hooks';
+import { ask } from '../app/api';
+import { setQuery } from '../app/router';
+import { isAdministrator, may } from '../app/session';
+import { Sheet } from '../parts/sheet';
+import { counted, shortened } from '../parts/words';
+
+interface Forgotten {
+  forgotten: number;
+  next: string | null;
+}
+
+export const mayForget = (name: string): boolean =>
+  isAdministrator.value || (may('read', '/', name) && may('configure', '/', name));
+
+export function ForgetActors({ name, isPrefix = false }: { name: string; isPrefix?: boolean }) {
+  const [done, setDone] = useState(0);
+  const run = async (): Promise<string> => {
+    let total = 0;
+    let after: string | null = null;
+    do {
+      const page: Forgotten = await ask('POST', '/api/actors/forget', isPrefix ? { prefix: name, after } : { name });
+      total += page.forgotten;
+      after = page.next;
+      setDone(total);
+    } while (after !== null);
+    setQuery({ actor: null, after: null });
+    return `Forgot ${isPrefix ? counted(total, 'actor') : shortened(name)}`;
+  };
+  return (
+    <Sheet
+      title={isPrefix ? `Forget all actors that start with ${shortened(name)}` : `Forget ${shortened(name)}`}
+      verb={isPrefix ? 'Forget them all' : 'Forget it'}
+      isDangerous
+      typed={name}
+      run={run}
+    >
+      <p>
+        State, reminders, events, maps and index values are erased. Waiting and later messages go to a fresh actor of
+        the same name.
+      </p>
+      {done > 0 && <p role="status">{counted(done, 'actor')} forgotten so far.</p>}
+    </Sheet>
+  );
+}
