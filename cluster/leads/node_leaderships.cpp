@@ -109,6 +109,7 @@ void node_leaderships::begin(group_id group, std::uint64_t epoch, unsigned waits
     one.now = has_seal || kept_closed_.contains(group) ? lead::phase::closed : lead::phase::begun;
     for (const auto& [id, proxy] : proxies_[group])
       one.queues.emplace(id, add_led_queue(*proxy, one.journal));
+    if (one.now == lead::phase::closed && with_.node.faults.in_cluster == "split_undrained") return;
     if (!has_seal) take_stock(one, *stored);
     if (one.now == lead::phase::closed) return;
   }

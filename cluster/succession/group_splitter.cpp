@@ -76,7 +76,7 @@ void group_splitter::close_and_seal(const access_registry& access, group_id grou
   }
   if (lead == state::open) return with_.groups.lead_anew(group);
   if (lead != state::closed || now < next_seal_) return;
-  if (!with_.leads.has_empty_outboxes(group) && with_.node.faults.in_cluster != "split_undrained") return;
+  if (!with_.leads.has_empty_outboxes(group)) return;
   next_seal_ = now + seal_repeat_pause;
   fault_site("split.sealing");
   with_.leads.seal(group);

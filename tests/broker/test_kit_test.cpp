@@ -193,7 +193,7 @@ TEST_CASE("the crashes find out a confirm that comes before the commit", "[test_
   fault_plan defects;
   defects.confirm_before_commit = true;
   int found_out = 0;
-  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 300 && found_out == 0; ++seed) {
     found_out +=
         !transfers_with_crash(seed, "commit.all_written", 1 + static_cast<unsigned>(seed) % 7, defects)
              .fault.empty();

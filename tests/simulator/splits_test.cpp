@@ -240,6 +240,10 @@ timeline history_of_splits(std::uint64_t seed, const std::string& defect = {}) {
     for (std::uint32_t count = 2; count <= 4; ++count) {
       if (!chance.one_in(4)) run.all.mend();
       splits->reshard(chance.one_in(2) ? "first" : "second", count);
+      // Outboxes are actors, so this leaves messages in them.
+      if (auto* const node = run.all.machines[chance.below(run.all.machines.size())].running;
+          node != nullptr && chance.one_in(2))
+        node->actors_stand_until = run.all.time.now + chance.up_to(400);
       run.all.run_for(chance.up_to(chance.one_in(2) ? 60 : 300));
       if (defect.empty()) harm(run, /*may_wipe=*/false);
       run.all.run_for(chance.up_to(1500));

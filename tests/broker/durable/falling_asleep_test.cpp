@@ -20,7 +20,13 @@ TEST_CASE("an actor stays awake until the store knows whose mailbox it has", "[d
                .idle_after(1ms));
   auto& context = node.broker().context();
   auto& fake = fake_journal::in_front_of(context);
+  // Being found alone creates nothing.
+  (void)context.actors->find("account/anna");
+  node.advance(1s);
+  CHECK_FALSE(context.actors->find_awake("account/anna"));
+  CHECK(context.store.actor_paths("/actors/", "", 1).value().empty());
   fake.next = {fake_journal::answer::none};
+  context.actors->find("account/anna")->create_actor();
   const auto mailbox = context.actors->find("account/anna")->id;
   node.advance(1s);
   // Whoever has found it and sends only now would otherwise wake another one, with a mailbox that the store refuses.

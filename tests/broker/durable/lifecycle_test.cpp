@@ -189,14 +189,18 @@ TEST_CASE("a query writes nothing and creates nothing", "[durable][query]") {
   test_node node;
   node.add(accounts());
   deposit(node, "account/a", 5);
-  const auto commits = [&node] { return node.broker().context().counters.commits->value(); };
-  const auto before = commits();
+  const auto written = [&node] {
+    auto& context = node.broker().context();
+    return std::pair{context.counters.bytes_written->value(),
+                     context.store.read_state("/actors/account/a").value()};
+  };
+  const auto before = written();
   for (int number = 0; number < 20; ++number)
     CHECK(balance(node, "account/typo" + std::to_string(number)) == -1);
   CHECK(balance(node, "account/a") == 5);
   CHECK_THROWS_WITH(balance(node, "account/broken"), ContainsSubstring("failed: no balance today"));
   node.run();
-  CHECK(commits() == before);
+  CHECK((written() == before));
   CHECK(stored(node) == names{"/actors/account/a"});
   CHECK_FALSE(node.broker().context().actors->find_awake("account/typo0"));
 }
