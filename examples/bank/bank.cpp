@@ -132,6 +132,8 @@ void add_branch_options(CLI::App& app, settings& s) {
     branch->needs(each);
     each->needs(branch);
   }
+  app.add_option("--cluster-advertise", s.cluster.advertise, "HOST:PORT, if the others need another address")
+      ->needs(branch);
   app.add_option("--amqp-host", s.amqp.host, "for tellers")->capture_default_str()->needs(branch);
   app.add_option("--shards", s.shards, "spread each branch over all nodes, in this many shards")
       ->needs(branch);

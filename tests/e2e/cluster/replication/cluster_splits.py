@@ -87,7 +87,7 @@ def test_a_node_that_misses_a_split_gets_the_successors(t):
     mq3.kill()
     began = time.monotonic()
     reshard(mq1, "ledger", 4)
-    t.note(f"{len(names)} actors and their receivers were split in {time.monotonic() - began:.2f} s, of which 1 s is for the absent node")
+    t.note(f"with {2 * len(names)} actors and a node down, the command took {time.monotonic() - began:.2f} s")
     mq3.start(WITHIN)
     wait_whole(group)
     require("was split or recovered without this node" in mq3.log(), "no word of the old replica")
