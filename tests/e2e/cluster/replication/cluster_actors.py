@@ -284,5 +284,6 @@ def test_a_singleton_moves_when_its_node_dies_or_freezes(t):
     for each in hosts:
         each.installed_command = group[3].installed_command
     poll("it runs once", lambda: running() == 1, WITHIN)
-    numbers = [number for number, _ in fences(hosts)]
+    # A node that regains its lease starts it again with the same number.
+    numbers = [number for number, _ in set(fences(hosts))]
     equal(len(set(numbers)), len(numbers), "the fencing numbers")
