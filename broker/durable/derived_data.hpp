@@ -1,4 +1,4 @@
-// What a turn derives from an actor's new state: its index values, and its message in the change feed.
+// These functions derive an actor's index values, and its message in the change feed, from its new state.
 //
 // Threads   the actor's.
 // Errors    both functions throw `turn_error`, which fails the turn.
