@@ -173,7 +173,7 @@ void group_replica::halt() {
 
 void group_replica::on_ended() {
   expects(is_halted_, "a replica halts before it ends");
-  if (raft_.last_index() > 0) give_up_store("it was removed or replaced, and its replica ends");
+  if (raft_.last_index() > 0) give_up_store("it was removed, and its replica ends");
 }
 
 void group_replica::hand_over(store_id to, group_context::outcome done) {
