@@ -8,6 +8,7 @@
 #include "broker/durable/durable_actor.hpp"
 #include "broker/durable/history.hpp"
 #include "broker/durable/kind_sweeps.hpp"
+#include "broker/durable/known_types.hpp"
 #include "broker/durable/reminders.hpp"
 #include "broker/port_factory.hpp"
 #include "broker/queues/vhost.hpp"
@@ -152,8 +153,9 @@ result<void> actor_registry::add(std::vector<std::shared_ptr<const actor_kind>> 
     std::vector<const kind_entry*> added;
     for (std::size_t n = 0; n < kinds.size(); ++n) {
       const auto& name = kinds[n]->name;
-      const auto [entry, is_new] = kinds_.try_emplace(
-          name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(), kind_stats{node_.system, name}});
+      const auto [entry, is_new] =
+          kinds_.try_emplace(name, kind_entry{kinds[n], members[n], kinds[n]->mailbox(),
+                                              kind_stats{node_.system, name, kinds[n]->is_workflow}});
       if (!is_new) {
         for (const auto* earlier : added) kinds_.erase(kinds_.find(earlier->kind->name));
         return kind_exists(name);
@@ -303,8 +305,17 @@ result<void> actor_registry::check_type(std::string_view name, std::string_view 
   const auto* kind = kind_of(name);
   if (kind == nullptr || kind->kind->find_handler(type) != nullptr) return {};
   return refused("the kind '" + kind->kind->name + "' does not handle messages of type '" +
-                 std::string{type} + "', so '" + std::string{name} +
+                 readable_type(type) + "', so '" + std::string{name} +
                  "' would never process it: add it with on<Message>(…)");
+}
+
+bool actor_registry::may_lack_handler(std::string_view name, std::string_view type) const {
+  if (name.find('/') == std::string_view::npos) return false;
+  {
+    const std::lock_guard guard{mutex_};
+    if (const auto* kind = kind_of(name)) return kind->kind->find_handler(type) == nullptr;
+  }
+  return knows(name);
 }
 
 error actor_registry::why_nowhere(std::string_view name) const {
@@ -468,7 +479,8 @@ std::string actor_registry::address_of_activity(std::string_view activity, std::
       placed != nullptr && placed->key.from == shard_key::part::position)
     return std::string{activity} + '/' + std::to_string(placed->shard_at(position).first);
   const auto kind = find_kind(activity);
-  return kind && kind->activity.run ? kind->name + "/0" : "routers/" + std::string{activity};
+  return kind && kind->shards.key.from == shard_key::part::position ? kind->name + "/0"
+                                                                    : "routers/" + std::string{activity};
 }
 
 std::vector<std::shared_ptr<activity_threads>> actor_registry::activities() const {

@@ -74,6 +74,8 @@ public:
                                                                const passage& with);
   // Error: this is the name of an actor whose kind does not handle the type.
   [[nodiscard]] result<void> check_type(std::string_view name, std::string_view type) const;
+  // Returns true if the name is that of an actor, and this program does not know that its kind handles the type.
+  [[nodiscard]] bool may_lack_handler(std::string_view name, std::string_view type) const;
   // Why a message by the default exchange leads nowhere, and what to do.
   [[nodiscard]] error why_nowhere(std::string_view name) const;
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
@@ -160,7 +162,7 @@ private:
     std::shared_ptr<supervisor> members;
     mailbox_rules rules;  // of its actors' mailboxes
     kind_stats figures;
-    std::shared_ptr<activity_threads> threads{};  // null unless it is an activity of a service
+    std::shared_ptr<activity_threads> threads{};  // null unless it is an activity
   };
   struct lead_entry {
     std::shared_ptr<journal> writes;

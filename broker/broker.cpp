@@ -17,6 +17,8 @@
 #include "broker/journal/committer.hpp"
 #include "broker/node_events.hpp"
 #include "broker/node_totals.hpp"
+#include "broker/otlp/otlp_collector.hpp"
+#include "broker/otlp/span_exporter.hpp"
 #include "broker/password_checker.hpp"
 #include "broker/queue_problems.hpp"
 #include "broker/queues/mailbox_actor.hpp"
@@ -106,6 +108,7 @@ struct broker::runtime {
     system.reset();
   }
 
+  std::unique_ptr<span_exporter> exporter;  // ends last, so that it sends the spans of the last turns
   node_config config;
   std::unique_ptr<caf::actor_system> system;
   node_context context;
@@ -154,6 +157,7 @@ const node_totals& broker::numbers() const noexcept { return runtime_->numbers; 
 
 result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
   if (auto known = make_own_types_known(); !known) return known.error();
+  if (auto checked = check_otlp_settings(settings.otlp); !checked) return checked.error();
   std::unique_ptr<broker> made{new broker{std::move(settings)}};
   if (auto opened = made->open_store(); !opened) return opened.error();
   auto recovered = made->store_->recover();
@@ -228,6 +232,10 @@ result<void> broker::prepare(const recovered_store& recovered) {
   const unsigned threads = s.threads != 0 ? s.threads : processors_at_hand();
   runtime_ = std::make_unique<runtime>(threads, *store_, s.simulated);
   auto& node = runtime_->context;
+  auto exporter = span_exporter::start(s.otlp, s.node_name, s.log);
+  if (!exporter) return exporter.error();
+  runtime_->exporter = std::move(*exporter);
+  node.exporter = runtime_->exporter.get();
   const auto kept = store_->read_clock();
   if (!kept) return kept.error();
   node.clock.go_on(*kept);

@@ -7,11 +7,14 @@
 #include "broker/log_severity.hpp"
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 namespace posthorn {
 
@@ -24,6 +27,19 @@ struct first_user {
   std::string name = "guest";             // the login name
   secret password{std::string{"guest"}};  // only its hash is stored
   std::string vhost = "/";                // created if it is not "/"
+};
+
+// How a node exports its spans to an OpenTelemetry collector, by OTLP over HTTP. See docs/tracing.md.
+struct otlp_settings {
+  // The collector's URL, such as "http://localhost:4318". Without a path, /v1/traces is added. If empty, nothing is exported.
+  std::string endpoint{};
+  // Names and values of extra request headers, for authentication. The values are never logged.
+  std::vector<std::pair<std::string, std::string>> headers{};
+  std::string ca_file{};                     // PEM certificates that https trusts; if empty, the system's
+  std::string service_name = "posthorn";     // the resource attribute service.name
+  std::chrono::milliseconds interval{1000};  // the longest that a span waits for its batch to fill
+  std::chrono::milliseconds timeout{10000};  // for one request
+  std::size_t queue_max = 8192;              // spans that wait for export; further ones are dropped
 };
 
 // How a node is started. The defaults suit a node that has its machine to itself.
@@ -57,6 +73,7 @@ struct broker_settings {
   // If the store contains more bytes of messages than this, its queues are read after startup, beginning with
   // those that clients wait for.
   std::uint64_t read_at_start_max = std::uint64_t{64} << 20;
+  otlp_settings otlp{};  // the export of spans; off by default
 };
 
 }  // namespace posthorn

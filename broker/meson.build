@@ -1,7 +1,9 @@
 # What runs on the runtime: queues, virtual hosts, the committer, durable actors, and the state that they share.
 lease_capnp = custom_target('lease.capnp', input: 'lease.capnp',
   output: ['lease.capnp.c++', 'lease.capnp.h'], command: capnp_cpp)
-lease_schema = static_library('lease_schema', lease_capnp, include_directories: root_inc, dependencies: capnp_dep,
+workflow_capnp = custom_target('workflow.capnp', input: 'workflow.capnp',
+  output: ['workflow.capnp.c++', 'workflow.capnp.h'], command: capnp_cpp)
+lease_schema = static_library('lease_schema', lease_capnp, workflow_capnp, include_directories: root_inc, dependencies: capnp_dep,
   override_options: warnings_off, cpp_args: '-w')
 broker = static_library('broker',
   'access_proposer.cpp', 'access_registry.cpp', 'actor_registry.cpp', 'actor_registry_leads.cpp', 'alarms.cpp', 'broker.cpp',
@@ -13,9 +15,13 @@ broker = static_library('broker',
   'durable/durable_actor.cpp', 'durable/equal_values.cpp', 'durable/history.cpp', 'durable/kind_stats.cpp',
   'durable/known_senders.cpp', 'durable/message_tree.cpp', 'durable/poison_problems.cpp', 'durable/queue_consumer.cpp',
   'durable/reminders.cpp', 'durable/router.cpp', 'durable/schema_fields.cpp', 'durable/trace_context.cpp', 'durable/turn.cpp',
-  'durable/turn_runner.cpp', 'durable/volatile_timers.cpp', 'durable/activity_calls.cpp',
+  'durable/turn_runner.cpp', 'durable/turn_span.cpp', 'durable/volatile_timers.cpp', 'durable/activity_calls.cpp',
   'durable/actor_entries.cpp', 'durable/actor_order.cpp', 'durable/derived_data.cpp', 'durable/forget_timer.cpp',
   'durable/forgetting.cpp', 'durable/held_replies.cpp', 'durable/kind_sweeps.cpp', 'durable/state_loading.cpp', 'durable/turn_maps.cpp',
+  'durable/durable_actor_orders.cpp', 'durable/durable_actor_requests.cpp', 'durable/json_bodies.cpp', 'durable/known_callers.cpp',
+  'durable/known_types.cpp', 'durable/recorded_replies.cpp', 'durable/requests.cpp', 'durable/turn_replies.cpp',
+  'workflows/execution.cpp', 'workflows/run_history.cpp', 'workflows/run_report.cpp', 'workflows/run_turn.cpp', 'workflows/waits.cpp',
+  'workflows/worker_calls.cpp', 'workflows/workflow_handlers.cpp', workflow_capnp[1],
   'journal/batch_work.cpp', 'journal/committer.cpp', 'journal/disk_watch.cpp', 'journal/event_digest.cpp',
   'journal/local_journal.cpp',
   'queues/alternate_exchanges.cpp', 'queues/batch_writer.cpp', 'queues/trash.cpp', 'queues/channel_limit.cpp',
@@ -25,6 +31,7 @@ broker = static_library('broker',
   'queues/rebuild.cpp', 'queues/shared_limits.cpp', 'queues/stateful_exchange.cpp', 'queues/stream.cpp', 'queues/succession.cpp',
   'queues/target_capacity.cpp', 'queues/topology_proposer.cpp', 'queues/unread_queues.cpp', 'queues/vhost.cpp',
   'queues/vhost_start.cpp', 'queues/waiting_letters.cpp', 'queues/when_read.cpp', 'queues/leadership_guard.cpp',
-  include_directories: root_inc, dependencies: [access_dep, actors_dep], cpp_pch: caf_pch)
+  'message_spans.cpp', 'otlp/otlp_collector.cpp', 'otlp/otlp_json.cpp', 'otlp/span_exporter.cpp',
+  include_directories: root_inc, dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep], cpp_pch: caf_pch)
 broker_dep = declare_dependency(link_with: [broker, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
-  dependencies: [access_dep, actors_dep])
+  dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep])

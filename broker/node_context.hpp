@@ -75,6 +75,7 @@ class committer_logic;
 class schema_log;
 class quota_registry;
 class replication;
+class span_exporter;
 class unread_queues;
 
 // The committer's address, with the messages that wait for it (actors/worker.hpp).
@@ -197,6 +198,8 @@ struct node_context {
   // The program's tracer; may be null. Called for each turn of a durable actor that belongs to a trace, in its actor. Set
   // before the first kind of actors.
   std::function<void(const trace_span&)> on_span;
+  // Sends spans to an OpenTelemetry collector; null unless that is configured. Fixed before the first actor.
+  span_exporter* exporter = nullptr;
 
   // Every publish reads its flags, so it stands apart from the counters that are written all the time.
   message_tracer tracer{system};

@@ -43,6 +43,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::outbox: return "outbox";
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
+    case problem_kind::workflow_stopped: return "workflow_stopped";
   }
   return "unknown";
 }
@@ -87,6 +88,8 @@ std::string remedy_of(const problem& which) {
       return "start a program that handles this type, or give the type an alias";
     case problem_kind::dead_letters: return "posthorn messages send-back" + queue;
     case problem_kind::poison_message: return "fix the handler, then send the dead letter back or delete it";
+    case problem_kind::workflow_stopped:
+      return "start a program whose code fits this run, or end it with `posthorn workflows cancel`";
     case problem_kind::journal: return "free some disk space before you stop the node";
     case problem_kind::restarts_low: return "posthorn actors tree " + path;
     case problem_kind::nobody_takes: return "start a consumer for this queue";

@@ -23,34 +23,35 @@ namespace posthorn {
 
 // The worst first.
 enum class problem_kind : std::uint8_t {
-  journal,          // the store cannot even keep acknowledgements
-  memory,           // the memory alarm blocks publishers
-  disk,             // the disk alarm blocks publishers
-  quota,            // a quota blocks the publishers of some virtual hosts
-  damaged,          // a queue has stopped, because the store has lost one of its messages
-  replica_damaged,  // this node's replica of a group is damaged, and not refilled yet
-  given_up,         // an actor is not started again
-  unable,           // a durable actor cannot read its state, and its messages wait
-  restarts_low,     // a supervisor has less than half of its restarts left
-  handler_stuck,    // a handler runs longer than it may
-  failing,          // turns of a durable actor fail, and are tried again
-  unknown_type,     // messages wait for a program that knows their type
-  nobody_takes,     // messages wait for a minute without a consumer
-  stuck,            // consumers are at their prefetch limit, and none has acked or rejected for a minute
-  filling,          // a queue is full within an hour at its present rate
-  outbox,           // messages wait in an outbox, because their receiver is full or unreachable
-  dead_letters,     // dead letters of queues or durable actors wait for inspection
-  certificate,      // the node's certificate expires within 14 days
-  poison_message,   // a message was dead-lettered because its handler crashed the node
+  journal,           // the store cannot even keep acknowledgements
+  memory,            // the memory alarm blocks publishers
+  disk,              // the disk alarm blocks publishers
+  quota,             // a quota blocks the publishers of some virtual hosts
+  damaged,           // a queue has stopped, because the store has lost one of its messages
+  replica_damaged,   // this node's replica of a group is damaged, and not refilled yet
+  given_up,          // an actor is not started again
+  unable,            // a durable actor cannot read its state, and its messages wait
+  restarts_low,      // a supervisor has less than half of its restarts left
+  handler_stuck,     // a handler runs longer than it may
+  failing,           // turns of a durable actor fail, and are tried again
+  unknown_type,      // messages wait for a program that knows their type
+  nobody_takes,      // messages wait for a minute without a consumer
+  stuck,             // consumers are at their prefetch limit, and none has acked or rejected for a minute
+  filling,           // a queue is full within an hour at its present rate
+  outbox,            // messages wait in an outbox, because their receiver is full or unreachable
+  dead_letters,      // dead letters of queues or durable actors wait for inspection
+  certificate,       // the node's certificate expires within 14 days
+  poison_message,    // a message was dead-lettered because its handler crashed the node
+  workflow_stopped,  // the code of a workflow has thrown, or does not match the history of a run
 };
 inline constexpr std::array all_problem_kinds{
-    problem_kind::journal,       problem_kind::memory,       problem_kind::disk,
-    problem_kind::quota,         problem_kind::damaged,      problem_kind::replica_damaged,
-    problem_kind::given_up,      problem_kind::unable,       problem_kind::restarts_low,
-    problem_kind::handler_stuck, problem_kind::failing,      problem_kind::unknown_type,
-    problem_kind::nobody_takes,  problem_kind::stuck,        problem_kind::filling,
-    problem_kind::outbox,        problem_kind::dead_letters, problem_kind::certificate,
-    problem_kind::poison_message};
+    problem_kind::journal,        problem_kind::memory,          problem_kind::disk,
+    problem_kind::quota,          problem_kind::damaged,         problem_kind::replica_damaged,
+    problem_kind::given_up,       problem_kind::unable,          problem_kind::restarts_low,
+    problem_kind::handler_stuck,  problem_kind::failing,         problem_kind::unknown_type,
+    problem_kind::nobody_takes,   problem_kind::stuck,           problem_kind::filling,
+    problem_kind::outbox,         problem_kind::dead_letters,    problem_kind::certificate,
+    problem_kind::poison_message, problem_kind::workflow_stopped};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -3,6 +3,7 @@
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/known_types.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
 #include "broker/queues/queue.hpp"
@@ -248,6 +249,9 @@ void raw_test_node::add(const std::shared_ptr<const actor_kind>& kind) {
   }
   if (auto added = broker_->context().actors->add({own}); !added) throw test_failure{added.error().text};
   kinds_.push_back(std::move(own));
+  if (!kind->worker_queue) return;
+  done(client().declare_queue(kind->name, *kind->worker_queue));
+  done(client().declare_queue(kind->dead_letter_queue(), {}));
 }
 
 void raw_test_node::at_start(std::function<void(posthorn::broker&)> prepare) {
@@ -283,11 +287,12 @@ sent_message raw_test_node::send_raw(std::string_view to, const typed_message& m
                                      std::string_view correlation) {
   must_run();
   if (to.size() > envelope::name_size_max) throw test_failure{"a name must not exceed 255 bytes"};
-  if (const auto checked = check_tree(m.body); !checked) {
-    throw test_failure{"a message of type '" + m.type + "' " + checked.error().text};
+  const bool is_json = m.format == body_format::json;
+  if (const auto checked = is_json ? result<void>{} : check_tree(m.body); !checked) {
+    throw test_failure{"a message of type '" + readable_type(m.type) + "' " + checked.error().text};
   }
   basic_properties properties;
-  properties.content_type = "application/x-capnp";
+  properties.content_type = is_json ? "application/json" : "application/x-capnp";
   properties.delivery_mode = std::uint8_t{2};
   properties.type = m.type;
   if (!reply_to.empty()) properties.reply_to = std::string{reply_to};

@@ -44,6 +44,7 @@ void add_declarations(CLI::App& app, command_context& context);
 void add_durable(CLI::App& app, command_context& context);
 void add_actor_lifecycle(CLI::App& app, command_context& context);
 void add_shards(CLI::App& app, command_context& context);
+void add_workflows(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
 void add_trace(CLI::App& app, command_context& context);
 void add_delayed(CLI::App& app, command_context& context);

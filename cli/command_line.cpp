@@ -259,6 +259,7 @@ void add_commands(CLI::App& app, command_context& context) {
   add_durable(app, context);
   add_actor_lifecycle(app, context);
   add_shards(app, context);
+  add_workflows(app, context);
   add_streams(app, context);
   add_trace(app, context);
   add_health(app, context);

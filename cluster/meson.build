@@ -62,3 +62,11 @@ cluster = static_library('cluster', cluster_schema_headers,
   'succession/group_splitter.cpp', 'succession/successions.cpp',
   include_directories: root_inc, dependencies: [cluster_core_dep, broker_dep], cpp_pch: broker_pch)
 cluster_dep = declare_dependency(link_with: cluster, dependencies: [cluster_core_dep, broker_dep])
+
+# Whole nodes in one thread: `test_cluster`, and the project's own simulator tests. posthornd does not link it.
+cluster_simulator = static_library('cluster_simulator', cluster_schema_headers,
+  'simulator/disk.cpp', 'simulator/fault_schedule.cpp', 'simulator/hosted_program.cpp', 'simulator/network.cpp',
+  'simulator/process.cpp', 'simulator/program_cluster.cpp', 'simulator/raw_test_cluster.cpp', 'simulator/test_outcome.cpp',
+  'simulator/world.cpp',
+  include_directories: root_inc, dependencies: cluster_dep, override_options: cold_code)
+cluster_simulator_dep = declare_dependency(link_with: cluster_simulator, dependencies: cluster_dep)

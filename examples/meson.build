@@ -1,4 +1,5 @@
 subdir('bank')
+subdir('booking')
 subdir('chat')
 subdir('cluster')
 subdir('failover')

@@ -10,6 +10,7 @@ mailbox_schema_dep = declare_dependency(link_with: mailbox_schema, sources: enve
 mailbox = static_library('mailbox',
   'message/addressed_message.cpp', 'message/carbon_copies.cpp', 'message/delivered_properties.cpp', 'message/envelope.cpp',
   'message/erlang_term.cpp', 'message/expiration.cpp', 'message/field_table.cpp', 'message/properties.cpp',
+  'message/reply_address.cpp',
   'queue/balance.cpp', 'queue/consumer_order.cpp', 'queue/counted_publishes.cpp', 'queue/dead_letter.cpp',
   'queue/deduplication.cpp', 'queue/journal_feed.cpp', 'queue/mailbox.cpp', 'queue/mailbox_aside.cpp',
   'queue/mailbox_dispatch.cpp', 'queue/mailbox_effects.cpp', 'queue/mailbox_holders.cpp', 'queue/mailbox_journal.cpp',

@@ -23,6 +23,7 @@
 #include "node/admin_socket.hpp"
 #include "node/announcement.hpp"
 #include "node/config/log.hpp"
+#include "node/config/otlp_config.hpp"
 #include "node/config/part_settings.hpp"
 #include "node/exit_code.hpp"
 #include "node/first_definitions.hpp"
@@ -214,6 +215,9 @@ private:
   exit_code start_broker() {
     auto wanted = broker_settings_of(settings_, log_);
     wanted.faults = faults_;
+    auto otlp = otlp_settings_of(settings_);
+    if (!otlp) return fail(exit_code::bad_config, otlp.error().text);
+    wanted.otlp = std::move(*otlp);
     wanted.on_progress = [this](const recovery_progress& now) {
       status_.reading(now);
       start_.on_progress(now.read, now.total);

@@ -126,14 +126,14 @@ public:
 
   // Sends to an actor ("kind/id") or a queue. The future is ready when the message is durable, or when the
   // deadline in the settings has passed.
-  template <class Message, class Fill>
-  [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill = {}) {
     return publish<Message>("", to, fill);
   }
   // Like `send`, but publishes to an exchange. An unroutable message is not an error.
-  template <class Message, class Fill>
+  template <class Message, class Fill = detail::no_fields>
   [[nodiscard]] std::future<result<void>> publish(std::string_view exchange, std::string_view key,
-                                                  Fill&& fill) {
+                                                  Fill&& fill = {}) {
     return link_->publish(typed<Message>(exchange, key, fill));
   }
   // Like `publish`, with an arbitrary body, for consumers that do not use Cap'n Proto. With the exchange "",
@@ -146,16 +146,17 @@ public:
 
   // Sends a request and waits for the reply. If the node is lost, the request is resent, and may be handled
   // twice.
-  template <class Question, class Answer, class Fill>
+  template <class Question, class Answer, class Fill = detail::no_fields>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                std::chrono::milliseconds deadline,
-                                                               Fill&& fill) {
+                                                               Fill&& fill = {}) {
     return answer_as<Answer>(to, ask_later<Question>(to, deadline, fill).get());
   }
   // Like `ask`, but does not wait. Read the reply with `posthorn::answer_as<Answer>(to, future.get())`.
-  template <class Question, class Fill>
+  template <class Question, class Fill = detail::no_fields>
   [[nodiscard]] std::future<result<envelope_ptr>> ask_later(std::string_view to,
-                                                            std::chrono::milliseconds deadline, Fill&& fill) {
+                                                            std::chrono::milliseconds deadline,
+                                                            Fill&& fill = {}) {
     return link_->ask(typed<Question>("", to, fill), deadline);
   }
 

@@ -42,16 +42,16 @@ public:
   explicit remote_node(std::unique_ptr<actor_link> link) : link_{std::move(link)} {}
 
   // As posthorn::node::send.
-  template <class Message, class Fill>
-  [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill = {}) {
     return detail::with_message<Message>(fill,
                                          [&](const typed_message& m) { return link_->send_raw(to, m); });
   }
   // As posthorn::node::ask.
-  template <class Question, class Answer, class Fill>
+  template <class Question, class Answer, class Fill = detail::no_fields>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                std::chrono::milliseconds deadline,
-                                                               Fill&& fill) {
+                                                               Fill&& fill = {}) {
     return answer_as<Answer>(to, detail::with_message<Question>(fill, [&](const typed_message& m) {
                                    return link_->ask_raw(to, m, deadline);
                                  }).get());

@@ -14,9 +14,8 @@ bank_schema = static_library('bank_schema', bank_capnp, dependencies: capnp_dep,
   cpp_args: '-w')
 bank_dep = declare_dependency(link_with: bank_schema, sources: bank_capnp[1],
   include_directories: include_directories('.', is_system: true), dependencies: [posthorn_api_dep])
-simulator_dep = declare_dependency(dependencies: cluster_dep, sources: files(  # whole nodes: docs/testing.md
-  'simulator/client.cpp', 'simulator/disk.cpp', 'simulator/ledger.cpp', 'simulator/network.cpp', 'simulator/process.cpp',
-  'simulator/storm.cpp', 'simulator/trial.cpp', 'simulator/world.cpp'))
+simulator_dep = declare_dependency(dependencies: cluster_simulator_dep, sources: files(  # whole nodes: docs/testing.md
+  'simulator/client.cpp', 'simulator/fake_file_system.cpp', 'simulator/ledger.cpp', 'simulator/storm.cpp', 'simulator/trial.cpp'))
 programs = [
   # name, folders, dependencies, uses CAF, suites
   ['mailbox', ['base', 'mailbox'], [mailbox_dep], false, ['unit']],
@@ -86,7 +85,9 @@ if concurrency_tests.length() > 0
 endif
 
 subdir('ledger_node')
+subdir('theatre_node')
 subdir('light_driver')
+subdir('traced_node')
 
 # The end-to-end tests bring their own programs: a load driver, and the layers that cut the power and move clocks. Preloading
 # mixes with no sanitizer.

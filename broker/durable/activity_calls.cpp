@@ -2,50 +2,138 @@
 
 #include "broker/durable/crash_log.hpp"
 #include "broker/node_context.hpp"
+#include "mailbox/message/properties.hpp"
 
 #include <boost/asio/post.hpp>
 
+#include <algorithm>
+#include <stdexcept>
 #include <utility>
 
 namespace posthorn {
 
+namespace {
+
+constexpr std::size_t cancelled_calls_max = 1024;
+constexpr std::chrono::milliseconds call_time_max = std::chrono::years{100};
+
+std::string caller_and_correlation(const envelope& message) {
+  return std::string{reply_to_of(message.properties()).value_or("")}.append(1, ' ').append(
+      correlation_id_of(message.properties()).value_or(""));
+}
+
+}  // namespace
+
 activity_threads::activity_threads(node_context& node, activity_work work, std::shared_ptr<crash_log> crashes)
-    : node_{node}, work_{std::move(work)}, crashes_{std::move(crashes)}, pool_{work_.threads} {}
+    : node_{node},
+      work_{std::move(work)},
+      crashes_{std::move(crashes)},
+      pool_{work_.threads},
+      watcher_{[this](const std::stop_token& until) { watch(until); }} {}
 
 void activity_threads::start(const std::shared_ptr<running_call>& call) {
   boost::asio::post(pool_, [this, weak = std::weak_ptr{call}] {
-    if (const auto wanted = weak.lock()) run(*wanted);
+    if (const auto wanted = weak.lock()) run(wanted);
   });
 }
 
-void activity_threads::stop() {
-  pool_.stop();
-  pool_.join();
+void activity_threads::abandon(running_call& call) {
+  if (call.is_decided.exchange(true)) return;
+  call.failure = std::make_exception_ptr(std::runtime_error{"the call was cancelled"});
+  call.has_ended = true;
+  const std::lock_guard guard{mutex_};
+  if (const auto found = started_.find(&call); found != started_.end()) found->second.stop_at = {};
+  has_news_ = true;
+  news_.notify_one();
 }
 
-void activity_threads::run(running_call& call) {
-  const auto queue = call.queue.lock();
+void activity_threads::stop() {
+  std::vector<std::shared_ptr<running_call>> running;
+  {
+    const std::lock_guard guard{mutex_};
+    is_stopping_ = true;
+    for (const auto& [address, started] : started_) running.push_back(started.call);
+  }
+  for (const auto& call : running) call->stop.request_stop();
+  pool_.stop();
+  pool_.join();
+  watcher_ = {};
+}
+
+void activity_threads::run(const std::shared_ptr<running_call>& call) {
+  const auto queue = call->queue.lock();
   if (!queue || queue->origin->journal.is_over() || node_.stopping) return;
+  started_call started{call, queue->path, node_.now(), clock::now()};
+  const auto begun = started.begun;
+  if (work_.timeout.count() > 0) started.stop_at = begun + std::min(work_.timeout, call_time_max);
+  if (call->deadline != 0) {
+    const auto now = node_.clock.date();
+    if (call->deadline <= now)
+      return end(*call, {}, std::make_exception_ptr(std::runtime_error{"the deadline has passed"}), begun);
+    started.stop_at = std::min(
+        started.stop_at, begun + std::min(std::chrono::milliseconds{call->deadline - now}, call_time_max));
+  }
   {
     const std::lock_guard guard{mutex_};
-    started_[&call] = {queue->path, node_.now()};
+    if (is_stopping_ || call->is_decided) return;
+    if (started.stop_at != clock::time_point::max()) {
+      has_news_ = true;
+      news_.notify_one();
+    }
+    started_[call.get()] = std::move(started);
   }
-  const auto begun = std::chrono::steady_clock::now();
+  activity_work::reply reply;
+  std::exception_ptr failure;
   try {
-    const auto& message = *call.request.message;
+    const auto& message = *call->request.message;
     const message_in_progress in_case_of_crash{
-        {crashes_->file_for_signals(), queue->described, call.type, message, call.request.at}};
-    call.reply = work_.run(call.idempotency_key, call.request.attempts, message.body(), call.format);
+        {crashes_->file_for_signals(), queue->described, call->type, message, call->request.at}};
+    reply = work_.run(call->idempotency_key, call->request.attempts, call->stop.get_token(), message.body(),
+                      call->format);
   } catch (...) {
-    call.failure = std::current_exception();
+    failure = std::current_exception();
   }
-  call.took = std::chrono::steady_clock::now() - begun;
   {
     const std::lock_guard guard{mutex_};
-    started_.erase(&call);
+    started_.erase(call.get());
   }
+  end(*call, std::move(reply), std::move(failure), begun);
+}
+
+void activity_threads::end(running_call& call, activity_work::reply reply, std::exception_ptr failure,
+                           clock::time_point begun) const {
+  if (call.is_decided.exchange(true)) return;
+  call.reply = std::move(reply);
+  call.failure = std::move(failure);
+  call.took = clock::now() - begun;
   call.has_ended = true;
-  if (!node_.stopping) queue->post(arrived{});
+  if (const auto queue = call.queue.lock(); queue && !node_.stopping) queue->post(arrived{});
+}
+
+void activity_threads::watch(const std::stop_token& until) {
+  std::unique_lock lock{mutex_};
+  while (!until.stop_requested()) {
+    has_news_ = false;
+    const auto now = clock::now();
+    auto next = now + std::chrono::hours{1};
+    std::vector<started_call> due;
+    for (auto& [address, started] : started_) {
+      if (started.stop_at <= now) {
+        due.push_back(started);
+        started.stop_at = clock::time_point::max();
+      }
+      next = std::min(next, started.stop_at);
+    }
+    lock.unlock();
+    for (const auto& one : std::exchange(due, {})) {
+      const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(now - one.begun).count();
+      const std::runtime_error why{"the call timed out after " + std::to_string(took) + " ms"};
+      end(*one.call, {}, std::make_exception_ptr(why), one.begun);
+      one.call->stop.request_stop();
+    }
+    lock.lock();
+    news_.wait_until(lock, until, next, [this] { return has_news_; });
+  }
 }
 
 std::vector<problem> activity_threads::overdue() const {
@@ -60,6 +148,46 @@ std::vector<problem> activity_threads::overdue() const {
                    node_.clock.date_of(due)});
   }
   return out;
+}
+
+// Another node, or this one after a rebuild, runs the calls again.
+queue_calls::~queue_calls() {
+  for (const auto& [at, call] : calls_) threads_->abandon(*call);
+}
+
+running_call* queue_calls::find(sequence at) const {
+  const auto found = calls_.find(at);
+  return found == calls_.end() ? nullptr : found->second.get();
+}
+
+void queue_calls::start(std::shared_ptr<running_call> call) {
+  threads_->start(call);
+  const auto at = call->request.at;
+  calls_[at] = std::move(call);
+}
+
+std::chrono::nanoseconds queue_calls::erase(sequence at) {
+  const auto call = calls_.extract(at);
+  return call ? call.mapped()->took : std::chrono::nanoseconds{0};
+}
+
+bool queue_calls::cancel(const envelope& order) {
+  auto name = caller_and_correlation(order);
+  bool was_running = false;
+  for (const auto& [at, call] : calls_) {
+    if (caller_and_correlation(*call->request.message) != name) continue;
+    threads_->abandon(*call);
+    was_running = true;
+  }
+  if (is_cancelled(order)) return was_running;
+  if (cancelled_.size() == cancelled_calls_max) cancelled_.pop_front();
+  cancelled_.push_back(std::move(name));
+  return was_running;
+}
+
+bool queue_calls::is_cancelled(const envelope& request) const {
+  return !cancelled_.empty() &&
+         std::ranges::find(cancelled_, caller_and_correlation(request)) != cancelled_.end();
 }
 
 }  // namespace posthorn

@@ -21,13 +21,15 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace capnp {
 class MessageBuilder;
-}
+class StructSchema;
+}  // namespace capnp
 
 namespace posthorn {
 
@@ -63,17 +65,19 @@ struct state_migration {
 // `given`, with what `known` says for all that it leaves as a new child_spec has it.
 [[nodiscard]] child_spec completed(child_spec given, const child_spec& known);
 
-// The calls of an activity that is part of a service: see broker/durable/activity_calls.hpp.
+// The calls of an activity: see broker/durable/activity_calls.hpp.
 struct activity_work {
   // Sends the result of a call, in a turn.
   using reply = std::function<void(raw_turn&)>;
 
   // Runs one call, and may block. Throws to fail it.
-  std::function<reply(std::string idempotency_key, std::uint32_t attempts, std::span<const std::byte> body,
-                      body_format format)>
+  std::function<reply(std::string idempotency_key, std::uint32_t attempts, std::stop_token stop,
+                      std::span<const std::byte> body, body_format format)>
       run{};
   unsigned threads = 0;
-  std::chrono::milliseconds time_limit{0};
+  std::chrono::milliseconds time_limit{0};  // a longer call is a problem
+  std::chrono::milliseconds timeout{0};     // a longer call fails; 0: never
+  bool reports_failures = false;            // the caller hears when a call is dead-lettered
 };
 
 // Where each new state of a kind's actors is sent.
@@ -102,6 +106,8 @@ struct actor_kind {
   struct form {
     std::string fields;  // as broker/durable/schema_fields.hpp describes them
     std::function<void(std::span<const std::byte>)> check;  // throws if a handler could not read this JSON
+    // Null if it is unknown.
+    std::shared_ptr<const capnp::StructSchema> schema{}, reply_schema{};
   };
   std::map<std::string, form, std::less<>> forms;  // by the name of the struct
 
@@ -142,6 +148,10 @@ struct actor_kind {
   std::map<std::string, indexer, std::less<>> indexes{};
   std::chrono::milliseconds forget_after{0};  // 0: never
   change_feed changes{};
+
+  bool is_workflow = false;
+  // The rules of the queue, named like the kind, from which external workers take its calls.
+  std::optional<mailbox_rules> worker_queue{};
 
   [[nodiscard]] bool is_query(std::string_view type) const;
   // The rules of its actors' mailboxes: those above, with the retries and the dead letters that follow from the rest.

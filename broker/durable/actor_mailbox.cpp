@@ -80,7 +80,9 @@ private:
     hold_back_noted();
     turns_.keep(fx());
     for (auto& d : fx().dead_letters) {
-      if (dead_letters_.send(d, *rules_, next_, fx(), now)) turns_.tell_of_death(d, *rules_);
+      if (!dead_letters_.send(d, *rules_, next_, fx(), now)) continue;
+      turns_.tell_of_death(d, *rules_);
+      turns_.reply_to_dead(d, fx(), next_, now);
     }
   }
 
@@ -255,7 +257,8 @@ private:
     mailbox_actor::handle(message);
   }
   void end_problems() {
-    for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type})
+    for (const auto what : {problem_kind::unable, problem_kind::failing, problem_kind::unknown_type,
+                            problem_kind::workflow_stopped})
       node_.problems.end(what, port_.path);
   }
 

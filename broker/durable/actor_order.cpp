@@ -15,8 +15,8 @@ namespace {
 
 // No client can declare an exchange with this name, so none can send an order.
 constexpr std::string_view order_exchange = "amq.posthorn.actors";
-constexpr std::array<std::string_view, 4> order_types{"posthorn.forget", "posthorn.refresh",
-                                                      "posthorn.expire", "posthorn.remove"};
+constexpr std::array<std::string_view, 5> order_types{
+    "posthorn.forget", "posthorn.refresh", "posthorn.expire", "posthorn.remove", "posthorn.expire_keys"};
 
 }  // namespace
 

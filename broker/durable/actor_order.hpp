@@ -22,9 +22,10 @@ struct order_text {
   // The values are stored in timers.
   enum class verb : std::uint8_t {
     forget = 0,
-    refresh = 1,  // writes the index values and the `forget_after` timer that the kind has by now
-    expire = 2,   // the actor has had no turn for `idle_time`
-    remove = 3,   // the records of a forgotten actor are no longer needed
+    refresh = 1,      // writes the index values and the `forget_after` timer that the kind has by now
+    expire = 2,       // the actor has had no turn for `idle_time`
+    remove = 3,       // the records of a forgotten actor are no longer needed
+    expire_keys = 4,  // some recorded replies have expired
   };
   verb what = verb::refresh;
   std::chrono::milliseconds idle_time{0};

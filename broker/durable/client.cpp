@@ -4,6 +4,7 @@
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/known_types.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
 #include "broker/queues/queue.hpp"
@@ -81,15 +82,17 @@ struct client::state : std::enable_shared_from_this<client::state> {
                                    " bytes exceeds the maximum message size of " +
                                    std::to_string(envelope::body_size_max)));
     }
-    if (const auto checked = check_tree(m.body); !checked) {
-      return at_once<void>(refused("a message of type '" + m.type + "' " + checked.error().text));
+    const bool is_json = m.format == body_format::json;
+    if (const auto checked = is_json ? result<void>{} : check_tree(m.body); !checked) {
+      return at_once<void>(
+          refused("a message of type '" + readable_type(m.type) + "' " + checked.error().text));
     }
     if (exchange.empty()) {
       if (const auto known = node.context().actors->check_type(key, m.type); !known)
         return at_once<void>(known.error());
     }
     basic_properties properties;
-    properties.content_type = "application/x-capnp";
+    properties.content_type = is_json ? "application/json" : "application/x-capnp";
     properties.delivery_mode = std::uint8_t{2};
     properties.type = m.type;
     if (!reply_to.empty()) properties.reply_to = std::string{reply_to};

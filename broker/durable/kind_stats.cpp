@@ -4,7 +4,7 @@
 
 namespace posthorn {
 
-kind_stats::kind_stats(caf::actor_system& system, const std::string& kind) {
+kind_stats::kind_stats(caf::actor_system& system, const std::string& kind, bool is_workflow) {
   auto& registry = system.metrics();
   constexpr double bounds[] = {0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 60.0};
   seconds_ = registry
@@ -19,6 +19,21 @@ kind_stats::kind_stats(caf::actor_system& system, const std::string& kind) {
                    .counter_family("posthorn", "actors-forgotten", {"kind"},
                                    "Durable actors that were forgotten.", "1", true)
                    ->get_or_add({{"kind", kind}});
+  dropped_replies_ = registry
+                         .counter_family("posthorn", "actor-replies-dropped", {"kind"},
+                                         "Replies for which the receiving kind has no handler.", "1", true)
+                         ->get_or_add({{"kind", kind}});
+  repeated_requests_ = registry
+                           .counter_family("posthorn", "actor-requests-repeated", {"kind"},
+                                           "Requests whose idempotency key was known.", "1", true)
+                           ->get_or_add({{"kind", kind}});
+  if (is_workflow) {
+    auto* runs = registry.counter_family("posthorn", "workflow-runs", {"kind", "event"},
+                                         "Runs of workflows that started or ended.", "1", true);
+    auto counter = runs_.begin();
+    for (const std::string event : {"started", "completed", "failed", "cancelled"})
+      *counter++ = runs->get_or_add({{"kind", kind}, {"event", event}});
+  }
   auto* queries = registry.counter_family("posthorn", "actor-queries", {"kind", "outcome"},
                                           "Queries that durable actors served without a write.", "1", true);
   queries_ = {queries->get_or_add({{"kind", kind}, {"outcome", "answered"}}),

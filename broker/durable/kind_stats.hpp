@@ -17,9 +17,12 @@
 
 namespace posthorn {
 
+// What happens to the run of a workflow.
+enum class run_event : std::uint8_t { started, completed, failed, cancelled };
+
 class kind_stats {
 public:
-  kind_stats(caf::actor_system& system, const std::string& kind);
+  kind_stats(caf::actor_system& system, const std::string& kind, bool is_workflow = false);
 
   void on_turn(std::chrono::nanoseconds took, bool has_failed) const noexcept {
     seconds_->observe(std::chrono::duration<double>(took).count());
@@ -27,6 +30,10 @@ public:
   }
   void on_query(bool has_failed) const noexcept { queries_[has_failed ? 1 : 0]->inc(); }
   void on_forgotten() const noexcept { forgotten_->inc(); }
+  void on_reply_dropped() const noexcept { dropped_replies_->inc(); }
+  void on_request_repeated() const noexcept { repeated_requests_->inc(); }
+  // Only for a workflow.
+  void on_run(run_event what) const noexcept { runs_[static_cast<std::size_t>(what)]->inc(); }
   // Counts a dead-lettered message.
   void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
 
@@ -43,6 +50,9 @@ private:
   caf::telemetry::dbl_histogram* seconds_;
   caf::telemetry::int_counter* failures_;
   caf::telemetry::int_counter* forgotten_;
+  caf::telemetry::int_counter* dropped_replies_;
+  caf::telemetry::int_counter* repeated_requests_;
+  std::array<caf::telemetry::int_counter*, 4> runs_{};     // by run_event
   std::array<caf::telemetry::int_counter*, 2> queries_{};  // answered, and failed
   std::array<caf::telemetry::int_counter*, 4> deaths_{};   // by death_reason
 };

@@ -6,6 +6,7 @@
 
 #include "broker/durable/kind_stats.hpp"
 #include "broker/durable/volatile_timers.hpp"
+#include "broker/problems.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "mailbox/queue/mailbox.hpp"
 
@@ -47,8 +48,10 @@ public:
     bool changed = true;   // of one that is set aside: something is to be written all the same
     bool unstash = false;  // what was set aside before this turn comes again
     std::vector<timer_change> timers{};
-    std::chrono::nanoseconds prepared_for{0};  // counts as part of the turn
-    bool is_forgotten = false;                 // its timers end, and its stashed messages come again
+    std::chrono::nanoseconds prepared_for{0};           // counts as part of the turn
+    bool is_forgotten = false;                          // its timers end, and its stashed messages come again
+    problem_kind problem = problem_kind::unknown_type;  // is listed if the verdict is `unknown`
+    bool retries_unknown = false;                       // the messages with that verdict come again
   };
 
   virtual ~message_handler() = default;
@@ -60,6 +63,10 @@ public:
   virtual bool prepare(const delivery&) { return true; }
   // One turn. `sent` is empty, and counts only when the answer is `done` or `stashed`.
   virtual answer take(const delivery& message, outgoing& sent, const occasion& when) = 0;
+  // Like a turn, for a message that has just been dead-lettered. It cannot fail.
+  virtual answer take_death(const dead_letter&, outgoing&, const occasion&) {
+    return {.why = {}, .changed = false};
+  }
   // Puts what the turns have changed since the last call into `to`. `used`: the last sequence that its mailbox ever used.
   virtual void save(outgoing& to, sequence used) = 0;
   // Everything saved so far is in a batch; and that batch is readable in the store.

@@ -37,7 +37,9 @@ std::string text_at(const field_table& headers, std::string_view name) {
 
 std::optional<trace_context> trace_context::of(std::span<const std::byte> properties) {
   const auto bytes = headers_of(properties);
-  if (bytes.empty()) return std::nullopt;
+  // Most messages have no trace, and a search costs less than decoding their headers.
+  const std::string_view raw{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  if (raw.find(parent_header) == std::string_view::npos) return std::nullopt;
   const auto headers = decode_table(bytes);
   if (!headers) return std::nullopt;
   trace_context out;

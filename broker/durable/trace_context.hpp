@@ -39,6 +39,12 @@ public:
 
   [[nodiscard]] std::string trace_id() const { return parent_.substr(3, 32); }
   [[nodiscard]] std::string span_id() const { return parent_.substr(36, 16); }
+  // Whether the caller records this trace: the lowest bit of the flags.
+  [[nodiscard]] bool is_sampled() const noexcept {
+    return std::string_view{"13579bdf"}.find(parent_.back()) != std::string_view::npos;
+  }
+  // The `tracestate` header; may be empty.
+  [[nodiscard]] const std::string& state() const noexcept { return state_; }
 
 private:
   std::string parent_;  // "00-TRACE-SPAN-FLAGS"

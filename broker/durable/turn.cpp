@@ -3,16 +3,16 @@
 #include "base/cron_schedule.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/forget_timer.hpp"
+#include "broker/durable/known_types.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
+#include "broker/durable/recorded_replies.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/node_context.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
-
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 
 #include <algorithm>
 #include <cctype>
@@ -32,7 +32,7 @@ void check_name(std::string_view name, const char* what) {
     throw turn_error{std::string{what} +
                      " needs a name, which is used to reset and cancel it: it must not be empty"};
   }
-  if (name == forget_timer::name)
+  if (name == forget_timer::name || name == recorded_replies::timer_name)
     throw turn_error{"the name '" + std::string{name} + "' is reserved: choose another"};
   if (name.size() > timer_name_size_max) {
     throw turn_error{std::string{what} + " has a name of " + std::to_string(name.size()) +
@@ -65,7 +65,7 @@ void check_body(const typed_message& m, const std::string& what) {
   const auto checked = m.format == body_format::json
                            ? check_json_depth({reinterpret_cast<const char*>(m.body.data()), m.body.size()})
                            : check_tree(m.body);
-  if (!checked) throw turn_error{what + " of type '" + m.type + "' " + checked.error().text};
+  if (!checked) throw turn_error{what + " of type '" + readable_type(m.type) + "' " + checked.error().text};
 }
 
 // A replicated mailbox is known to be full only within its group. An outbox waits for room in all others.
@@ -131,7 +131,9 @@ envelope_ptr raw_turn::make(std::string_view exchange, std::string_view key, con
   properties.type = m.type;
   if (!with.correlation.empty()) properties.correlation_id = std::string{with.correlation};
   if (with.with_reply_to) properties.reply_to = p_.name;
-  field_table headers;
+  if (!with.message_id.empty()) properties.message_id = std::string{with.message_id};
+  if (with.expiration.count() != 0) properties.expiration = std::to_string(with.expiration.count());
+  auto headers = with.headers != nullptr ? *with.headers : field_table{};
   if (p_.trace != nullptr) p_.trace->add_to(headers);
   if (!with.schedule.empty())
     headers.add(std::string{schedule_header}, field_value::of_string(with.schedule));
@@ -185,9 +187,18 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
 }
 
 void raw_turn::send_raw(std::string_view to, const typed_message& m, std::string_view correlation) {
-  const auto message = make("", to, m, {correlation, true});
-  if (const auto known = p_.node.actors->check_type(to, m.type); !known) throw turn_error{known.error().text};
-  deliver(message, true, to);
+  post_raw(to, m, {correlation, true});
+}
+
+void raw_turn::post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist) {
+  const auto message = make("", to, m, with);
+  if (const auto known = must_exist ? p_.node.actors->check_type(to, m.type) : result<void>{}; !known)
+    throw turn_error{known.error().text};
+  deliver(message, must_exist, to);
+}
+
+bool raw_turn::is_actor(std::string_view name) const {
+  return p_.where.find_queue(name) == nullptr && p_.node.actors->knows(name);
 }
 
 void raw_turn::publish_raw(std::string_view exchange, std::string_view key, const typed_message& m) {
@@ -208,35 +219,11 @@ void raw_turn::publish_change_raw(const typed_message& state) {
   deliver(make("", feed, state, {.is_change = true}), true, feed);
 }
 
-std::string error_in(const envelope& reply) {
-  boost::system::error_code failed;
-  const auto text =
-      boost::json::parse({reinterpret_cast<const char*>(reply.body().data()), reply.body().size()}, failed);
-  return text.is_string() ? std::string{text.get_string()} : "the reason is unreadable";
-}
-
-void raw_turn::reply_error(const std::string& why) {
-  const auto text = boost::json::serialize(boost::json::string_view{why});
-  reply_raw({std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json});
-}
-
-void raw_turn::reply_raw(const typed_message& m) {
-  const auto to = reply_to();
-  if (!to || to->empty()) return;
-  if (auto direct = p_.node.answers.load(); direct && direct->is_address(*to)) {
-    p_.sent.answers.push_back(make("", *to, m, {correlation_id().value_or("")}));
-    p_.sent.answers_to = std::move(direct);
-    return;
-  }
-  // Whoever asked may be gone; that is no reason to fail.
-  deliver(make("", *to, m, {correlation_id().value_or("")}), false, *to);
-}
-
 // The message has to be of a type that the actor's kind handles.
 envelope_ptr raw_turn::to_itself(const typed_message& m, const std::string& what, const extras& with) const {
   if (p_.kind.find_handler(m.type) == nullptr) {
-    throw turn_error{what + " would send a message of type '" + m.type + "', which the kind '" +
-                     p_.kind.name + "' does not handle: add it with on<Message>(…)"};
+    throw turn_error{what + " would send a message of type '" + readable_type(m.type) +
+                     "', which the kind '" + p_.kind.name + "' does not handle: add it with on<Message>(…)"};
   }
   return make("", p_.name, m, with);
 }
@@ -247,6 +234,14 @@ void raw_turn::remind_raw(std::string_view reminder, std::chrono::milliseconds a
   check_delay(after, reminder, "the reminder");
   set_reminder(reminder, p_.when.now + after.count(),
                to_itself(m, "the reminder '" + std::string{reminder} + "'", {}), period);
+}
+
+void raw_turn::remind_step(std::string_view reminder, std::chrono::milliseconds after,
+                           std::string_view correlation) {
+  constexpr std::string_view body = "{}";
+  const typed_message due{std::string{requests::due_type}, std::as_bytes(std::span{body}), body_format::json};
+  after = std::clamp(after, std::chrono::milliseconds{0}, delay_max);
+  set_reminder(reminder, p_.when.now + after.count(), make("", p_.name, due, {correlation}), {});
 }
 
 void raw_turn::remind_at_raw(std::string_view reminder, std::int64_t date, const typed_message& m,

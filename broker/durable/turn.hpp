@@ -12,11 +12,13 @@
 #include "broker/durable/actor_kind.hpp"
 #include "broker/durable/timer_change.hpp"
 #include "broker/durable/trace_context.hpp"
+#include "mailbox/message/reply_address.hpp"
 #include "mailbox/queue/delivery.hpp"
 
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <stdexcept>
@@ -27,11 +29,14 @@
 namespace posthorn {
 
 class actor_entries;
+class field_table;
 class journal;
+class known_callers;
 class topology;
 struct node_context;
 struct occasion;
 struct outgoing;
+enum class run_event : std::uint8_t;
 
 class turn_error : public std::runtime_error {
 public:
@@ -40,6 +45,18 @@ public:
 
 // The body is not what its type says. It is not tried again: the message goes to the dead letters.
 class unreadable_message : public turn_error {
+public:
+  using turn_error::turn_error;
+};
+
+// Thrown by a handler or an activity for which a retry is useless: the message is dead-lettered at once.
+class permanent_failure : public turn_error {
+public:
+  using turn_error::turn_error;
+};
+
+// The run of a workflow cannot go on with this code. The message waits, and the reason is listed as a problem.
+class run_stopped : public turn_error {
 public:
   using turn_error::turn_error;
 };
@@ -53,7 +70,7 @@ struct typed_message {
 
 // The header of a reminder that comes again by a schedule.
 inline constexpr std::string_view schedule_header = "x-schedule";
-// A query that fails gets a reply of this type, whose body is the reason as a JSON string.
+// A request that fails gets a reply of this type, whose body is the reason as a JSON string.
 inline constexpr std::string_view error_reply_type = "posthorn.error";
 // Returns the reason in such a reply.
 [[nodiscard]] std::string error_in(const envelope& reply);
@@ -85,10 +102,28 @@ public:
     actor_entries* entries = nullptr;
     bool exists = true;        // the actor has had a turn, and was not forgotten since
     bool is_unstored = false;  // it is a query that is in no mailbox, and its reply is not stored either
+    const known_callers* callers = nullptr;
+    std::string_view key{};                   // the idempotency key of the request
+    std::shared_ptr<void>* memory = nullptr;  // see `raw_turn::memory`
   };
   struct event {
     std::string type;
     std::vector<std::byte> body;
+  };
+  // The properties of a message besides its type.
+  struct extras {
+    std::string_view correlation{};
+    bool with_reply_to = false;
+    std::string_view schedule{};
+    bool is_change = false;
+    const field_table* headers = nullptr;
+    std::string_view message_id{};
+    std::chrono::milliseconds expiration{0};  // 0: never
+  };
+  enum class reply_way : std::uint8_t {
+    now,       // to the request of this turn
+    deferred,  // to an address from `defer`
+    sent,      // to an address from `caller_at`; the receiver may reply in turn
   };
   explicit raw_turn(const parts& p) : p_{p} {}
 
@@ -109,13 +144,31 @@ public:
 
   // To an actor ("kind/id") or a queue.
   void send_raw(std::string_view to, const typed_message& m, std::string_view correlation = {});
+  // The same with other properties. Unless the receiver `must_exist`, a missing or full one is not an error.
+  void post_raw(std::string_view to, const typed_message& m, const extras& with, bool must_exist = true);
   // Returns the address to which this actor sends the calls of an activity.
   [[nodiscard]] std::string address_of_activity(std::string_view activity) const;
+  // Returns true if a message to this name reaches a durable actor, and not a queue or a router.
+  [[nodiscard]] bool is_actor(std::string_view name) const;
   // To wherever the exchange leads now; nowhere is no error.
   void publish_raw(std::string_view exchange, std::string_view key, const typed_message& m);
   // To the message's reply_to, with its correlation id. `wants_reply` says whether there is one.
   void reply_raw(const typed_message& m);
-  [[nodiscard]] bool wants_reply() const { return reply_to().has_value(); }
+  [[nodiscard]] bool wants_reply() const { return !p_.key.empty() || reply_to().has_value(); }
+  // Returns the sender of the message. Its `to` is empty if nobody waits.
+  [[nodiscard]] reply_address caller() const;
+  // The same for a reply in a later turn. For a request with a key, that reply goes through this actor.
+  [[nodiscard]] const reply_address& later_caller();
+  // Returns that address, and notes that the reply comes later. With `is_by_send`, the actor remembers the caller.
+  const reply_address& defer(bool is_by_send = false);
+  // Returns the caller if a message to this address is a reply by `send`.
+  [[nodiscard]] std::optional<reply_address> caller_at(std::string_view to,
+                                                       std::string_view correlation) const;
+  // The caller may have gone; that is not an error.
+  void reply_raw(const reply_address& caller, const typed_message& m, reply_way way);
+  // Replies with one of the types in broker/durable/requests.hpp, whose body is an empty object.
+  void reply_status(const reply_address& caller, std::string_view type, reply_way way);
+  void reply_error(const reply_address& caller, std::string_view why, reply_way way);
   // A question in JSON is answered in JSON.
   [[nodiscard]] body_format format() const;
 
@@ -123,6 +176,8 @@ public:
   // once.
   void remind_raw(std::string_view reminder, std::chrono::milliseconds after, const typed_message& m,
                   std::chrono::milliseconds period);
+  // Sets a reminder whose message has `requests::due_type` and this correlation id.
+  void remind_step(std::string_view reminder, std::chrono::milliseconds after, std::string_view correlation);
   // The same by the wall clock: `date` in milliseconds since 1970. One that has passed comes at once.
   void remind_at_raw(std::string_view reminder, std::int64_t date, const typed_message& m,
                      std::chrono::milliseconds period);
@@ -155,6 +210,8 @@ public:
   // Returns false for an actor that has had no turn yet, or none since it was forgotten.
   [[nodiscard]] bool exists() const noexcept { return p_.exists; }
 
+  // Returns false while some member of the cluster is too old to store maps.
+  [[nodiscard]] bool supports_maps() const;
   // The values of maps are flat Cap'n Proto messages.
   struct map_entry {
     std::string key;
@@ -168,6 +225,13 @@ public:
   void map_put(std::string_view map, std::string_view key, const typed_message& value);
   void map_erase(std::string_view map, std::string_view key);
   void map_clear(std::string_view map);
+
+  // Lasts while the actor is awake, and is not stored. A failed turn may have changed it.
+  [[nodiscard]] std::shared_ptr<void>& memory() const noexcept { return *p_.memory; }
+  // The messages that wait because their turn threw `run_stopped` come again.
+  void retry_stopped() noexcept { retries_stopped_ = true; }
+  // Counts it in the metrics if the turn succeeds.
+  void count(run_event what) { run_events_.push_back(what); }
 
   // These two are for those who run turns.
   void publish_change_raw(const typed_message& state);
@@ -185,6 +249,13 @@ public:
 
   // The outcome of the turn.
   [[nodiscard]] const std::optional<std::string>& rejected() const noexcept { return rejected_; }
+  [[nodiscard]] const envelope_ptr& first_reply() const noexcept { return first_reply_; }
+  [[nodiscard]] bool defers() const noexcept { return defers_; }
+  [[nodiscard]] bool remembers_caller() const noexcept { return remembers_caller_; }
+  // The clients that got their one reply by `send`.
+  [[nodiscard]] const std::vector<std::string>& served_callers() const noexcept { return served_callers_; }
+  [[nodiscard]] bool retries_stopped() const noexcept { return retries_stopped_; }
+  [[nodiscard]] const std::vector<run_event>& run_events() const noexcept { return run_events_; }
   [[nodiscard]] bool stashed() const noexcept { return stashed_; }
   [[nodiscard]] bool forgets() const noexcept { return forgets_; }
   [[nodiscard]] bool unstashes() const noexcept { return unstashes_; }
@@ -197,12 +268,6 @@ public:
   [[nodiscard]] bool spoilt() const noexcept { return spoilt_; }
 
 private:
-  struct extras {
-    std::string_view correlation{};
-    bool with_reply_to = false;
-    std::string_view schedule{};
-    bool is_change = false;
-  };
   [[nodiscard]] envelope_ptr make(std::string_view exchange, std::string_view key, const typed_message& m,
                                   const extras& with) const;
   [[nodiscard]] envelope_ptr to_itself(const typed_message& m, const std::string& what,
@@ -219,6 +284,11 @@ private:
   std::vector<timer_change> timers_;
   std::vector<std::string> asked_;
   std::vector<event> events_;
+  envelope_ptr first_reply_;
+  std::optional<reply_address> later_caller_;
+  std::vector<std::string> served_callers_;
+  std::vector<run_event> run_events_;
+  bool defers_ = false, remembers_caller_ = false, retries_stopped_ = false;
   bool stashed_ = false, unstashes_ = false, handed_out_ = false, spoilt_ = false, forgets_ = false;
 };
 

@@ -40,6 +40,8 @@ std::vector<raw_turn::map_entry> raw_turn::map_page(std::string_view map, std::s
   return out;
 }
 
+bool raw_turn::supports_maps() const { return supports_orders(p_.node); }
+
 actor_entries& raw_turn::entries_to_change() const {
   if (!supports_orders(p_.node)) throw turn_error{"writing to a map" + std::string{orders_need_upgrade}};
   return *p_.entries;

@@ -218,7 +218,7 @@ bool turn_runner::take_message(effects& fx, outgoing& to, std::int64_t now) {
       box_.set_aside(own_, unknown_, which);
       if (std::exchange(has_unknown_, true)) return true;
       node_.log(node_context::severity::warning, port_.described + " keeps a message: " + answer.why);
-      node_.problems.begin(problem_kind::unknown_type, port_.path, answer.why, node_.clock.date());
+      node_.problems.begin(answer.problem, port_.path, answer.why, node_.clock.date());
       return true;
     case message_handler::verdict::failed: break;
   }
@@ -272,6 +272,7 @@ void turn_runner::carry_out(outgoing&& sent, message_handler::answer& answer, ou
     port_.turns.clear_timers();
   }
   if ((answer.unstash || answer.is_forgotten) && stashed_ != 0) give_back_all(fx);
+  if (answer.retries_unknown) give_back_unknown(fx);
 }
 
 void turn_runner::give_back_all(effects& fx) {
@@ -284,6 +285,7 @@ void turn_runner::give_back_unknown(effects& fx) {
   if (!std::exchange(has_unknown_, false)) return;
   box_.release(unknown_, fx, blame::no);
   node_.problems.end(problem_kind::unknown_type, port_.path);
+  node_.problems.end(problem_kind::workflow_stopped, port_.path);
 }
 
 void turn_runner::give_back_untaken(effects& fx) {
@@ -312,6 +314,14 @@ void turn_runner::wait_after_failure(std::int64_t now, std::uint32_t attempts) {
 std::chrono::milliseconds turn_runner::pause_after(std::uint32_t failures,
                                                    std::chrono::milliseconds most) const {
   return std::min(most, pause_.minimum * (std::int64_t{1} << std::min(failures, 20U)));
+}
+
+void turn_runner::reply_to_dead(const dead_letter& dead, effects& fx, outgoing& to, std::int64_t now) {
+  if (unable_ || !dead.message) return;
+  outgoing sent;
+  auto answer = handler_->take_death(dead, sent, {now, stashed_, &timers_});
+  carry_out(std::move(sent), answer, to, fx);
+  save(to);
 }
 
 void turn_runner::tell_of_death(const dead_letter& dead, const mailbox_rules& rules) {

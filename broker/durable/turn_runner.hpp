@@ -64,6 +64,8 @@ public:
   void end_pause() noexcept { from_ = 0; }
   // A message was given up, and its dead letter is on its way.
   void tell_of_death(const dead_letter& dead, const mailbox_rules& rules);
+  // Lets the handler tell the sender of that message.
+  void reply_to_dead(const dead_letter& dead, effects& fx, outgoing& to, std::int64_t now);
   // Everything that the turns so far have changed is in a batch.
   void on_batch_taken() {
     unwritten_ = 0;

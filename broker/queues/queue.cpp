@@ -3,6 +3,7 @@
 #include "actors/simulation.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/message_spans.hpp"
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/claims.hpp"
 #include "broker/queues/leader_requests.hpp"
@@ -97,6 +98,7 @@ private:
   void take_effects(std::int64_t now) override {
     limits_.give_room_back();
     if (!fx().deliveries.empty()) watch(fx().deliveries.front());
+    export_deliveries();
     if (!fx().timeouts.empty()) [[unlikely]]
       late_ = std::exchange(fx().timeouts, {});
     for (auto& d : fx().dead_letters) {
@@ -115,7 +117,14 @@ private:
     port_.is_brief.store(hands_out_little && !box_.may_load(), std::memory_order_relaxed);
   }
 
+  void export_deliveries() {
+    if (node_.exporter == nullptr) [[likely]]
+      return;
+    for (const auto& d : fx().deliveries) export_delivery(origin_, d, arrivals_);
+  }
+
   void hand_over() override {
+    export_deliveries();
     if (records_) records_->answer(self_, fx().settlements, removed_);
     node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
     peers_.send(self_, fx(), &port_.figures());
@@ -194,6 +203,7 @@ private:
     } else {
       answer.message = std::move(fx().deliveries.back());
       fx().deliveries.pop_back();
+      if (node_.exporter != nullptr) export_delivery(origin_, *answer.message, arrivals_);
       node_.counters.delivered->inc();
       port_.figures().add(request.acknowledges ? queue_event::fetched : queue_event::fetched_no_ack);
       if (answer.message->redelivered) port_.figures().add(queue_event::redelivered);

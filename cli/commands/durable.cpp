@@ -74,7 +74,9 @@ exit_code show_kinds(const command_context& c, const durable_options&) {
   for (const auto& kind : *kinds) {
     const auto& forms = part(kind, "messages");
     if (!forms.is_object()) continue;
-    c.out << '\n' << shards_line(kind) << printable(text_at(kind, "name")) << " handles\n";
+    c.out << '\n'
+          << shards_line(kind) << printable(text_at(kind, "name"))
+          << (part(kind, "workflow") == true ? " is a workflow, and" : "") << " handles\n";
     for (const auto& form : forms.get_object()) {
       std::string fields;
       for (const auto& field : items_at(forms, form.key()))

@@ -1,11 +1,13 @@
 #include "cluster/failover/failover.hpp"
 
+#include "access/group_record.hpp"
 #include "actors/run_here.hpp"
 #include "broker/access_registry.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/leader_sessions.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"
 #include "cluster/queues/schema_gate.hpp"
+#include "cluster/schema/shared_schema.hpp"
 
 #include <map>
 #include <set>

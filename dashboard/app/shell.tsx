@@ -129,7 +129,15 @@ function MenuLink({ entry, short }: { entry: Entry; short?: boolean }) {
   );
 }
 
-const aboutActors = ['given_up', 'failing', 'unable', 'handler_stuck', 'unknown_type', 'restarts_low'];
+const aboutActors = [
+  'given_up',
+  'failing',
+  'unable',
+  'handler_stuck',
+  'unknown_type',
+  'restarts_low',
+  'workflow_stopped',
+];
 function brokenActors(): number {
   const problems = health.value?.value.problems ?? [];
   return problems

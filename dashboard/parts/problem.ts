@@ -135,6 +135,12 @@ function tellOfNode(problem: Problem): ToldProblem {
       };
     case 'unknown_type':
       return { ...seen, title: `Messages are waiting for a program that handles their type`, detail };
+    case 'workflow_stopped':
+      return {
+        ...seen,
+        title: many ? `${alike(problem)} have stopped` : `The run ${actorName(path)} has stopped`,
+        detail,
+      };
     case 'journal':
       return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
     case 'restarts_low':

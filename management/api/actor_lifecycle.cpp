@@ -6,40 +6,13 @@
 // A prefix is forgotten page by page. Forgetting requires the permissions to read and to delete a queue of each name.
 #include "base/readable_text.hpp"
 #include "broker/durable/forgetting.hpp"
+#include "management/api/actors_at_leaders.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/views/cluster_view.hpp"
-#include "management/views/durable_view.hpp"
-#include "persist/tables/actor_records.hpp"
 
 namespace posthorn::http {
-namespace {
-
-// Reaches the actors from a background job, on a standalone node or at their leaders.
-struct actors_at_leaders {
-  explicit actors_at_leaders(const call& asked)
-      : cluster{if_member(asked.node.cluster)}, own{asked.node.durable} {}
-
-  [[nodiscard]] bool exist() const noexcept { return cluster != nullptr || own != nullptr; }
-  [[nodiscard]] result<std::vector<std::string>> select(const actor_selection& which) const {
-    return cluster != nullptr ? cluster->select_actors(which) : own->select_actors(which);
-  }
-  [[nodiscard]] result<std::vector<std::string>> forget(const std::vector<std::string>& names) const {
-    return cluster != nullptr ? cluster->forget_actors(names) : own->forget_actors(names);
-  }
-
-  cluster_view* cluster;
-  durable_view* own;
-};
-
-// `unreachable` is temporary here.
-response failure_at_leaders(const error& why) {
-  return why.code == errc::unreachable ? error_response(503, why.text) : error_response(why);
-}
-
-}  // namespace
 
 void search_actors(const call& asked, const responder& answer) {
   const actors_at_leaders actors{asked};

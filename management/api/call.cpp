@@ -39,7 +39,7 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
     return not_allowed(needed);
   };
   const auto only_administrators = [&] { return only(user.may_administer(), "the tag administrator"); };
-  if (who == who_may::anybody) return std::nullopt;
+  if (who == who_may::anybody || who == who_may::applications) return std::nullopt;
   if (who == who_may::operators || who == who_may::known_operators) {
     return is_read ? only(user.may_monitor(), "the tag monitoring") : only_administrators();
   }

@@ -8,11 +8,12 @@
 //
 // Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
 #include "base/json_text.hpp"
+#include "broker/durable/requests.hpp"
+#include "management/api/actor_request.hpp"
 #include "management/api/durable_json.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
-#include "management/api/topology_request.hpp"
 #include "management/views/cluster_view.hpp"
 
 #include <boost/json/array.hpp>
@@ -67,7 +68,7 @@ json::array timers_as_json(const std::vector<durable_inside::timer>& all) {
 }
 
 // The caller has read its own fields of `given`.
-std::variant<publish_order, response> actor_message_of(const call& asked, given_values& given) {
+std::variant<actor_request, response> actor_message_of(const call& asked, given_values& given, bool reads) {
   if (asked.node.durable == nullptr || asked.node.mail == nullptr) return nothing_here(asked);
   const auto name = given.text("name"), type = given.text("type");
   const auto* const body = given.find("body");
@@ -77,19 +78,13 @@ std::variant<publish_order, response> actor_message_of(const call& asked, given_
         400, R"(a message is such as {"name": "order/7", "type": "Charge", "body": {"amount": 5}})");
   const vhost_access permissions{asked.access->users().permissions(asked.who->name, "/")};
   if (const auto no = permissions.publish("")) return error_response(401, no->text);
-  publish_order out{"/", asked.who->name, "", *name, {}, body == nullptr ? "{}" : json_text(*body)};
-  if (const auto checked = asked.node.durable->check_message(*name, {*type, out.body}); !checked)
+  typed_json message{*type, body == nullptr ? "{}" : json_text(*body)};
+  if (const auto checked = asked.node.durable->check_message(*name, message); !checked)
     return error_response(checked.error());
-  out.properties.type = *type;
-  out.properties.content_type = "application/json";
-  out.properties.delivery_mode = std::uint8_t{2};
+  if (auto no = reads ? refusal_to_see(asked, "/", *name) : std::nullopt) return *no;
+  actor_request out{asked, *name, std::move(message)};
+  if (const auto& key = asked.request.idempotency_key) out.set_key(*key);
   return out;
-}
-
-std::optional<response> why_not_sent(const std::variant<bool, refusal>& outcome) {
-  if (const auto* const no = std::get_if<refusal>(&outcome)) return refusal_response(*no);
-  if (!std::get<bool>(outcome)) return error_response(404, "no actor can have this name");
-  return std::nullopt;
 }
 
 std::int64_t shards_led_here(const cluster_view& cluster, const std::string& kind,
@@ -135,6 +130,7 @@ response list_actor_kinds(const call& asked) {
       one["service"] = text_of(placed->service);
       one["shards"] = placed->groups.size();
     }
+    one["workflow"] = kind.is_workflow;
     one["messages"] = std::move(forms);
     out.push_back(std::move(one));
   }
@@ -193,35 +189,27 @@ response show_actor_inside(const call& asked) {
 
 void send_to_actor(const call& asked, const responder& answer) {
   auto given = given_values::in_body(asked.request);
-  auto order = actor_message_of(asked, given);
-  if (const auto* const no = std::get_if<response>(&order)) return answer(*no);
-  asked.node.mail->publish(std::get<publish_order>(std::move(order)),
-                           [answer](const std::variant<bool, refusal>& outcome) {
-                             answer(why_not_sent(outcome).value_or(done()));
-                           });
+  const auto made = actor_message_of(asked, given, /*reads=*/false);
+  if (const auto* const no = std::get_if<response>(&made)) return answer(*no);
+  const auto& message = std::get<actor_request>(made);
+  if (asked.request.idempotency_key) return message.send_with_used_key(done(), answer);
+  message.send(done(), answer);
 }
 
 void ask_actor(const call& asked, const responder& answer) {
   constexpr std::size_t timeout_default = 5000, timeout_max = 20'000;
   auto given = given_values::in_body(asked.request);
   const auto timeout = given.number("timeout_ms", 1, timeout_max).value_or(timeout_default);
-  auto made = actor_message_of(asked, given);
+  const auto made = actor_message_of(asked, given, /*reads=*/true);
   if (const auto* const no = std::get_if<response>(&made)) return answer(*no);
-  auto& order = std::get<publish_order>(made);
-  if (auto no = refusal_to_see(asked, "/", order.routing_key)) return answer(*no);
-  auto* const actors = asked.node.durable;
-  const auto mailbox = actors->await_answer(std::chrono::milliseconds{static_cast<std::int64_t>(timeout)},
-                                            [answer](const std::optional<typed_json>& came) {
-                                              auto out = came ? typed_as_json(*came) : json::object{};
-                                              out["answered"] = came.has_value();
-                                              answer(json_response(out));
-                                            });
-  if (!mailbox) return answer(error_response(mailbox.error()));
-  order.properties.reply_to = *mailbox;
-  asked.node.mail->publish(std::move(order),
-                           [answer, actors, name = *mailbox](const std::variant<bool, refusal>& outcome) {
-                             if (auto no = why_not_sent(outcome); no && actors->give_up(name)) answer(*no);
-                           });
+  const auto take = [answer](const std::optional<typed_json>& came) {
+    if (came && came->type == requests::conflict_type) return answer(key_conflict());
+    auto out = came ? typed_as_json(*came) : json::object{};
+    out["answered"] = came.has_value();
+    answer(json_response(out));
+  };
+  std::get<actor_request>(made).ask(std::chrono::milliseconds{static_cast<std::int64_t>(timeout)}, take,
+                                    answer);
 }
 
 }  // namespace posthorn::http

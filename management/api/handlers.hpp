@@ -245,6 +245,18 @@ response show_actor_inside(const call& asked);
 void send_to_actor(const call& asked, const responder& answer);
 void ask_actor(const call& asked, const responder& answer);
 
+// applications.cpp
+void call_actor(const call& asked, const responder& answer);
+void show_actor_reply(const call& asked, const responder& answer);
+response show_openapi(const call& asked);
+
+// workflows.cpp
+void list_workflow_runs(const call& asked, const responder& answer);
+void show_workflow_run(const call& asked, const responder& answer);
+void signal_workflow_run(const call& asked, const responder& answer);
+void cancel_workflow_run(const call& asked, const responder& answer);
+void retry_workflow_run(const call& asked, const responder& answer);
+
 // actor_lifecycle.cpp
 void search_actors(const call& asked, const responder& answer);
 void forget_actors(const call& asked, const responder& answer);

@@ -13,6 +13,7 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
 #include "management/api/open_metrics.hpp"
+#include "management/views/durable_view.hpp"
 #include "net/http/query.hpp"
 
 #include <boost/json/array.hpp>
@@ -89,7 +90,9 @@ response list_problems(const call& asked) {
 }
 
 response show_metrics(const call& asked) {
-  return metrics_response(asked.request, asked.node.broker.metrics());
+  const auto* const durable = asked.node.durable;
+  return metrics_response(asked.request,
+                          asked.node.broker.metrics() + (durable != nullptr ? durable->metrics() : ""));
 }
 
 response show_metrics_of_queues(const call& asked) {

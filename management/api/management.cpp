@@ -3,6 +3,7 @@
 #include "access/directory_admin.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "management/api/actor_request.hpp"
 #include "management/api/login.hpp"
 #include "management/api/pages.hpp"
 #include "management/api/placement.hpp"
@@ -47,6 +48,21 @@ struct management {
     return !asked.is_read() && is_from_elsewhere(asked, origins);
   }
 };
+
+// Other paths that begin with /actors are pages of the dashboard.
+bool is_for_applications(const request& asked) {
+  constexpr std::ptrdiff_t segments_of_call = 4;
+  return asked.path.starts_with("/actors/") &&
+         (!asked.is_read() || asked.path == "/actors/openapi.json" ||
+          std::count(asked.path.begin(), asked.path.end(), '/') >= segments_of_call);
+}
+
+// Returns true for the routes that pass a message of the caller's choice to a durable actor.
+bool sends_to_actor(const route& line) {
+  const auto last = line.pattern.substr(line.pattern.rfind('/') + 1);
+  return line.method == "POST" &&
+         (line.who == who_may::applications || last == "send" || last == "ask" || last == "signal");
+}
 
 // Also those without a login hear whether the path and the method are there.
 bool tells_all(who_may who) noexcept { return who == who_may::operators || who == who_may::any_tag_openly; }
@@ -93,10 +109,10 @@ std::optional<response> refusal_of_body(const route& line, const request& asked)
 // Plans change nothing, and the messages that programs send and fetch are traffic. Only the routes named here are believed
 // to be plans, so that `?plan` hides no other order.
 bool is_action(const route_match& found, const request& asked) {
-  if (asked.is_read() || found.line == nullptr) return false;
+  if (asked.is_read() || found.line == nullptr || found.who == who_may::applications) return false;
   const auto last = found.line->pattern.substr(found.line->pattern.rfind('/') + 1);
   const bool is_of_program = !asked.authorization.empty() || asked.origin.empty();
-  if (is_of_program && (last == "publish" || last == "get" || last == "send" || last == "ask")) return false;
+  if (is_of_program && (last == "publish" || last == "get" || sends_to_actor(*found.line))) return false;
   const bool has_plan =
       last == "{policy}" || last == "publish" || last == "send-back" || last == "move" || last == "park";
   return !(has_plan && parse_query(asked.query) && parameter_in(asked.query, "plan"));
@@ -122,7 +138,8 @@ responder kept_as_event(const management& m, const std::string& name, const requ
 // A fenced node still answers operators, but takes and hands out no messages.
 std::optional<response> refusal_while_fenced(const management& m, const route& line) {
   const auto last = line.pattern.substr(line.pattern.rfind('/') + 1);
-  const bool is_traffic = last == "publish" || last == "get" || last == "send" || last == "ask";
+  const bool is_traffic =
+      last == "publish" || last == "get" || sends_to_actor(line) || line.where == answered::actor_leader;
   if (!is_traffic || m.node.cluster == nullptr) return std::nullopt;
   const auto reason = m.node.cluster->own_service().fenced_because;
   return reason.empty() ? std::nullopt : std::optional{error_response(503, reason)};
@@ -148,6 +165,9 @@ void run(const management& m, const std::string& name, route_match& found, reque
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_while_fenced(m, *found.line)) return answer(std::move(*refused));
+  // A node of an older version would ignore the key, so it is checked before the request is forwarded.
+  if (auto refused = sends_to_actor(*found.line) ? refusal_of_key(one) : std::nullopt)
+    return answer(std::move(*refused));
   if (door == asked_at::another_node) return found.line->run(one, answer);
   run_in_its_place(*found.line, one, answer);
 }
@@ -160,9 +180,21 @@ void run_passed(const management& m, passed_call& passed, const responder& answe
   run(m, passed.user, found, passed.asked, answer, asked_at::another_node);
 }
 
+// Counts the response, and tells the application when to repeat a request that may succeed later.
+responder for_application(durable_view* actors, responder answer) {
+  return [actors, answer = std::move(answer)](response told) {
+    if (actors != nullptr) actors->count_response(told.status);
+    if (told.status == 429 || told.status == 503) told.headers.emplace_back("Retry-After", "1");
+    answer(std::move(told));
+  };
+}
+
 void serve(const std::shared_ptr<const management>& m, const request& asked, responder answer) {
-  if (m->node.pages != nullptr && dashboard_pages::is_page(asked.path))
+  if (is_for_applications(asked)) {
+    answer = for_application(m->node.durable, std::move(answer));
+  } else if (m->node.pages != nullptr && dashboard_pages::is_page(asked.path)) {
     return answer(m->node.pages->show(asked));
+  }
   answer = without_question(asked, std::move(answer));
   const auto path = path_segments(asked.path);
   if (!path) return answer(error_response(400, "the path is not percent-encoded correctly"));
@@ -179,7 +211,8 @@ void serve(const std::shared_ptr<const management>& m, const request& asked, res
   const auto pass = asked.authorization.empty() ? pass_of(access.get(), asked) : std::nullopt;
   const auto who = pass ? claim{pass->user} : claim_of(asked);
   if (!who) return answer(refusal_without_login(*m, found, asked));
-  answer = audited(m->node.administration, who->user, asked, std::move(answer));
+  if (found.who != who_may::applications)
+    answer = audited(m->node.administration, who->user, asked, std::move(answer));
   if (pass) {
     if (auto refused = refusal_of_page(asked)) return answer(std::move(*refused));
     answer = renewing(access.get(), *pass, asked, std::move(answer));
@@ -208,7 +241,8 @@ struct asked_head {
              .query = asked.query,
              .origin = asked.origin,
              .accept_encoding = asked.accept_encoding},
-        is_for_tools{asked.path.starts_with("/api/") || asked.path.starts_with("/metrics")} {}
+        is_for_tools{asked.path.starts_with("/api/") || asked.path.starts_with("/metrics") ||
+                     is_for_applications(asked)} {}
 };
 
 // Adds the samples that the query asks for. What is no JSON stays as it is.
@@ -337,7 +371,8 @@ deferring_handler make_management(const node_parts& node, run_later later, allow
   }
   return [m](const request& asked, responder answer) {
     const auto told = finished(m, asked, std::move(answer));
-    if (asked.method == "OPTIONS" && asked.path.starts_with("/api/")) return told(methods_of(asked));
+    if (asked.method == "OPTIONS" && (asked.path.starts_with("/api/") || is_for_applications(asked)))
+      return told(methods_of(asked));
     serve(m, asked, told);
   };
 }

@@ -8,6 +8,7 @@
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
+#include "management/api/openapi.hpp"
 #include "management/api/shard_lists.hpp"
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
@@ -157,6 +158,20 @@ void run_at(found_home home, const route& line, const call& asked, const respond
             });
 }
 
+void run_at_actor_leader(const cluster_view& cluster, const route& line, const call& asked,
+                         const responder& answer) {
+  const auto* const actors = asked.node.durable;
+  const auto* const id = asked.find("id");
+  const auto& kind = asked["kind"];
+  if (actors == nullptr || !actors->knows(kind + "/0")) return line.run(asked, answer);
+  // Any node that has the kind can list its actors, or say why an id is invalid.
+  const bool is_named = id != nullptr && actors->knows(kind + '/' + *id);
+  const auto leader = cluster.home_of_actor(kind + '/' + (is_named ? *id : "0"));
+  if (leader) return run_at(leader, line, asked, answer);
+  answer(error_response(503, "the Raft group of " + in_quotes(is_named ? kind + '/' + *id : kind) +
+                                 " has no leader: try again, or see `posthorn cluster status`"));
+}
+
 // One slow sync or an election fails a hand-over. It does no harm to ask twice, so the operator need not.
 void run_at_group_leader(const route& line, std::chrono::steady_clock::time_point give_up_at,
                          const call& asked, const responder& answer) {
@@ -244,6 +259,27 @@ response joined_lists(const route& line, const std::string& query, const std::ve
   std::stable_sort(entries.begin(), entries.end(), is_listed_before);
   if (line.pattern == "/api/actors/kinds") entries = joined_kinds(std::move(entries));
   auto out = object_list(query, entries);
+  add_warnings(out, missing);
+  return out;
+}
+
+response joined_openapi(const std::vector<part_of_answer>& parts) {
+  std::optional<json::object> document;
+  std::vector<std::string> missing;
+  for (const auto& [from, told] : parts) {
+    if (from.is_self && told->status != 200) return *told;
+    boost::system::error_code failed;
+    const auto own = told && told->status == 200 ? json::parse(told->body, failed) : json::value(nullptr);
+    if (!own.is_object()) {
+      missing.push_back(told ? "the node " + in_quotes(from.name) + " says " + told->body
+                             : told.error().text);
+    } else if (document) {
+      merge_openapi(*document, own);
+    } else {
+      document = own.get_object();
+    }
+  }
+  auto out = document ? json_response(*document) : error_response(503, "no node has described its kinds");
   add_warnings(out, missing);
   return out;
 }
@@ -367,6 +403,9 @@ void run_in_its_place(const route& line, const call& asked, const responder& ans
     case answered::named_node: return run_at_named_node(line, asked, answer);
     case answered::everywhere:
     case answered::joined: return run_on_all(*cluster, line, asked, answer);
+    case answered::actor_leader: return run_at_actor_leader(*cluster, line, asked, answer);
+    case answered::described:
+      return run_on_each(cluster->summary().members, line, asked, asked.request, joined_openapi, answer);
     case answered::shards: return run_at_shard_leaders(*cluster, line, asked, answer);
   }
 }

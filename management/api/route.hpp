@@ -36,6 +36,7 @@ enum class who_may : std::uint8_t {
   oneself,             // the user that the path names, and `administrator`
   administrators,      // `administrator`
   vhost_administrators,  // the same; 404, when the virtual host that the path names is not there
+  applications,          // every user, also without a tag; the handler checks the permissions
 };
 
 // Something that answers a call: at once, or later on any thread.
@@ -76,6 +77,8 @@ enum class answered : std::uint8_t {
   everywhere,    // by all nodes; an answer other than 404 counts
   joined,        // by all nodes, whose lists become one
   shards,        // by the leaders of the shards that the prefix selects; like `home` if it selects none
+  actor_leader,  // by the leader of the actor, or of the kind, that the path names; 503 while there is none
+  described,     // by all nodes, whose OpenAPI documents become one
 };
 
 struct route {

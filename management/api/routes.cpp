@@ -8,7 +8,7 @@ namespace {
 using enum who_may;
 
 // Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed,
-// /api/problems and /healthz are Posthorn's own.
+// /api/problems, /api/workflows, /actors and /healthz are Posthorn's own.
 // A GET of the same path shows what a PUT made. A PUT is answered when the change is durable and holds: 201, or 204 when there
 // was one before. Errors: 400 wrong, and why; 401 not allowed; 404 there is none; 503 not just now.
 //
@@ -166,6 +166,16 @@ constexpr route table[] = {
   {"POST",   "/api/actors/reshard",                administrators,       reshard_actors},
   {"POST",   "/api/actors/kill",                   operators,            kill_actor,         body_rule::none, answered::home},
   {"POST",   "/api/actors/restart",                operators,            restart_actor,      body_rule::none, answered::home},
+
+  {"GET",    "/api/workflows/{kind}",              known_operators,      list_workflow_runs,  answered::actor_leader},
+  {"GET",    "/api/workflows/{kind}/{id}",         any_tag,              show_workflow_run,   answered::actor_leader},
+  {"POST",   "/api/workflows/{kind}/{id}/signal",  any_tag,              signal_workflow_run, answered::actor_leader},
+  {"POST",   "/api/workflows/{kind}/{id}/cancel",  any_tag,              cancel_workflow_run, answered::actor_leader},
+  {"POST",   "/api/workflows/{kind}/{id}/retry",   any_tag,              retry_workflow_run,  answered::actor_leader},
+
+  {"GET",    "/actors/openapi.json",               applications,         show_openapi,       answered::described},
+  {"POST",   "/actors/{kind}/{id}/{message}",      applications,         call_actor,         answered::actor_leader},
+  {"GET",    "/actors/{kind}/{id}/replies/{key}",  applications,         show_actor_reply,   answered::actor_leader},
 
   {"GET",    "/api/alarms",                        operators,            list_alarms},
   {"POST",   "/api/alarms/{alarm+}/raise",         operators,            raise_alarm,        body_rule::none},

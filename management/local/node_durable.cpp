@@ -1,13 +1,16 @@
 #include "management/local/node_durable.hpp"
 
+#include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/forgetting.hpp"
 #include "broker/durable/history.hpp"
 #include "broker/durable/patient_read.hpp"
+#include "broker/metrics_text.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "mailbox/message/properties.hpp"
 #include "management/local/node_status.hpp"
+#include "management/views/field_check.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -75,9 +78,7 @@ http::typed_json in_words(const node_context& node, const actor_kind* kind, cons
 // Cap'n Proto puts its source file and its condition before the reason, and its stack into further lines.
 std::string plain_complaint(std::string_view text) {
   text = text.substr(0, text.find('\n'));
-  constexpr std::string_view unknown = "field.getName() = ", failed = "failed: ", between = "; ";
-  if (const auto at = text.find(unknown); at != text.npos)
-    return "it has no field " + in_quotes(text.substr(at + unknown.size()));
+  constexpr std::string_view failed = "failed: ", between = "; ";
   if (const auto at = text.find(failed); at != text.npos) text.remove_prefix(at + failed.size());
   if (const auto at = text.find(between); at != text.npos && text.starts_with("expected "))
     text.remove_prefix(at + between.size());
@@ -124,7 +125,10 @@ std::vector<http::kind_summary> node_durable::list_kinds() const {
   const node_context* const node = node_;
   if (node == nullptr) return out;
   node->actors->each_kind([&out](const actor_kind& kind, const kind_stats& figures) {
-    out.push_back({.name = kind.name, .turns = figures.turn_count(), .failures = figures.failure_count()});
+    out.push_back({.name = kind.name,
+                   .turns = figures.turn_count(),
+                   .failures = figures.failure_count(),
+                   .is_workflow = kind.is_workflow});
   });
   node->actors->each_awake([node, &out](const std::string& name, const queue_port& port) {
     const auto kind = kind_in(name);
@@ -146,6 +150,31 @@ std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) co
     for (const auto& [name, form] : found->forms) out.push_back({name, form.fields});
   }
   return out;
+}
+
+std::optional<http::kind_description> node_durable::describe_kind(std::string_view kind) const {
+  const node_context* const node = node_;
+  const auto found = node == nullptr ? nullptr : node->actors->find_kind(kind);
+  if (!found) return std::nullopt;
+  http::kind_description out{found->name, found->is_workflow};
+  for (const auto& [name, form] : found->forms) {
+    if (form.schema) out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});
+  }
+  return out;
+}
+
+bool node_durable::supports_keys() const {
+  const node_context* const node = node_;
+  return node != nullptr && supports_orders(*node);
+}
+
+result<void> node_durable::check_name(std::string_view actor) const {
+  const node_context* const node = node_;
+  if (node == nullptr) return not_yet();
+  if (actor.size() > envelope::name_size_max)
+    return refused("the name of an actor has at most " + std::to_string(envelope::name_size_max) + " bytes");
+  if (!knows(actor)) return node->actors->why_nowhere(actor);
+  return {};
 }
 
 bool node_durable::knows(std::string_view actor) const {
@@ -213,7 +242,7 @@ result<void> node_durable::check_message(std::string_view actor, const http::typ
                    " is not the name of a durable actor: the format is KIND/ID, and `posthorn actors kinds` "
                    "lists the kinds");
   }
-  if (!knows(actor)) return node->actors->why_nowhere(actor);
+  if (auto valid = check_name(actor); !valid) return valid;
   const auto form = kind->forms.find(message.type);
   if (form == kind->forms.end()) {
     std::string names;
@@ -221,11 +250,19 @@ result<void> node_durable::check_message(std::string_view actor, const http::typ
     return refused("the kind " + in_quotes(kind->name) + " does not handle the message type " +
                    in_quotes(message.type) + ": it handles " + names);
   }
+  const auto mismatch = [&message](const std::string& why) {
+    return refused("the fields do not match " + in_quotes(message.type) + ": " + why);
+  };
+  const auto fields = json_value(message.json);
+  if (!fields) return mismatch(fields.error().text);
+  if (const auto& schema = form->second.schema) {
+    if (const auto fits = http::check_fields(*schema, *fields); !fits) return mismatch(fits.error().text);
+  }
+  // The handler's own decoder has further limits, such as that of nesting.
   try {
-    form->second.check(std::as_bytes(std::span{message.json}));
+    if (form->second.check) form->second.check(std::as_bytes(std::span{message.json}));
   } catch (const std::exception& failure) {
-    return refused("the fields do not match " + in_quotes(message.type) + ": " +
-                   plain_complaint(failure.what()) + "; `posthorn actors kinds` lists them");
+    return mismatch(plain_complaint(failure.what()));
   }
   return {};
 }
@@ -249,6 +286,20 @@ result<std::string> node_durable::await_answer(std::chrono::milliseconds within,
   return answers_->add(*node, within, [node, take = std::move(take)](const envelope_ptr& message) {
     take(message ? std::optional{in_words(*node, nullptr, message)} : std::nullopt);
   });
+}
+
+void node_durable::count_response(unsigned status) {
+  const std::lock_guard guard{mutex_};
+  ++responses_[status];
+}
+
+std::string node_durable::metrics() const {
+  metrics_text out;
+  out.begin("posthorn_http_actor_requests_total", "counter",
+            "HTTP requests of applications below /actors, by the status of the response.");
+  const std::lock_guard guard{mutex_};
+  for (const auto& [status, count] : responses_) out.add(count, {{"code", std::to_string(status)}});
+  return out.text();
 }
 
 }  // namespace posthorn

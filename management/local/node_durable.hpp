@@ -8,7 +8,9 @@
 #include "management/views/durable_view.hpp"
 
 #include <atomic>
+#include <map>
 #include <memory>
+#include <mutex>
 
 namespace posthorn {
 
@@ -21,6 +23,9 @@ public:
 
   [[nodiscard]] std::vector<http::kind_summary> list_kinds() const override;
   [[nodiscard]] std::vector<http::typed_json> list_forms(std::string_view kind) const override;
+  [[nodiscard]] std::optional<http::kind_description> describe_kind(std::string_view kind) const override;
+  [[nodiscard]] bool supports_keys() const override;
+  [[nodiscard]] result<void> check_name(std::string_view actor) const override;
   [[nodiscard]] bool knows(std::string_view actor) const override;
   [[nodiscard]] result<http::durable_list> list_actors(const http::durable_range& which) const override;
   [[nodiscard]] result<http::durable_inside> look_inside(const std::string& actor,
@@ -33,10 +38,15 @@ public:
   result<std::string> await_answer(std::chrono::milliseconds within,
                                    std::function<void(std::optional<http::typed_json>)> take) override;
   bool give_up(const std::string& mailbox) override { return answers_->give_up(mailbox); }
+  void count_response(unsigned status) override;
+  [[nodiscard]] std::string metrics() const override;
 
 private:
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
   const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
+
+  mutable std::mutex mutex_;                               // guards what follows
+  std::map<unsigned, std::uint64_t> responses_{{200, 0}};  // by status
 };
 
 }  // namespace posthorn

@@ -18,7 +18,7 @@ namespace {
 
 // Actors that run and cannot get on. Those that were given up do not run, which their supervisors know.
 constexpr std::array unable_kinds{problem_kind::unable, problem_kind::handler_stuck, problem_kind::failing,
-                                  problem_kind::unknown_type};
+                                  problem_kind::unknown_type, problem_kind::workflow_stopped};
 
 std::uint32_t reason_id_of(const std::string& reason) {
   return static_cast<std::uint32_t>(std::hash<std::string>{}(kernel_of(reason)));

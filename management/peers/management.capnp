@@ -57,6 +57,10 @@ struct Management {  # topic management: a question, or the answer with its id
     body @4 :Data;
     reason @5 :Data;
     contentType @6 :Data;
+    idempotencyKey @7 :Data;  # empty if the request has none
+    traceParent @8 :Data;
+    traceState @9 :Data;
+    pathPrefix @10 :Data;
   }
 
   struct Response {

@@ -140,6 +140,10 @@ void put(Management::Call::Builder to, const http::passed_call& from) {
   to.setBody(as_data(from.asked.body));
   to.setReason(as_data(from.asked.reason));
   to.setContentType(as_data(from.asked.content_type));
+  if (from.asked.idempotency_key) to.setIdempotencyKey(as_data(*from.asked.idempotency_key));
+  to.setTraceParent(as_data(from.asked.trace_parent));
+  to.setTraceState(as_data(from.asked.trace_state));
+  to.setPathPrefix(as_data(from.asked.path_prefix));
 }
 void get(Management::Call::Reader from, http::passed_call& to) {
   to.user = text_of(from.getUser());
@@ -149,6 +153,10 @@ void get(Management::Call::Reader from, http::passed_call& to) {
   to.asked.body = text_of(from.getBody());
   to.asked.reason = text_of(from.getReason());
   to.asked.content_type = text_of(from.getContentType());
+  if (from.getIdempotencyKey().size() != 0) to.asked.idempotency_key = text_of(from.getIdempotencyKey());
+  to.asked.trace_parent = text_of(from.getTraceParent());
+  to.asked.trace_state = text_of(from.getTraceState());
+  to.asked.path_prefix = text_of(from.getPathPrefix());
 }
 
 void put(Management::Response::Builder to, const http::response& from) {

@@ -120,7 +120,8 @@ private:
   // A parked message is a dead letter, so that it can be sent back. One that is a dead letter already keeps its way back.
   [[nodiscard]] result<envelope_ptr> as_parked(const envelope_ptr& message) const {
     if (source_.definition && message->dead_lettered()) return message;
-    constexpr std::array kinds{problem_kind::failing, problem_kind::unknown_type};
+    constexpr std::array kinds{problem_kind::failing, problem_kind::unknown_type,
+                               problem_kind::workflow_stopped};
     const auto trouble =
         source_.definition ? std::nullopt : node_.problems.find(kinds, actor_registry::path_of(source_.name));
     const auto why = trouble ? trouble->reason : "parked by " + order_.user;

@@ -10,10 +10,15 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+namespace capnp {
+class StructSchema;
+}
 
 namespace posthorn {
 struct actor_selection;
@@ -33,6 +38,29 @@ struct kind_summary {
   std::uint64_t awake = 0, waiting = 0;
   std::uint64_t memory = 0;  // bytes that waiting messages take
   std::int64_t last_turn_at = 0;
+  bool is_workflow = false;
+};
+
+// The messages that a program has defined for a kind. The built-in `posthorn.*` types are not among them.
+struct kind_description {
+  struct message {
+    std::string name;
+    std::shared_ptr<const capnp::StructSchema> schema;
+    std::shared_ptr<const capnp::StructSchema> reply_schema{};  // null if unknown
+    bool is_query = false;
+  };
+
+  std::string name;
+  bool is_workflow = false;
+  std::vector<message> messages{};
+
+  // Returns null if the kind does not handle this type.
+  [[nodiscard]] const message* find(std::string_view type) const {
+    for (const auto& one : messages) {
+      if (one.name == type) return &one;
+    }
+    return nullptr;
+  }
 };
 
 struct durable_summary {
@@ -88,6 +116,12 @@ public:
   // Returns each message type that the kind handles, with its fields as broker/durable/schema_fields.hpp
   // describes them.
   [[nodiscard]] virtual std::vector<typed_json> list_forms(std::string_view kind) const = 0;
+  // Returns nullopt if this program has no such kind.
+  [[nodiscard]] virtual std::optional<kind_description> describe_kind(std::string_view kind) const = 0;
+  // Returns false while a member of the cluster is too old for idempotency keys.
+  [[nodiscard]] virtual bool supports_keys() const = 0;
+  // Fails with `refused` if no actor can have this name.
+  [[nodiscard]] virtual result<void> check_name(std::string_view actor) const = 0;
   // Returns true if a message to this name would reach an actor.
   [[nodiscard]] virtual bool knows(std::string_view actor) const = 0;
   [[nodiscard]] virtual result<durable_list> list_actors(const durable_range& which) const = 0;
@@ -109,6 +143,11 @@ public:
                                            std::function<void(std::optional<typed_json>)> take) = 0;
   // Cancels the wait. Returns false if `take` was already called.
   virtual bool give_up(const std::string& mailbox) = 0;
+
+  // Counts a response of the routes for applications.
+  virtual void count_response(unsigned status) = 0;
+  // Returns those counts in the Prometheus text format.
+  [[nodiscard]] virtual std::string metrics() const = 0;
 };
 
 }  // namespace posthorn::http

@@ -20,6 +20,7 @@ struct publish_order {
   std::string vhost, user, exchange, routing_key;
   basic_properties properties;
   std::string body;
+  bool is_authorized = false;  // The caller has checked the user's permissions.
 };
 
 struct fetch_order {

@@ -29,11 +29,14 @@ void add_cors_headers(response& answer, const request& asked, const allowed_orig
   answer.headers.emplace_back("Access-Control-Allow-Origin", is_named ? asked.origin : "*");
   if (is_named) answer.headers.emplace_back("Access-Control-Allow-Credentials", "true");
   if (asked.method != "OPTIONS") {
-    answer.headers.emplace_back("Access-Control-Expose-Headers", "Location, Warning");
+    answer.headers.emplace_back("Access-Control-Expose-Headers",
+                                "Location, Warning, Posthorn-Type, Retry-After");
     return;
   }
   answer.headers.emplace_back("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, OPTIONS");
-  answer.headers.emplace_back("Access-Control-Allow-Headers", "Authorization, Content-Type, X-Reason");
+  answer.headers.emplace_back(
+      "Access-Control-Allow-Headers",
+      "Authorization, Content-Type, X-Reason, Idempotency-Key, traceparent, tracestate");
   answer.headers.emplace_back("Access-Control-Max-Age", "1728000");
 }
 

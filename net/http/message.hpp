@@ -8,6 +8,7 @@
 #include <boost/asio/ip/address.hpp>
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -41,6 +42,9 @@ struct request {
   bool is_forwarded_https = false;        // A proxy says that its client uses HTTPS.
   std::function<bool()> is_gone{};  // Returns true once the client has disconnected. Any thread; may be null.
   bool is_of_directory_admin = false;  // The client has read the token in the node's data directory.
+  std::optional<std::string> idempotency_key{};  // nullopt without the header Idempotency-Key
+  std::string trace_parent{}, trace_state{};     // the headers traceparent and tracestate, or empty
+  std::string path_prefix{};                     // `http.path_prefix`, if it was removed from `path`
 
   // It changes nothing.
   [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }

@@ -402,8 +402,10 @@ request session::head_of(const message_type& message) const {
   const auto question_mark = std::min(target.find('?'), target.size());
   asked.path += target.substr(0, question_mark);
   if (const auto& prefix = owner_->limits.path_prefix;
-      !prefix.empty() && asked.path.starts_with(prefix + '/'))
+      !prefix.empty() && asked.path.starts_with(prefix + '/')) {
     asked.path.erase(0, prefix.size());
+    asked.path_prefix = prefix;
+  }
   if (question_mark < target.size()) asked.query = target.substr(question_mark + 1);
   asked.authorization = view(message[field::authorization]);
   asked.origin = view(message[field::origin]);
@@ -412,6 +414,11 @@ request session::head_of(const message_type& message) const {
   asked.accept_encoding = view(message[field::accept_encoding]);
   asked.accept = view(message[field::accept]);
   asked.if_none_match = view(message[field::if_none_match]);
+  if (const auto key = message.find("Idempotency-Key"); key != message.end())
+    asked.idempotency_key = view(key->value());
+  asked.trace_parent = view(message["traceparent"]);
+  for (auto [state, end] = message.equal_range("tracestate"); state != end; ++state)
+    (asked.trace_state += asked.trace_state.empty() ? "" : ",") += view(state->value());
   asked.remote = from_.client;
   asked.is_encrypted = bytes_.is_encrypted();
   asked.certified_user = bytes_.user();

@@ -96,7 +96,14 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.discovery_key",
                                                                 "cluster.discovery_password_file",
                                                                 "threads.io",
-                                                                "threads.actors"});
+                                                                "threads.actors",
+                                                                "otlp.endpoint",
+                                                                "otlp.headers_file",
+                                                                "otlp.ca_file",
+                                                                "otlp.service_name",
+                                                                "otlp.interval",
+                                                                "otlp.timeout",
+                                                                "otlp.queue_max"});
 
 }  // namespace
 

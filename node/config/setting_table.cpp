@@ -148,6 +148,20 @@ std::span<const setting> setting_table() {
        1024},
       {"threads", "actors", "--threads-actors", "N", "0", "actor threads (0: by CPU count)",
        &settings::threads_actors, 0, 1024},
+      {"otlp", "endpoint", "--otlp-endpoint", "URL", "none", "OpenTelemetry collector for spans",
+       &settings::otlp_endpoint},
+      {"otlp", "headers_file", "--otlp-headers-file", "FILE", "none", "file with headers for the collector",
+       &settings::otlp_headers_file},
+      {"otlp", "ca_file", "--otlp-ca-file", "FILE", "none", "CA that verifies the collector (PEM)",
+       &settings::otlp_ca_file},
+      {"otlp", "service_name", "--otlp-service-name", "NAME", "posthorn", "service.name of the spans",
+       &settings::otlp_service_name},
+      {"otlp", "interval", "--otlp-interval", "TIME", "1 s", "longest wait for a batch of spans",
+       &settings::otlp_interval, 1, day_ms / 24},
+      {"otlp", "timeout", "--otlp-timeout", "TIME", "10 s", "time limit for an export request",
+       &settings::otlp_timeout, 1, day_ms / 24},
+      {"otlp", "queue_max", "--otlp-queue-max", "N", "8192", "maximum spans waiting for export",
+       &settings::otlp_queue_max, 1, 10'000'000},
   });
   return rows;
 }

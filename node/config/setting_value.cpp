@@ -350,6 +350,16 @@ bool read(const setting&, const found_value& found, discovery_source& out) {
   return true;
 }
 
+// The rest of the URL is checked when the node starts.
+bool read(const setting&, const found_value& found, collector_url& out) {
+  const auto* text = found.text();
+  if (text == nullptr) return false;
+  const bool is_url = text->starts_with("http://") || text->starts_with("https://");
+  if (!is_url && *text != "none") return false;
+  out.text = is_url ? *text : "";
+  return true;
+}
+
 // The addresses come with commas between them, or as a list of TOML. One that is named twice counts once.
 bool read(const setting& row, const found_value& found, address_list& out) {
   const auto* list = std::get_if<std::vector<std::string>>(&found.value);
@@ -414,6 +424,7 @@ std::string show(const address_list& value) {
 std::string show(const discovery_source& value) {
   return toml_string(value.text.empty() ? "none" : value.text);
 }
+std::string show(const collector_url& value) { return toml_string(value.text.empty() ? "none" : value.text); }
 std::string show(const site_list& value) {
   std::string out;
   for (const auto& site : value.sites) out += (out.empty() ? "" : ", ") + site;
@@ -530,6 +541,8 @@ std::string setting::expected() const {
           return R"("none", or a comma-separated list of HOST:PORT, such as "mq1:25672, mq2:25672")";
         } else if constexpr (std::is_same_v<type, discovery_source>) {
           return R"("none", "dns:NAME", "srv:NAME", "etcd:URL/PREFIX" or "kubernetes:SERVICE")";
+        } else if constexpr (std::is_same_v<type, collector_url>) {
+          return R"("none", or an http or https URL, such as "http://localhost:4318")";
         } else if constexpr (std::is_same_v<type, bool>) {
           return "true or false";
         } else if constexpr (std::is_same_v<type, site_list>) {

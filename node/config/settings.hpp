@@ -48,6 +48,13 @@ struct discovery_source {
   friend bool operator==(const discovery_source&, const discovery_source&) = default;
 };
 
+// The URL of an OpenTelemetry collector; empty if there is none.
+struct collector_url {
+  std::string text;
+
+  friend bool operator==(const collector_url&, const collector_url&) = default;
+};
+
 struct byte_size {
   std::uint64_t bytes = 0;
 
@@ -191,21 +198,29 @@ struct settings {
   std::uint64_t threads_io = 0;
   std::uint64_t threads_actors = 0;
 
+  collector_url otlp_endpoint;
+  std::optional<std::filesystem::path> otlp_headers_file, otlp_ca_file;
+  object_name otlp_service_name;
+  std::chrono::milliseconds otlp_interval{}, otlp_timeout{};
+  std::uint64_t otlp_queue_max = 0;
+
   std::vector<std::string> hints;  // for the log: what was taken though it is another broker's
   std::string settings_file;       // that was read; empty: none
 };
 
 // The member that a setting fills. Its type says how the setting is written.
-using setting_member = std::variant<
-    std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
-    std::uint64_t settings::*, std::chrono::seconds settings::*, std::chrono::milliseconds settings::*,
-    byte_size settings::*, std::optional<byte_size> settings::*, log_level settings::*,
-    log_format settings::*, std::optional<listen_address> settings::*,
-    std::optional<std::filesystem::path> settings::*, network_list settings::*, memory_limit settings::*,
-    certificate_check settings::*, login_source settings::*, product_name settings::*,
-    prefetch_scope settings::*, object_name settings::*, std::optional<hidden_text> settings::*,
-    definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
-    site_list settings::*, address_list settings::*, discovery_source settings::*, bool settings::*>;
+using setting_member =
+    std::variant<std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
+                 std::uint64_t settings::*, std::chrono::seconds settings::*,
+                 std::chrono::milliseconds settings::*, byte_size settings::*,
+                 std::optional<byte_size> settings::*, log_level settings::*, log_format settings::*,
+                 std::optional<listen_address> settings::*, std::optional<std::filesystem::path> settings::*,
+                 network_list settings::*, memory_limit settings::*, certificate_check settings::*,
+                 login_source settings::*, product_name settings::*, prefetch_scope settings::*,
+                 object_name settings::*, std::optional<hidden_text> settings::*,
+                 definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
+                 site_list settings::*, address_list settings::*, discovery_source settings::*,
+                 bool settings::*, collector_url settings::*>;
 
 // One row of the table.
 struct setting {

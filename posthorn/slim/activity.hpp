@@ -12,7 +12,8 @@
 // The request to start an activity is committed with the turn that made it, and the result is committed when
 // the activity ends. An activity that throws, or is interrupted because the node stops, is retried with
 // backoff, like a turn. Its side effects may therefore happen more than once; the idempotency key is the same
-// for every attempt.
+// for every attempt. When a call is given up, its request is dead-lettered, and the starter's `on_error` gets the
+// reason. Throw `permanent_failure` to give up at once.
 //
 // Ownership   a value, until it is added.
 // Threads     `run` is called on several threads at a time.
@@ -27,6 +28,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -40,17 +42,37 @@ public:
   // Called by the code that runs the activity.
   explicit activity_call(const raw_turn& of) : activity_call{of.idempotency_key(), of.attempts()} {}
   // The same.
-  activity_call(std::string key, std::uint32_t failures) : key_{std::move(key)}, attempts_{failures} {}
+  activity_call(std::string key, std::uint32_t failures, std::stop_token stop = {})
+      : key_{std::move(key)}, attempts_{failures}, stop_{std::move(stop)} {}
   // A key that is unique to this call and the same for each attempt. Pass it to external systems that must
   // not act twice.
   [[nodiscard]] std::string idempotency_key() const { return key_; }
   // The number of earlier failed attempts.
   [[nodiscard]] std::uint32_t attempts() const noexcept { return attempts_; }
+  // A stop is requested when the attempt times out, its workflow cancels it, another node takes over, or this node
+  // stops. The activity should then return soon, and its result is ignored.
+  [[nodiscard]] const std::stop_token& stop_token() const noexcept { return stop_; }
 
 private:
   std::string key_;
   std::uint32_t attempts_;
+  std::stop_token stop_;
 };
+
+// How a failed call of an activity is repeated.
+struct retry_policy {
+  std::uint32_t attempts_max = 101;                                // including the first
+  std::chrono::milliseconds first_delay{5};                        // it doubles with each failure
+  std::chrono::milliseconds delay_max = std::chrono::minutes{10};  // and then stays at this
+};
+
+namespace detail {
+
+// Adapts a copy of the kind to the threads of an activity, or to external workers if `work.run` is null.
+[[nodiscard]] actor_kind activity_kind(const actor_kind& from, activity_work work,
+                                       capnp::StructSchema request, capnp::StructSchema result);
+
+}  // namespace detail
 
 template <class Request, class Result>
 class activity {
@@ -70,53 +92,93 @@ public:
                         turn.reply(out.getRoot<Result>());
                       })
                   .may_wait(std::chrono::minutes{1})} {}
+  // An activity without a callback, which needs `by_workers`.
+  explicit activity(std::string name) : name_{name}, kind_{std::move(name)} {}
+  // Copies instead of moving, so that a named activity stays usable after a setter has returned it.
+  activity(const activity&) = default;
+  // The same.
+  activity& operator=(const activity&) = default;
 
-  // How many of its calls may run at a time, each on a thread of its own; in a `service`, on each node. Default: 8.
-  activity&& at_once(unsigned count) && {
+  // The calls go as JSON to a quorum queue with the activity's name, and any AMQP consumer can serve them. See
+  // docs/workflows.md.
+  activity&& by_workers() {
+    has_workers_ = true;
+    return std::move(*this);
+  }
+  // How many of its calls may run at a time on each node, each on a thread of its own. Default: 8.
+  activity&& at_once(unsigned count) {
     count_ = count == 0 ? 1 : count;
     return std::move(*this);
   }
   // A call that takes longer is reported as a problem, together with its message. Default: one minute.
-  activity&& time_limit(std::chrono::milliseconds time) && {
-    kind_ = std::move(kind_).may_wait(time);
+  activity&& time_limit(std::chrono::milliseconds time) {
+    kind_.may_wait(time);
     return std::move(*this);
   }
-  // How often a call may fail before it is dead-lettered. Default: 100, which takes 14 hours.
-  activity&& delivery_limit(std::uint32_t times) && {
-    kind_ = std::move(kind_).delivery_limit(times);
+  // An attempt that takes longer fails, and is asked to stop. For workers, the time in the queue counts. Default: none.
+  activity&& timeout(std::chrono::milliseconds time) {
+    timeout_ = time;
     return std::move(*this);
   }
-  // Sets the retry delay after a failure, as for an actor kind.
-  activity&& supervision(child_spec rules) && {
-    kind_ = std::move(kind_).supervision(std::move(rules));
+  // Sets the number of attempts and the delays between them. Default: 101 attempts, which take 14 hours.
+  activity&& retry(const retry_policy& policy) {
+    policy_ = policy;
+    return std::move(*this);
+  }
+  // How often a call may be repeated before it is dead-lettered, unless there is a `retry` policy. Default: 100.
+  activity&& delivery_limit(std::uint32_t times) {
+    kind_.delivery_limit(times);
+    return std::move(*this);
+  }
+  // Sets the retry delay after a failure, as for an actor kind, unless there is a `retry` policy.
+  activity&& supervision(child_spec rules) {
+    kind_.supervision(std::move(rules));
     return std::move(*this);
   }
 
-  // The actor kind that runs the calls. `node::add` registers it.
+  // An actor kind that runs the calls in its turns, without timeouts or stop requests.
   [[nodiscard]] const durable<Request>& kind() const noexcept { return kind_; }
-  // The router that distributes the calls. `node::add` registers it.
+  // The router that distributes the calls outside of a service. `node::add` registers it.
   [[nodiscard]] router shares() const {
     std::vector<router_member> all;
     for (unsigned n = 1; n <= count_; ++n) all.push_back({name_ + "/" + std::to_string(n)});
     return router{name_, routing::smallest_mailbox}.over(std::move(all));
   }
-  // The kind whose mailboxes are the activity's queues in a `service`.
-  [[nodiscard]] actor_kind queues() const {
-    auto out = *kind_.kind();
-    out.may_wait = false;
-    out.shards.key.from = shard_key::part::position;
-    out.activity.threads = count_;
-    out.activity.time_limit = out.supervision.handler_limit;
-    out.activity.run = [run = run_](std::string key, std::uint32_t attempts, std::span<const std::byte> body,
-                                    body_format format) -> activity_work::reply {
-      activity_call call{std::move(key), attempts};
-      const auto made = std::make_shared<capnp::MallocMessageBuilder>();
-      detail::with_body<Request>(body, format, [&](typename Request::Reader wanted) {
-        run(call, wanted, made->initRoot<Result>());
-      });
-      return [made](raw_turn& raw) { turn<Request>{raw}.reply(made->getRoot<Result>()); };
-    };
-    return out;
+  // The kind whose mailboxes are the activity's queues. `node::add` registers it.
+  [[nodiscard]] actor_kind queues(bool is_in_service = true) const {
+    auto from = *kind_.kind();
+    if (is_in_service) from.shards.key.from = shard_key::part::position;
+    if (policy_) {
+      from.rules.delivery_limit = policy_->attempts_max - 1;
+      from.supervision.back_off.minimum = policy_->first_delay;
+      from.supervision.back_off.maximum = policy_->delay_max;
+    }
+    activity_work work{.threads = count_, .timeout = timeout_};
+    if (!has_workers_) {
+      work.run = [run = run_](std::string key, std::uint32_t attempts, std::stop_token stop,
+                              std::span<const std::byte> body, body_format format) -> activity_work::reply {
+        activity_call call{std::move(key), attempts, std::move(stop)};
+        const auto made = std::make_shared<capnp::MallocMessageBuilder>();
+        detail::with_body<Request>(body, format, [&](typename Request::Reader wanted) {
+          run(call, wanted, made->initRoot<Result>());
+        });
+        return [made](raw_turn& raw) { turn<Request>{raw}.reply(made->getRoot<Result>()); };
+      };
+    }
+    (void)type_of<Request>();
+    (void)type_of<Result>();
+    return detail::activity_kind(from, std::move(work), capnp::Schema::from<Request>(),
+                                 capnp::Schema::from<Result>());
+  }
+  // Returns `refused` if a setting is invalid.
+  [[nodiscard]] result<void> check() const {
+    const auto wrong = [this](const char* what) { return refused("the activity '" + name_ + "' " + what); };
+    if (!run_ && !has_workers_) return wrong("has no callback: give it one, or add by_workers()");
+    if (timeout_.count() < 0) return wrong("has a negative timeout");
+    if (policy_ && (policy_->attempts_max == 0 || policy_->first_delay.count() <= 0 ||
+                    policy_->delay_max < policy_->first_delay))
+      return wrong("needs at least one attempt, and a first delay between 1 ms and delay_max");
+    return {};
   }
 
 private:
@@ -124,6 +186,20 @@ private:
   std::function<void(activity_call&, typename Request::Reader&, typename Result::Builder)> run_;
   durable<Request> kind_;
   unsigned count_ = 8;
+  std::chrono::milliseconds timeout_{0};
+  std::optional<retry_policy> policy_;
+  bool has_workers_ = false;
 };
+
+namespace detail {
+
+template <class Request, class Result>
+void add_to(additions& to, const activity<Request, Result>& calls) {
+  if (const auto checked = calls.check(); !checked) to.failure = checked.error();
+  to.kinds.push_back(std::make_shared<const actor_kind>(calls.queues(to.is_for_service)));
+  if (!to.is_for_service) add_to(to, calls.shares());
+}
+
+}  // namespace detail
 
 }  // namespace posthorn

@@ -62,8 +62,8 @@ public:
   actor_map(raw_turn& raw, std::string_view name) : map_view<Value>{raw, name}, turn_{raw} {}
 
   // Sets the key to a new value that `fill(Value::Builder)` builds.
-  template <class Fill>
-  void put(std::string_view key, Fill&& fill) {
+  template <class Fill = detail::no_fields>
+  void put(std::string_view key, Fill&& fill = {}) {
     detail::with_message<Value>(fill, [&](const typed_message& m) { turn_.map_put(this->name(), key, m); });
   }
   // It is not an error if the key does not exist.

@@ -10,9 +10,9 @@ std::optional<error> check_answer(std::string_view from, const result<envelope_p
   const auto found = text_property((*answer)->properties(), property::type);
   if (found == type) return std::nullopt;
   if (found == error_reply_type)
-    return refused("the query to '" + std::string{from} + "' failed: " + error_in(**answer));
+    return refused("the request to '" + std::string{from} + "' failed: " + error_in(**answer));
   return refused("'" + std::string{from} + "' replied with a message of type '" +
-                 std::string{found.value_or("")} + "', not " + type);
+                 readable_type(found.value_or("")) + "', not " + readable_type(type));
 }
 
 error unreadable_answer(std::string_view from, const unreadable_message& why) {

@@ -1,6 +1,7 @@
 #include "posthorn/slim/durable.hpp"
 
 #include "broker/durable/equal_values.hpp"
+#include "broker/durable/json_bodies.hpp"
 #include "broker/durable/message_tree.hpp"
 #include "broker/durable/schema_fields.hpp"
 
@@ -63,30 +64,24 @@ void add_handler(actor_kind& kind, const std::string& type, capnp::StructSchema 
   add_type(kind, type, schema);
   const auto name = name_of(schema);
   kind.type_names[name] = name;
-  kind.forms[name] = {describe_fields(schema), [schema](std::span<const std::byte> body) {
+  kind.forms[name] = {describe_fields(schema),
+                      [schema](std::span<const std::byte> body) {
                         capnp::MallocMessageBuilder unused;
                         read_json(schema, body, unused);
-                      }};
+                      },
+                      std::make_shared<const capnp::StructSchema>(schema)};
   kind.handlers[type] = run;
   kind.handlers[name] = run;
   kind.queries.erase(type);
   kind.queries.erase(name);
 }
 
+void set_reply_type(actor_kind& kind, capnp::StructSchema request, capnp::StructSchema reply) {
+  kind.forms.at(name_of(request)).reply_schema = std::make_shared<const capnp::StructSchema>(reply);
+}
+
 void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to) {
-  const std::string_view text{reinterpret_cast<const char*>(body.data()), body.size()};
-  if (const auto checked = check_json_depth(text); !checked) {
-    throw unreadable_message{"the body, JSON for '" + name_of(schema) + "', " + checked.error().text};
-  }
-  try {
-    capnp::JsonCodec json;
-    json.setRejectUnknownFields(true);
-    json.setMaxNestingDepth(json_nesting_max + 1);
-    json.decode(kj::ArrayPtr<const char>{text.data(), text.size()},
-                to.initRoot<capnp::DynamicStruct>(schema));
-  } catch (const std::exception& e) {
-    throw unreadable_message{"the body is not valid JSON for '" + name_of(schema) + "': " + e.what()};
-  }
+  decode_json_body(schema, body, to);
 }
 
 std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(capnp::StructSchema schema,

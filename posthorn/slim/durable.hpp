@@ -17,6 +17,7 @@
 
 #include "broker/durable/actor_kind.hpp"
 #include "posthorn/slim/actor_search.hpp"
+#include "posthorn/slim/additions.hpp"
 #include "posthorn/slim/turn.hpp"
 #include "posthorn/slim/view.hpp"
 
@@ -40,6 +41,8 @@ namespace detail {
 void add_type(actor_kind& kind, const std::string& type, capnp::StructSchema schema);
 void add_handler(actor_kind& kind, const std::string& type, capnp::StructSchema schema,
                  const actor_kind::handler& run);
+// Declares the type with which the handler of `request` replies.
+void set_reply_type(actor_kind& kind, capnp::StructSchema request, capnp::StructSchema reply);
 
 // Throws `unreadable_message` if the body is not JSON for this schema.
 void read_json(capnp::StructSchema schema, std::span<const std::byte> body, capnp::MessageBuilder& to);
@@ -97,6 +100,10 @@ public:
   // `name` is the prefix of the actors' names. It must not be empty or contain '/'.
   explicit durable(std::string name)
       : kind_{detail::make_kind(std::move(name), capnp::Schema::from<State>())} {}
+  // Copies instead of moving, so that a named kind stays usable after a setter has returned it.
+  durable(const durable&) = default;
+  // The same.
+  durable& operator=(const durable&) = default;
 
   // Handles messages of this type: `handler(turn<State>&, Message::Reader)`. Bodies are flat Cap'n Proto messages; with the
   // content type application/json they are JSON by the schema's rules, and `type` may be the plain name of the struct.
@@ -119,11 +126,25 @@ public:
     return std::move(*this);
   }
 
+  // Handles the failure of a request that this actor has made: an activity that was given up, a workflow that
+  // failed, or a query that threw. The handler is `handler(turn<State>&, const std::string& reason)`, and
+  // `turn.correlation()` is that of the request. Without one, such failures are dropped.
+  template <class Handler>
+  durable&& on_error(Handler handler) {
+    kind_->handlers[std::string{error_reply_type}] =
+        [handler = std::move(handler)](raw_turn& raw, std::span<const std::byte>, body_format) {
+          turn<State> t{raw};
+          handler(t, error_in(raw.message()));
+          t.finish();
+        };
+    return std::move(*this);
+  }
+
   // Answers messages of this type without a write: `handler(view<State>, Question::Reader, Answer::Builder)`.
   // A query creates no actor, and sees every turn that was answered before it was sent. If the handler throws,
   // the sender gets the reason as an error. `Answer` is only needed if the handler has `auto` parameters.
   template <class Question, class Answer = void, class Handler>
-  durable&& query(Handler handler) && {
+  durable&& query(Handler handler) {
     using reply = typename detail::answer_type<Answer, Handler>::type;
     const actor_kind::handler run = [handler = std::move(handler)](
                                         raw_turn& raw, std::span<const std::byte> body, body_format format) {
@@ -137,6 +158,7 @@ public:
       detail::reply_with(raw, type_of<reply>(), capnp::Schema::from<reply>(), out);
     };
     detail::add_handler(*kind_, type_of<Question>(), capnp::Schema::from<Question>(), run);
+    detail::set_reply_type(*kind_, capnp::Schema::from<Question>(), capnp::Schema::from<reply>());
     kind_->queries.insert({type_of<Question>(), detail::name_of<Question>()});
     return std::move(*this);
   }
@@ -144,7 +166,7 @@ public:
   // or an enum; an empty `std::optional` leaves the actor out. It must depend on the state alone. If it throws,
   // the turn fails. To change what it returns, give the index a new name or raise `schema_version`.
   template <class Value>
-  durable&& index(std::string name, Value value) && {
+  durable&& index(std::string name, Value value) {
     kind_->indexes[std::move(name)] = [value = std::move(value)](std::span<const std::byte> stored) {
       return detail::with_state<State>(
           stored, [&](typename State::Reader state) { return detail::index_text(value(state)); });
@@ -153,14 +175,14 @@ public:
   }
   // Forgets an actor, as `turn.forget` does, when it has had no turn for this long and no message waits for it.
   // Queries do not count as turns. Default: never.
-  durable&& forget_after(std::chrono::milliseconds time) && {
+  durable&& forget_after(std::chrono::milliseconds time) {
     kind_->forget_after = time;
     return std::move(*this);
   }
   // Sends each new state to this exchange, with the actor's name as the routing key, or else to this queue or
   // stream. The message is part of the turn, and has the header `x-actor`. A forgotten actor sends a default state
   // with the header `x-forgotten`.
-  durable&& changes_to(std::string name, body_format format = body_format::capnp) && {
+  durable&& changes_to(std::string name, body_format format = body_format::capnp) {
     kind_->changes = {std::move(name), format,
                       format == body_format::json ? detail::name_of<State>() : type_of<State>()};
     return std::move(*this);
@@ -169,12 +191,12 @@ public:
   // Handles queued messages that have an earlier name of this type as `Message`. `earlier` is the old struct
   // name, or its id as the log prints it ("0x…"). The fields must be compatible by Cap'n Proto's rules.
   template <class Message>
-  durable&& alias(std::string earlier) && {
+  durable&& alias(std::string earlier) {
     kind_->aliases[std::move(earlier)] = type_of<Message>();
     return std::move(*this);
   }
   // Like `alias`, for the state. `earlier` is the id that the state's struct had before it was renamed.
-  durable&& state_alias(std::uint64_t earlier) && {
+  durable&& state_alias(std::uint64_t earlier) {
     kind_->former_state_types.insert(earlier);
     return std::move(*this);
   }
@@ -183,7 +205,7 @@ public:
   // must not read a clock or send messages, because it may be called again until a turn has written the new
   // state.
   template <class Old, class New = State, class Change>
-  durable&& migrate(std::uint32_t from_version, Change change) && {
+  durable&& migrate(std::uint32_t from_version, Change change) {
     kind_->migrations[from_version] = {
         capnp::typeId<Old>(), capnp::typeId<New>(),
         [change = std::move(change)](std::span<const std::byte> stored) {
@@ -224,41 +246,41 @@ public:
   // With an event log, the state is written after this many events; in between, only the events are written.
   // A turn that changes the state directly, not through events, writes it at once. 0 means never, and such a
   // turn then fails. Default: 100.
-  durable&& snapshot_every(std::uint32_t events) && {
+  durable&& snapshot_every(std::uint32_t events) {
     kind_->journal.snapshot_every = events;
     return std::move(*this);
   }
   // Whether to keep events that the stored state already includes. Default: they are deleted.
-  durable&& keep_events(bool keep) && {
+  durable&& keep_events(bool keep) {
     kind_->journal.keep_events = keep;
     return std::move(*this);
   }
   // How many messages one actor may set aside with `turn.stash`. Default: 1000.
-  durable&& stash_max(std::size_t messages) && {
+  durable&& stash_max(std::size_t messages) {
     kind_->stash_max = messages;
     return std::move(*this);
   }
 
   // How often a message may fail before it is dead-lettered. Default: 100, which takes 14 hours.
-  durable&& delivery_limit(std::uint32_t times) && {
+  durable&& delivery_limit(std::uint32_t times) {
     kind_->rules.delivery_limit = times;
     return std::move(*this);
   }
   // The destination of messages that failed too often, expired or were rejected. Default: the durable queue
   // "KIND.dead".
-  durable&& dead_letters_to(std::string exchange, std::string key) && {
+  durable&& dead_letters_to(std::string exchange, std::string key) {
     kind_->rules.dead_letter_exchange = std::move(exchange);
     kind_->rules.dead_letter_routing_key = std::move(key);
     return std::move(*this);
   }
   // A message expires after it has waited for this long. Default: messages do not expire.
-  durable&& message_ttl(std::chrono::milliseconds ttl) && {
+  durable&& message_ttl(std::chrono::milliseconds ttl) {
     kind_->rules.message_ttl = ttl;
     return std::move(*this);
   }
   // The maximum number of messages in a mailbox. Further ones are rejected, and their senders are notified.
   // Default: no limit.
-  durable&& mailbox_max(std::uint64_t messages) && {
+  durable&& mailbox_max(std::uint64_t messages) {
     kind_->rules.length_max = messages;
     kind_->rules.on_overflow = mailbox_rules::overflow::reject_publish;
     return std::move(*this);
@@ -266,46 +288,46 @@ public:
   // Allows handlers to block, for example on a disk or another machine. Each awake actor gets its own thread,
   // and its mailbox does not respond while a handler blocks. A handler that exceeds `time_limit` is reported
   // as a problem. An activity (posthorn/activity.hpp) is nearly always the better choice.
-  durable&& may_wait(std::chrono::milliseconds time_limit) && {
+  durable&& may_wait(std::chrono::milliseconds time_limit) {
     kind_->may_wait = true;
     kind_->supervision.handler_limit = time_limit;
     return std::move(*this);
   }
   // An actor that has received no message for this long is removed from memory. 0 means never. Default: one
   // minute.
-  durable&& idle_after(std::chrono::milliseconds time) && {
+  durable&& idle_after(std::chrono::milliseconds time) {
     kind_->idle_after = time;
     return std::move(*this);
   }
   // The version of the state's schema, to be raised when its meaning changes: a state of a newer version is refused.
   // Default: 0.
-  durable&& schema_version(std::uint32_t version) && {
+  durable&& schema_version(std::uint32_t version) {
     kind_->schema_version = version;
     return std::move(*this);
   }
   // Sets the failure handling: the delay before a failed message is retried, and the limits for each actor.
   // Fields that `rules` leaves unset keep their values; its name and kind are ignored.
-  durable&& supervision(child_spec rules) && {
+  durable&& supervision(child_spec rules) {
     kind_->supervision = completed(std::move(rules), kind_->supervision);
     return std::move(*this);
   }
   // While a message is being retried, later messages wait, so that an actor handles all messages in order.
   // Default: later messages may overtake it.
-  durable&& strict_order() && {
+  durable&& strict_order() {
     kind_->is_strictly_ordered = true;
     return std::move(*this);
   }
   // Spreads the actors over 1 to 256 Raft groups, and so over the nodes of a cluster. The number applies when
   // the cluster first gets the kind; `posthorn actors reshard` raises it later. In a `service`, the service's
   // number applies. Default: no shards.
-  durable&& shards(std::uint32_t count) && {
+  durable&& shards(std::uint32_t count) {
     kind_->shards.service = kind_->name;
     kind_->shards.count = count;
     return std::move(*this);
   }
   // Chooses the part of the id that selects the shard: with `before_first('.')`, "booking/s7.12" is in the same
   // shard as "show/s7" of the same service. The key cannot change later. Default: the whole id.
-  durable&& shard_by(shard_key key) && {
+  durable&& shard_by(shard_key key) {
     kind_->shards.key = key;
     return std::move(*this);
   }
@@ -316,5 +338,14 @@ public:
 private:
   std::shared_ptr<actor_kind> kind_;
 };
+
+namespace detail {
+
+template <class State>
+void add_to(additions& to, const durable<State>& kind) {
+  to.kinds.push_back(kind.kind());
+}
+
+}  // namespace detail
 
 }  // namespace posthorn

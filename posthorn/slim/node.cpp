@@ -5,6 +5,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/durable/patient_read.hpp"
+#include "broker/durable/requests.hpp"
 #include "broker/durable/router.hpp"
 #include "cluster/actors/remote_actors.hpp"
 #include "cluster/cluster_node.hpp"
@@ -64,10 +65,22 @@ result<void> node::add_kinds(std::initializer_list<std::shared_ptr<const actor_k
   return broker_->context().actors->add(kinds);
 }
 
-result<void> node::add(const service& all) {
-  auto kinds = all.kinds();
-  if (!kinds) return kinds.error();
-  return broker_->context().actors->add(std::move(*kinds));
+result<void> node::add(const service& all) { return add_all(detail::collect(all)); }
+
+result<void> node::add_all(detail::additions all) {
+  if (all.failure) return *all.failure;
+  for (const auto& kind : all.kinds) {
+    if (!kind->worker_queue) continue;
+    if (auto declared = declare_queue(kind->name, *kind->worker_queue); !declared) return declared;
+    if (auto declared = declare_queue(kind->dead_letter_queue()); !declared) return declared;
+  }
+  auto& actors = *broker_->context().actors;
+  if (auto added = all.kinds.empty() ? result<void>{} : actors.add(std::move(all.kinds)); !added)
+    return added;
+  for (const auto& router : all.routers) {
+    if (auto added = actors.routers().add(router); !added) return added;
+  }
+  return {};
 }
 
 result<void> node::add(const router& which) {
@@ -85,6 +98,14 @@ result<router_report> node::show_router(std::string_view name) const {
 result<envelope_ptr> node::ask_and_wait(std::string_view to, const typed_message& question,
                                         std::chrono::milliseconds deadline) {
   return client_->ask_raw(to, question, deadline).get();
+}
+
+std::future<result<void>> node::cancel_run(std::string_view name) {
+  return client_->send_raw(name, detail::run_order(requests::cancel_type));
+}
+
+std::future<result<void>> node::retry_run(std::string_view name) {
+  return client_->send_raw(name, detail::run_order(requests::retry_type));
 }
 
 result<void> node::declare_exchange(std::string_view name, exchange_type type) {
@@ -115,7 +136,7 @@ result<std::unique_ptr<queue_consumer>> node::consume_type(std::string_view queu
                           take = std::move(take)](held_message& held) {
     const auto found = text_property(held.message().properties(), property::type);
     if (found == type) return take(held);
-    context.log(log_severity::warning, "a message of type '" + std::string{found.value_or("")} +
+    context.log(log_severity::warning, "a message of type '" + readable_type(found.value_or("")) +
                                            "' was rejected: its consumer takes " + type_name);
     held.reject();
   };

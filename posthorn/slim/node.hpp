@@ -91,8 +91,13 @@ public:
   // Adds an activity, which turns may then start.
   template <class Request, class Result>
   [[nodiscard]] result<void> add(const activity<Request, Result>& what) {
-    if (auto added = add(what.kind()); !added) return added;
-    return add(what.shares());
+    return add_all(detail::collect(what));
+  }
+
+  // Adds any mix of kinds, activities, workflows, services and routers. Their kinds are added together.
+  template <detail::addable... Parts>
+  requires(sizeof...(Parts) > 0) [[nodiscard]] result<void> add(const Parts&... parts) {
+    return add_all(detail::collect(parts...));
   }
 
   // Adds a router with the address "routers/NAME". Its members must already exist.
@@ -104,32 +109,33 @@ public:
 
   // Sends to an actor ("kind/id"), a router ("routers/name") or a queue. The future is ready when the message
   // is durable.
-  template <class Message, class Fill>
-  [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  [[nodiscard]] std::future<result<void>> send(std::string_view to, Fill&& fill = {}) {
     return detail::with_message<Message>(fill,
                                          [&](const typed_message& m) { return client_->send_raw(to, m); });
   }
   // Publishes to an exchange. An unroutable message is not an error. The future is ready when the message is
   // durable in all mailboxes that it was routed to.
-  template <class Message, class Fill>
+  template <class Message, class Fill = detail::no_fields>
   [[nodiscard]] std::future<result<void>> publish(std::string_view exchange, std::string_view key,
-                                                  Fill&& fill) {
+                                                  Fill&& fill = {}) {
     return detail::with_message<Message>(
         fill, [&](const typed_message& m) { return client_->publish_raw(exchange, key, m); });
   }
   // Sends a request and waits for the reply. A reply that arrives after the deadline is dropped.
-  template <class Question, class Answer, class Fill>
+  template <class Question, class Answer, class Fill = detail::no_fields>
   [[nodiscard]] result<std::unique_ptr<answer_of<Answer>>> ask(std::string_view to,
                                                                std::chrono::milliseconds deadline,
-                                                               Fill&& fill) {
+                                                               Fill&& fill = {}) {
     return answer_as<Answer>(to, detail::with_message<Question>(fill, [&](const typed_message& m) {
                                return ask_and_wait(to, m, deadline);
                              }));
   }
   // Like `ask`, but does not wait. Read the reply with `answer_as<Answer>(to, future.get())`.
-  template <class Question, class Fill>
+  template <class Question, class Fill = detail::no_fields>
   [[nodiscard]] std::future<result<envelope_ptr>> ask_later(std::string_view to,
-                                                            std::chrono::milliseconds deadline, Fill&& fill) {
+                                                            std::chrono::milliseconds deadline,
+                                                            Fill&& fill = {}) {
     return detail::with_message<Question>(
         fill, [&](const typed_message& m) { return client_->ask_raw(to, m, deadline); });
   }
@@ -139,6 +145,12 @@ public:
       std::string_view from, const result<envelope_ptr>& answer) {
     return posthorn::answer_as<Answer>(from, answer);
   }
+
+  // Cancels the run of a workflow, so that its compensations run. The future is ready when the order is durable. It
+  // has no effect on a run that has ended.
+  [[nodiscard]] std::future<result<void>> cancel_run(std::string_view name);
+  // The same to retry a run that has failed or stopped.
+  [[nodiscard]] std::future<result<void>> retry_run(std::string_view name);
 
   // Declares a durable exchange. This call and the following ones work on the vhost "/", and return when the
   // change is on disk. It is not an error if an equivalent exchange or queue exists.
@@ -244,6 +256,7 @@ private:
 
   // The parts of the templates above that do not depend on their arguments.
   [[nodiscard]] result<void> add_kinds(std::initializer_list<std::shared_ptr<const actor_kind>> kinds);
+  [[nodiscard]] result<void> add_all(detail::additions all);
   [[nodiscard]] result<envelope_ptr> ask_and_wait(std::string_view to, const typed_message& question,
                                                   std::chrono::milliseconds deadline);
   [[nodiscard]] result<std::unique_ptr<queue_consumer>> consume_type(std::string_view queue,

@@ -18,6 +18,7 @@
 #include "posthorn/standard.hpp"
 
 #include "broker/durable/router_definition.hpp"
+#include "posthorn/slim/additions.hpp"
 
 #include <chrono>
 #include <string>
@@ -43,27 +44,31 @@ public:
     definition_.name = std::move(name);
     definition_.how = how;
   }
+  // Copies instead of moving, so that a named router stays usable after a setter has returned it.
+  router(const router&) = default;
+  // The same.
+  router& operator=(const router&) = default;
 
   // Sets the members: durable actors ("kind/id") and queues of the vhost "/", which the node must already
   // know. An empty list is allowed, but nothing can be sent to the router then.
-  router&& over(std::vector<router_member> members) && {
+  router&& over(std::vector<router_member> members) {
     definition_.members = std::move(members);
     return std::move(*this);
   }
   // Consistent hash: the header whose value is the key. Default: "x-routing-hash".
-  router&& key_header(std::string header) && {
+  router&& key_header(std::string header) {
     definition_.key_header = std::move(header);
     return std::move(*this);
   }
   // For consistent hashing: the number of points on the ring for a member of weight 1. More points spread the
   // keys more evenly. Default: 100.
-  router&& virtual_nodes(std::uint32_t count) && {
+  router&& virtual_nodes(std::uint32_t count) {
     definition_.virtual_nodes = count;
     return std::move(*this);
   }
   // For least response time: the half-life with which a member's measured latency decays while the member is
   // not chosen. Default: 5 seconds.
-  router&& half_life(std::chrono::milliseconds time) && {
+  router&& half_life(std::chrono::milliseconds time) {
     definition_.half_life = time;
     return std::move(*this);
   }
@@ -74,5 +79,11 @@ public:
 private:
   router_definition definition_;
 };
+
+namespace detail {
+
+inline void add_to(additions& to, const router& which) { to.routers.push_back(which.definition()); }
+
+}  // namespace detail
 
 }  // namespace posthorn

@@ -3,10 +3,12 @@
 namespace posthorn {
 
 result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
-  if (kinds_.empty())
+  if (parts_.failure) return *parts_.failure;
+  if (!parts_.routers.empty()) return refused("a router cannot be part of a service: add it to the node");
+  if (parts_.kinds.empty())
     return refused("the service '" + rule_.service + "' has no kinds: add them with with(…)");
   std::vector<std::shared_ptr<const actor_kind>> out;
-  for (const auto& given : kinds_) {
+  for (const auto& given : parts_.kinds) {
     auto kind = std::make_shared<actor_kind>(*given);
     kind->shards = rule_;
     kind->shards.key = given->shards.key;
@@ -15,6 +17,15 @@ result<std::vector<std::shared_ptr<const actor_kind>>> service::kinds() const {
     out.push_back(std::move(kind));
   }
   return out;
+}
+
+void detail::add_to(additions& to, const service& all) {
+  const auto kinds = all.kinds();
+  if (kinds) {
+    to.kinds.insert(to.kinds.end(), kinds->begin(), kinds->end());
+  } else {
+    to.failure = kinds.error();
+  }
 }
 
 }  // namespace posthorn

@@ -28,27 +28,31 @@ class service {
 public:
   // `name` is a word without '/', '%' or spaces.
   explicit service(std::string name) { rule_.service = std::move(name); }
+  // Copies instead of moving, so that a named service stays usable after a setter has returned it.
+  service(const service&) = default;
+  // The same.
+  service& operator=(const service&) = default;
 
   // The number of shards, from 1 to 256. It is fixed when the cluster first gets the service. Default: 12.
-  service&& shards(std::uint32_t count) && {
+  service&& shards(std::uint32_t count) {
     rule_.count = count;
     return std::move(*this);
   }
   // The number of replicas of each shard: 3, 5 or 7. It is fixed like the number of shards. Default: 3.
-  service&& replicas(std::uint32_t count) && {
+  service&& replicas(std::uint32_t count) {
     rule_.replicas = count;
     return std::move(*this);
   }
   // A number that grows with each rollout. A shard moves to a newer release when a majority of its replicas
   // runs one. Default: 0.
-  service&& release(std::uint32_t number) && {
+  service&& release(std::uint32_t number) {
     release_ = number;
     return std::move(*this);
   }
-  // Adds kinds and activities.
+  // Adds kinds, activities and workflows.
   template <class... Parts>
-  service&& with(const Parts&... parts) && {
-    (add(parts), ...);
+  service&& with(const Parts&... parts) {
+    (add_to(parts_, parts), ...);
     return std::move(*this);
   }
 
@@ -56,18 +60,15 @@ public:
   [[nodiscard]] result<std::vector<std::shared_ptr<const actor_kind>>> kinds() const;
 
 private:
-  template <class State>
-  void add(const durable<State>& kind) {
-    kinds_.push_back(kind.kind());
-  }
-  template <class Request, class Result>
-  void add(const activity<Request, Result>& calls) {
-    kinds_.push_back(std::make_shared<const actor_kind>(calls.queues()));
-  }
-
   shard_rule rule_{.count = 12};
   std::uint32_t release_ = 0;
-  std::vector<std::shared_ptr<const actor_kind>> kinds_;
+  detail::additions parts_{{}, {}, {}, /*is_for_service=*/true};
 };
+
+namespace detail {
+
+void add_to(additions& to, const service& all);
+
+}  // namespace detail
 
 }  // namespace posthorn

@@ -16,6 +16,7 @@
 
 #include "posthorn/standard.hpp"
 
+#include "broker/durable/requests.hpp"
 #include "broker/test_node.hpp"
 #include "mailbox/message/properties.hpp"
 #include "posthorn/slim/activity.hpp"
@@ -90,7 +91,7 @@ public:
     const auto type = text_property(message->properties(), property::type);
     if (type != type_of<Message>()) {
       throw test_failure{name() + " expected " + detail::name_of<Message>() + " (" + type_of<Message>() +
-                         "), and has a message of type '" + std::string{type.value_or("")} + "'"};
+                         "), and has a message of type '" + readable_type(type.value_or("")) + "'"};
     }
     state_->messages.pop_front();
     return read_struct<Message>{message->body()};
@@ -114,12 +115,12 @@ public:
     if (state_->messages.empty()) return;
     const auto type = text_property(state_->messages.front()->properties(), property::type);
     throw test_failure{name() + " expected nothing, and has " + std::to_string(count()) +
-                       " messages, the first of type '" + std::string{type.value_or("")} + "'"};
+                       " messages, the first of type '" + readable_type(type.value_or("")) + "'"};
   }
 
   // Like `test_node::send`, but replies go to the probe.
-  template <class Message, class Fill>
-  sent_message send(std::string_view to, Fill&& fill);
+  template <class Message, class Fill = detail::no_fields>
+  sent_message send(std::string_view to, Fill&& fill = {});
 
 private:
   friend class test_node;
@@ -136,51 +137,61 @@ public:
   // Starts the node. Throws `test_failure` if the broker does not start.
   explicit test_node(test_settings settings = {}) : raw_test_node{std::move(settings)} {}
 
-  // Adds an actor kind. It is added again after each crash.
+  // Adds kinds, activities, workflows, services and routers. They are added again after each crash. The calls of an
+  // activity run on the test's thread, so they must not block, and never time out. A test node is standalone, and has
+  // no shards.
+  template <detail::addable... Parts>
+  requires(sizeof...(Parts) > 0) test_node& add(const Parts&... parts) {
+    const auto all = detail::collect(parts...);
+    if (all.failure) throw test_failure{all.failure->text};
+    for (const auto& kind : all.kinds) raw_test_node::add(kind);
+    for (const auto& router : all.routers) add_router(router);
+    return *this;
+  }
+  // The same for one kind.
   template <class State>
   test_node& add(const durable<State>& kind) {
     raw_test_node::add(kind.kind());
     return *this;
   }
   using raw_test_node::add;
-  // Adds an activity. It is added again after each crash. Its calls run on the test's thread, so they must
-  // not block.
-  template <class Request, class Result>
-  test_node& add(const activity<Request, Result>& what) {
-    return add(what.kind()).add(what.shares());
-  }
-  // Adds the kinds and activities of a service, in the same way. A test node is standalone, and has no shards.
-  test_node& add(const service& all) {
-    const auto kinds = all.kinds();
-    if (!kinds) throw test_failure{kinds.error().text};
-    for (const auto& kind : *kinds) raw_test_node::add(kind);
-    return *this;
-  }
-  // Adds a router. It is added again after each crash.
+  // The same for one router.
   test_node& add(const router& which) {
     add_router(which.definition());
     return *this;
   }
 
+  // Cancels the run of a workflow, or retries it, as `posthorn workflows` does. This happens when the node runs.
+  void cancel_run(std::string_view name) { send_raw(name, detail::run_order(requests::cancel_type)); }
+  // See `cancel_run`.
+  void retry_run(std::string_view name) { send_raw(name, detail::run_order(requests::retry_type)); }
+  // Returns a run with its first 100 steps, in the JSON of the HTTP API.
+  [[nodiscard]] std::string describe_run(std::string_view name) {
+    const auto reply = ask_raw(name, detail::run_order(requests::steps_type), std::chrono::seconds{5});
+    if (text_property(reply->properties(), property::type) == error_reply_type)
+      throw test_failure{error_in(*reply)};
+    return {reinterpret_cast<const char*>(reply->body().data()), reply->body().size()};
+  }
+
   // Sends to an actor ("kind/id"), a probe or a queue. The result shows the outcome after the node has run.
-  template <class Message, class Fill>
-  sent_message send(std::string_view to, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  sent_message send(std::string_view to, Fill&& fill = {}) {
     return detail::with_message<Message>(fill, [&](const typed_message& m) { return send_raw(to, m); });
   }
 
   // Sends a request, and runs the node until the reply arrives. Advances virtual time as needed, by up to
   // `within`.
-  template <class Question, class Answer, class Fill>
-  read_struct<Answer> ask(std::string_view to, Fill&& fill,
+  template <class Question, class Answer, class Fill = detail::no_fields>
+  read_struct<Answer> ask(std::string_view to, Fill&& fill = {},
                           std::chrono::milliseconds within = std::chrono::seconds{5}) {
     const auto answer =
         detail::with_message<Question>(fill, [&](const typed_message& m) { return ask_raw(to, m, within); });
     const auto type = text_property(answer->properties(), property::type);
     if (type == error_reply_type)
-      throw test_failure{"the query to '" + std::string{to} + "' failed: " + error_in(*answer)};
+      throw test_failure{"the request to '" + std::string{to} + "' failed: " + error_in(*answer)};
     if (type != type_of<Answer>()) {
       throw test_failure{"'" + std::string{to} + "' replied with a message of type '" +
-                         std::string{type.value_or("")} + "', not " + detail::name_of<Answer>()};
+                         readable_type(type.value_or("")) + "', not " + detail::name_of<Answer>()};
     }
     return read_struct<Answer>{answer->body()};
   }
@@ -199,8 +210,8 @@ public:
     done(client().bind(to, exchange, routing_key));
   }
   // Publishes to an exchange. The message is on disk when this returns.
-  template <class Message, class Fill>
-  void publish(std::string_view exchange, std::string_view key, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void publish(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
     done(detail::with_message<Message>(
         fill, [&](const typed_message& m) { return client().publish_raw(exchange, key, m); }));
   }
@@ -229,8 +240,8 @@ public:
   }
   // Stores a state as an earlier version of the program would have, to test that this version can read it.
   // The actor must not have received a message since the node started.
-  template <class State, class Fill>
-  void store_state(std::string_view name, std::uint32_t schema_version, Fill&& fill) {
+  template <class State, class Fill = detail::no_fields>
+  void store_state(std::string_view name, std::uint32_t schema_version, Fill&& fill = {}) {
     detail::with_message<State>(fill, [&](const typed_message& m) {
       store(name, schema_version, capnp::typeId<State>(), {m.body.begin(), m.body.end()});
     });

@@ -1,9 +1,7 @@
 #include "posthorn/slim/turn.hpp"
 
+#include "broker/durable/json_bodies.hpp"
 #include "broker/durable/message_tree.hpp"
-
-#include <capnp/compat/json.h>
-#include <capnp/dynamic.h>
 
 #include <cstring>
 
@@ -15,10 +13,7 @@ kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes) {
   return words;
 }
 
-std::string name_of(capnp::StructSchema schema) {
-  const std::string display = schema.getProto().getDisplayName();
-  return display.substr(display.find_last_of(":.") + 1);
-}
+std::string name_of(capnp::StructSchema schema) { return struct_name(schema); }
 
 kj::Array<capnp::word> checked_words(std::span<const std::byte> bytes, const std::string& type) {
   auto words = aligned_words(bytes);
@@ -29,12 +24,7 @@ kj::Array<capnp::word> checked_words(std::span<const std::byte> bytes, const std
 }
 
 std::string encode_json(capnp::StructSchema schema, capnp::MessageBuilder& message) {
-  const auto words = capnp::messageToFlatArray(message);
-  if (const auto checked = check_tree(bytes_of(words), json_nesting_max); !checked) {
-    throw turn_error{"a reply of type '" + name_of(schema) + "' in JSON " + checked.error().text};
-  }
-  const capnp::DynamicValue::Reader root = message.getRoot<capnp::DynamicStruct>(schema).asReader();
-  return capnp::JsonCodec{}.encode(root, capnp::Type{schema}).cStr();
+  return json_body_of(schema, bytes_of(capnp::messageToFlatArray(message)));
 }
 
 void reply_with(raw_turn& turn, std::string type, capnp::StructSchema schema,
@@ -46,6 +36,31 @@ void reply_with(raw_turn& turn, std::string type, capnp::StructSchema schema,
   }
   const auto words = capnp::messageToFlatArray(message);
   turn.reply_raw({std::move(type), bytes_of(words), body_format::capnp});
+}
+
+reply_address deferred_caller(std::string_view handle) {
+  auto caller = reply_address::parse(handle);
+  if (!caller) throw turn_error{"a reply needs a handle that turn.defer() has returned"};
+  return std::move(*caller);
+}
+
+void reply_later(raw_turn& turn, std::string_view handle, capnp::StructSchema schema,
+                 capnp::MessageBuilder& message) {
+  if (handle.empty()) return;
+  reply_in_format(turn, deferred_caller(handle), schema, bytes_of(capnp::messageToFlatArray(message)),
+                  raw_turn::reply_way::deferred);
+}
+
+void send_or_reply(raw_turn& turn, std::string_view to, capnp::StructSchema schema,
+                   const typed_message& message, std::string_view correlation) {
+  const auto caller = turn.caller_at(to, correlation);
+  if (!caller) return turn.send_raw(to, message, correlation);
+  reply_in_format(turn, *caller, schema, message.body, raw_turn::reply_way::sent);
+}
+
+typed_message run_order(std::string_view type) {
+  constexpr std::string_view body = "{}";
+  return {std::string{type}, std::as_bytes(std::span{body}), body_format::json};
 }
 
 void set_state(raw_turn& turn, capnp::MessageBuilder& state, bool handed_out) {

@@ -16,6 +16,7 @@
 #include "posthorn/standard.hpp"
 
 #include "base/result.hpp"
+#include "broker/durable/known_types.hpp"
 #include "broker/durable/turn.hpp"
 
 #include <capnp/common.h>
@@ -39,12 +40,25 @@ namespace posthorn {
 template <class Value>
 class actor_map;
 
+namespace detail {
+
+// Using this variable makes the struct's name known at run time.
+template <class Message>
+inline const bool is_registered = register_type(capnp::Schema::from<Message>());
+
+// The `fill` of a message whose fields keep their defaults.
+struct no_fields {
+  template <class Builder>
+  void operator()(const Builder&) const noexcept {}
+};
+
+}  // namespace detail
+
 // Returns the `type` property of a message: its schema's 64-bit id, as 0x and 16 hexadecimal digits.
 template <class Message>
 [[nodiscard]] std::string type_of() {
-  char text[19];
-  std::snprintf(text, sizeof text, "0x%016llx", static_cast<unsigned long long>(capnp::typeId<Message>()));
-  return text;
+  (void)detail::is_registered<Message>;
+  return type_text(capnp::typeId<Message>());
 }
 
 namespace detail {
@@ -101,8 +115,19 @@ auto as_json(capnp::MallocMessageBuilder& builder, Use&& use) {
 
 // Replies with the root of a message, in the format of the request. `type` is what `type_of` returns for it.
 void reply_with(raw_turn& turn, std::string type, capnp::StructSchema schema, capnp::MessageBuilder& message);
+// The same for a handle from `turn::defer`.
+void reply_later(raw_turn& turn, std::string_view handle, capnp::StructSchema schema,
+                 capnp::MessageBuilder& message);
+// Throws `turn_error` unless the handle is from `turn::defer`.
+[[nodiscard]] reply_address deferred_caller(std::string_view handle);
+// Sends a message, or replies with it if `to` is a caller who waits.
+void send_or_reply(raw_turn& turn, std::string_view to, capnp::StructSchema schema,
+                   const typed_message& message, std::string_view correlation);
 // Makes the root of a message the actor's new state.
 void set_state(raw_turn& turn, capnp::MessageBuilder& state, bool handed_out);
+
+// Returns a message for the run of a workflow, such as `requests::cancel_type`.
+[[nodiscard]] typed_message run_order(std::string_view type);
 
 // The schema of a reader or a builder.
 template <class Struct>
@@ -147,8 +172,8 @@ public:
   // now, and again whenever the actor wakes from an older stored state. Throws if the kind does not know the
   // event type. Lists and structs that the handler obtained from the state may be stale afterwards: get them
   // from `state()` again.
-  template <class Event, class Fill>
-  void record(Fill&& fill) {
+  template <class Event, class Fill = detail::no_fields>
+  void record(Fill&& fill = {}) {
     detail::with_message<Event>(fill, [&](const typed_message& m) {
       const auto& apply = raw_.applier_of(m.type, detail::name_of<Event>());
       raw_.record_raw(m, [&] { apply(load(), m.body); });
@@ -156,45 +181,70 @@ public:
   }
 
   // Sends to an actor ("kind/id") or a queue. The receiver may reply to this actor, with the same correlation
-  // id. Throws if the receiver does not exist, or its mailbox is full.
-  template <class Message, class Fill>
-  void send(std::string_view to, Fill&& fill, std::string_view correlation = {}) {
-    detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.send_raw(to, m, correlation); });
+  // id. Throws if the receiver does not exist, or its mailbox is full. `fill` may be left out, here and elsewhere.
+  template <class Message, class Fill = detail::no_fields>
+  void send(std::string_view to, Fill&& fill = {}, std::string_view correlation = {}) {
+    detail::with_message<Message>(fill, [&](const typed_message& m) {
+      detail::send_or_reply(raw_, to, capnp::Schema::from<Message>(), m, correlation);
+    });
   }
   // The address of the actor or client that waits for a reply; `correlation` returns the id of its request.
-  // Both are empty if no reply is expected. To reply in a later turn, keep both in the state and pass them to
-  // `send`.
-  [[nodiscard]] std::string_view reply_to() const { return raw_.reply_to().value_or(std::string_view{}); }
+  // Both are empty if no reply is expected. A later turn can pass them to `send`, but `defer` is simpler.
+  [[nodiscard]] std::string_view reply_to() const { return raw_.defer(/*is_by_send=*/true).to; }
   // See `reply_to`.
-  [[nodiscard]] std::string_view correlation() const {
-    return raw_.correlation_id().value_or(std::string_view{});
+  [[nodiscard]] std::string_view correlation() const { return raw_.later_caller().correlation; }
+  // Returns a handle with which this or another actor can reply in a later turn. It is printable text, to be kept
+  // in the state, and is empty if no reply is expected.
+  [[nodiscard]] std::string defer() {
+    const auto& caller = raw_.defer();
+    return caller.to.empty() ? std::string{} : caller.text();
   }
   // Starts an activity, which runs outside of this turn (posthorn/activity.hpp). Its result arrives as a
-  // message to this actor.
-  template <class Request, class Fill>
-  void start(std::string_view activity, Fill&& fill, std::string_view correlation = {}) {
+  // message to this actor. If the call is given up, the kind's `on_error` gets the reason instead.
+  template <class Request, class Fill = detail::no_fields>
+  void start(std::string_view activity, Fill&& fill = {}, std::string_view correlation = {}) {
     send<Request>(raw_.address_of_activity(activity), std::forward<Fill>(fill), correlation);
   }
   // Publishes to an exchange. An unroutable message is not an error. Throws if the exchange does not exist.
-  template <class Message, class Fill>
-  void publish(std::string_view exchange, std::string_view key, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void publish(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.publish_raw(exchange, key, m); });
   }
   // Like `publish`, but in JSON, for consumers that do not use Cap'n Proto. The property `type` is the name
   // of the struct.
-  template <class Message, class Fill>
-  void publish_json(std::string_view exchange, std::string_view key, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void publish_json(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
     capnp::MallocMessageBuilder builder;
     fill(builder.initRoot<Message>());
     detail::as_json<Message>(builder, [&](const typed_message& m) { raw_.publish_raw(exchange, key, m); });
   }
   // Replies to the sender of the message, if it expects a reply. The reply is JSON if the message was JSON.
-  template <class Message, class Fill>
-  void reply(Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void reply(Fill&& fill = {}) {
     if (!raw_.wants_reply()) return;
     capnp::MallocMessageBuilder builder;
     fill(builder.initRoot<Message>());
     reply_root<Message>(builder);
+  }
+  // Replies to the request for which `defer` returned `handle`, in that request's format. It is not an error if the
+  // handle is empty, or if the caller has gone.
+  template <class Message, class Fill>
+  void reply(std::string_view handle, Fill&& fill) {
+    capnp::MallocMessageBuilder builder;
+    fill(builder.initRoot<Message>());
+    (void)detail::is_registered<Message>;
+    detail::reply_later(raw_, handle, capnp::Schema::from<Message>(), builder);
+  }
+  // The same for a handle in a `Text` field.
+  template <class Message, class Text, class Fill>
+  requires requires(Text text) { text.cStr(); }
+  void reply(Text handle, Fill&& fill) {
+    reply<Message>(std::string_view{handle.cStr()}, std::forward<Fill>(fill));
+  }
+  // Answers such a request with an error.
+  void reply_error(std::string_view handle, std::string_view why) {
+    if (!handle.empty())
+      raw_.reply_error(detail::deferred_caller(handle), why, raw_turn::reply_way::deferred);
   }
   // Replies with an existing struct, for example `turn.reply(turn.state())`.
   template <class Struct, class Message = typename detail::schema_of<Struct>::type>
@@ -209,8 +259,9 @@ public:
   // receives one of two messages with that id, in a separate turn: the reply, or a `Late` if no reply arrived
   // `within` that time. The outcome is durable, and a reply after the deadline is dropped. An actor may have
   // up to 1000 open requests.
-  template <class Question, class Late, class Fill, class FillLate>
-  std::string ask(std::string_view to, std::chrono::milliseconds within, Fill&& fill, FillLate&& fill_late) {
+  template <class Question, class Late, class Fill = detail::no_fields, class FillLate = detail::no_fields>
+  std::string ask(std::string_view to, std::chrono::milliseconds within, Fill&& fill = {},
+                  FillLate&& fill_late = {}) {
     return detail::with_message<Question>(fill, [&](const typed_message& question) {
       return detail::with_message<Late>(
           fill_late, [&](const typed_message& late) { return raw_.ask_raw(to, question, within, late); });
@@ -219,15 +270,15 @@ public:
   // Sets a durable reminder: the actor receives this message after the delay `after`, and then every
   // `period`, regardless of restarts and of changes to the wall clock. It replaces an earlier reminder with
   // the same name.
-  template <class Message, class Fill>
-  void remind(std::string_view name, std::chrono::milliseconds after, Fill&& fill,
+  template <class Message, class Fill = detail::no_fields>
+  void remind(std::string_view name, std::chrono::milliseconds after, Fill&& fill = {},
               std::chrono::milliseconds period = {}) {
     detail::with_message<Message>(fill,
                                   [&](const typed_message& m) { raw_.remind_raw(name, after, m, period); });
   }
   // Like `remind`, but due when the wall clock reaches `date`. A date in the past is due at once.
-  template <class Message, class Fill>
-  void remind_at(std::string_view name, std::chrono::system_clock::time_point date, Fill&& fill,
+  template <class Message, class Fill = detail::no_fields>
+  void remind_at(std::string_view name, std::chrono::system_clock::time_point date, Fill&& fill = {},
                  std::chrono::milliseconds period = {}) {
     const auto at = std::chrono::duration_cast<std::chrono::milliseconds>(date.time_since_epoch()).count();
     detail::with_message<Message>(fill,
@@ -235,8 +286,8 @@ public:
   }
   // Sets a recurring reminder from a cron expression, in UTC: "30 3 * * 1-5" is 03:30 from Monday to Friday.
   // Occurrences that were missed while the node was down result in one message. `cancel_reminder` cancels it.
-  template <class Message, class Fill>
-  void schedule(std::string_view name, std::string_view when, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void schedule(std::string_view name, std::string_view when, Fill&& fill = {}) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.schedule_raw(name, when, m); });
   }
   // Cancels a reminder. It is not an error if the reminder does not exist.
@@ -247,13 +298,13 @@ public:
   // message is dropped. The timer replaces an earlier one with the same name. Throws if the name is empty or
   // longer than 100 bytes, the delay is negative, the period is not positive, the kind has no handler for the
   // message, or 1000 timers are already set.
-  template <class Message, class Fill>
-  void after(std::string_view name, std::chrono::milliseconds delay, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void after(std::string_view name, std::chrono::milliseconds delay, Fill&& fill = {}) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.after_raw(name, delay, m); });
   }
   // Like `after`, but repeats every `period`.
-  template <class Message, class Fill>
-  void every(std::string_view name, std::chrono::milliseconds period, Fill&& fill) {
+  template <class Message, class Fill = detail::no_fields>
+  void every(std::string_view name, std::chrono::milliseconds period, Fill&& fill = {}) {
     detail::with_message<Message>(fill, [&](const typed_message& m) { raw_.every_raw(name, period, m); });
   }
   // Cancels a timer. Its message is not delivered, even if it is already due. It is not an error if the timer

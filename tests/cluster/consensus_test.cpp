@@ -1,8 +1,9 @@
 // Histories that are too rare for chance, played by hand under the simulator's invariants.
 #include "cluster/consensus/flat_log.hpp"
 #include "cluster/consensus/peer_message.hpp"
+#include "cluster/simulator/folder.hpp"
+#include "tests/cluster/printed_errors.hpp"
 #include "tests/cluster/raft_invariants.hpp"
-#include "tests/cluster/simulated_folder.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>

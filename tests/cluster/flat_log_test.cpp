@@ -2,7 +2,8 @@
 
 #include "cluster/consensus/log_thread.hpp"
 #include "cluster/consensus/schema_group.hpp"
-#include "tests/cluster/simulated_folder.hpp"
+#include "cluster/simulator/folder.hpp"
+#include "tests/cluster/printed_errors.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -3,9 +3,10 @@
 #pragma once
 
 #include "cluster/consensus/schema_replica.hpp"
+#include "cluster/simulator/folder.hpp"
 #include "tests/cluster/checked_machine.hpp"
 #include "tests/cluster/injected_exceptions.hpp"
-#include "tests/cluster/simulated_folder.hpp"
+#include "tests/cluster/printed_errors.hpp"
 
 #include <algorithm>
 #include <deque>

@@ -3,8 +3,9 @@
 #pragma once
 
 #include "cluster/groups/group_parts.hpp"
+#include "cluster/simulator/folder.hpp"
 #include "tests/cluster/injected_exceptions.hpp"
-#include "tests/cluster/simulated_folder.hpp"
+#include "tests/cluster/printed_errors.hpp"
 #include "tests/cluster/simulated_store.hpp"
 
 #include <set>

@@ -18,7 +18,7 @@ LEFT_OUT = {
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],
     "they are about the metrics, the traces or the tree of actors of one process, which are each node's own": [
-        "monitoring.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
+        "monitoring.", "opentelemetry_export.", "following.a_trace_has_every_station", "following.a_trace_follows", "live.a_failure_is_seen"],
     "they are about the directory or the disk of one process": ["faults.", "disk.", "powercut.", "backup.", "stored.", "unread.",
                                                               "many_queues.a_body"],
     "nodes hear of each other's quotas a moment later, which cluster_quotas.py tests": ["quotas."],
@@ -26,7 +26,8 @@ LEFT_OUT = {
     "they make one process throw through a pipe, which two would share": ["connection_exceptions."],
     "in a cluster these messages wait in an outbox, which cluster_outbox.py tests": ["delayed.due_messages_wait"],
     "their node is a part of an example's program": ["bank.", "examples."],
-    "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls."],
+    "they are about the HTTP or TLS port of one process, whatever queues there are": ["http_clients.", "http_limits.", "every_route.", "tls.",
+                                                                                      "applications."],
 }
 OWN_PORTS = ("--amqps", "--https", "--metrics")  # Only one process can listen there.
 

@@ -64,6 +64,8 @@ mkdir -p "$prefix/readme"
 sed "s|^prefix=.*|prefix=$prefix|" "$pc" >"$prefix/readme/posthorn.pc"
 PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../README.md" "$prefix/readme" \
   'A durable actor' || status=1
+PKG_CONFIG_PATH=$prefix/readme LD_LIBRARY_PATH=$library python3 "$here/follow.py" "$here/../../docs/testing.md" "$prefix/readme" \
+  'Testing a cluster' || status=1
 rm -r "$prefix/readme"
 "$here/released_examples.py" "$prefix" "${flags[@]}" || { echo 'the examples of the release 113004a fail'; status=1; }
 exit "$status"

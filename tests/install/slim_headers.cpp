@@ -8,6 +8,7 @@
 #include <posthorn/slim/node.hpp>
 #include <posthorn/slim/router.hpp>
 #include <posthorn/slim/service.hpp>
+#include <posthorn/slim/test_cluster.hpp>
 #include <posthorn/slim/testing.hpp>
 #include <posthorn/slim/turn.hpp>
 

@@ -20,3 +20,7 @@ struct Line {
   first @2 :Total;
   second @3 :Total;
 }
+
+# bookings.cpp
+struct Effect { run @0 :UInt32; what @1 :Text; }
+struct Caller { handle @0 :Text; to @1 :Text; correlation @2 :Text; count @3 :UInt32; }

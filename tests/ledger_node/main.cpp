@@ -8,12 +8,14 @@
 // LEDGER_SEPARATOR=C changes its shard key.
 //
 // With LEDGER_NOTES=N, the node has only the kind "note", in N shards. It has a query and an index, and the number 0 forgets it.
+// With LEDGER_BOOKINGS=N, it has only the service of bookings.cpp, in N shards.
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "node/daemon.hpp"
 #include "posthorn/durable.hpp"
 #include "posthorn/lease.hpp"
 #include "posthorn/service.hpp"
+#include "tests/ledger_node/bookings.hpp"
 #include "tests/ledger_node/ledger.capnp.h"
 
 #include <cstdlib>
@@ -131,6 +133,10 @@ posthorn::durable<ledger::Total> notes() {
 }
 
 posthorn::result<void> add_kinds(posthorn::broker& node) {
+  if (const auto shards = number_in_environment("LEDGER_BOOKINGS"); shards != 0) {
+    return node.context().actors->add(
+        booking_service(shards, number_in_environment("LEDGER_RELEASE")).kinds().value());
+  }
   if (std::getenv("LEDGER_NOTES") != nullptr) {
     const auto shards = number_in_environment("LEDGER_NOTES");
     return node.context().actors->add({shards == 0 ? notes().kind() : notes().shards(shards).kind()});

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/queues/queue_port.hpp"
-#include "tests/simulator/world.hpp"
+#include "cluster/simulator/world.hpp"
 
 namespace posthorn::cluster::simulated {
 

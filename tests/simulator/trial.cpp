@@ -12,6 +12,9 @@ put_policy mirroring(target which) {
 
 trial::trial(std::uint64_t seed, std::size_t node_count) : all{seed, node_count}, present_(node_count) {
   all.on_ready = [this](process& node) { connect(node); };
+  all.on_line = [this](log_severity how, const std::string& line) {
+    if (how >= log_severity::warning && line.starts_with("actor /")) all.time.fail("no actor fails", line);
+  };
   all.on_ending = [this](const process& node) {
     if (auto* one = std::exchange(present_[node.place], nullptr)) one->end();
   };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tests/simulator/client.hpp"
+#include "tests/simulator/fake_file_system.hpp"
 
 namespace posthorn::cluster::simulated {
 
@@ -40,6 +41,7 @@ private:
   [[nodiscard]] std::string what_is_left() const;
   [[nodiscard]] bool are_stores_equal() const;
 
+  fake_file_system file_system_{all};
   std::deque<node_client> clients_;
   std::vector<node_client*> present_;  // by place
   bool has_begun_ = false;

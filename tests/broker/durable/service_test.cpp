@@ -1,6 +1,7 @@
 #include "posthorn/service.hpp"
 
 #include "posthorn/testing.hpp"
+#include "posthorn/workflow.hpp"
 #include "tests/broker/lab.hpp"
 
 #include <catch2/matchers/catch_matchers_string.hpp>
@@ -52,6 +53,49 @@ struct shop : lab::bench {
     return added ? "" : added.error().text;
   }
 };
+
+void wait_for_stop(const activity_call& call) {
+  std::promise<void> stopped;
+  const std::stop_callback tell{call.stop_token(), [&stopped] { stopped.set_value(); }};
+  stopped.get_future().wait();
+}
+
+TEST_CASE_METHOD(shop, "an attempt that times out is asked to stop, and its result is ignored", "[service]") {
+  std::atomic<int> stops{0};
+  const auto hang_at_first = [&stops](activity_call& call, std::int64_t) {
+    if (call.attempts() != 0) return;
+    wait_for_stop(call);
+    ++stops;
+  };
+  REQUIRE(node->add(payers(), cards(hang_at_first).timeout(50ms)));
+  send(5, 5, "payer/1");
+  CHECK(has_paid(5));
+  CHECK(eventually([&] { return stops == 1; }));
+  node.reset();
+}
+
+posthorn::flow<> charge_once(posthorn::workflow& w, bank::Deposit::Reader) {
+  co_await w.call<bank::Deposit, bank::Balance>("card");
+}
+
+TEST_CASE_METHOD(shop, "a call is asked to stop when its run is cancelled, and when the node stops",
+                 "[service]") {
+  std::atomic<int> calls{0}, stops{0};
+  const auto hang = [&](activity_call& call, std::int64_t) {
+    ++calls;
+    wait_for_stop(call);
+    ++stops;
+  };
+  REQUIRE(node->add(posthorn::workflow_kind<bank::Deposit>("run", charge_once), cards(hang).at_once(1)));
+  send(1, 1, "run/1");
+  REQUIRE(eventually([&] { return calls == 1; }));
+  REQUIRE(node->cancel_run("run/1").get());
+  CHECK(eventually([&] { return stops == 1; }));
+  send(1, 1, "run/2");
+  REQUIRE(eventually([&] { return calls == 2; }));
+  node.reset();
+  CHECK(stops == 2);
+}
 
 TEST_CASE_METHOD(shop, "a slow call of a service's activity occupies only its own thread", "[service]") {
   std::promise<void> release;

@@ -25,7 +25,7 @@ NO_TAG, NO_MONITOR, NO_POLICYMAKER = TAGS[:1], TAGS[:3], ("untagged", "managemen
 TOO_WEAK = {"anybody": ((), ()), "operators": (NO_MONITOR, TAGS), "known_operators": (NO_MONITOR, TAGS), "any_tag": (NO_TAG, NO_TAG),
             "any_tag_openly": (NO_TAG, NO_TAG), "in_vhost": (NO_TAG, NO_TAG), "any_tag_reads": (NO_TAG, TAGS),
             "policymakers": (NO_TAG, NO_POLICYMAKER), "policymakers_alone": (NO_POLICYMAKER, NO_POLICYMAKER), "oneself": (TAGS, TAGS),
-            "administrators": (TAGS, TAGS), "vhost_administrators": (TAGS, TAGS)}
+            "administrators": (TAGS, TAGS), "vhost_administrators": (TAGS, TAGS), "applications": ((), ())}
 # Most handlers would take this body, and change something.
 TEMPTING = (b'{"tags": "administrator", "password": "other", "configure": "x", "write": "x", "read": "x", "exchange": "events", "value": 1,'
             b'"pattern": "x", "definition": {"max-length": 1}, "name": "other", "users": ["anna"], "routing_key": "k", "properties": {},'

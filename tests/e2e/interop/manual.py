@@ -61,6 +61,11 @@ def test_the_quick_start_for_cpp_developers(t):
     follow(t, "docs/quickstart-cpp.md", **library_variables(t))
 
 
+def test_the_first_workflow(t):
+    needed("curl")
+    follow(t, "docs/workflows.md", "Your first workflow", **library_variables(t))
+
+
 def test_the_quick_start_for_operators(t):
     follow(t, "docs/quickstart-operator.md")
 

@@ -2,6 +2,7 @@
 #include "management/api/samples.hpp"
 #include "net/http/compression.hpp"
 #include "net/http/cross_origin.hpp"
+#include "tests/mailbox/printed_result.hpp"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>

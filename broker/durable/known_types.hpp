@@ -1,0 +1,30 @@
+// The Cap'n Proto structs that this program uses with Posthorn, so that errors, spans and the histories of
+// workflows can show names and fields instead of ids. The typed API registers them before `main` starts.
+//
+// Threads   any.
+#pragma once
+
+#include <capnp/schema.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace posthorn {
+
+// Returns true, so that it can initialize a variable.
+bool register_type(capnp::StructSchema schema, bool is_signal = false);
+[[nodiscard]] std::optional<capnp::StructSchema> find_type(std::uint64_t id);
+// Returns the types for which some workflow of this program waits.
+[[nodiscard]] std::vector<capnp::StructSchema> signal_types();
+
+// Returns a struct's name without its file and enclosing scope.
+[[nodiscard]] std::string struct_name(capnp::StructSchema schema);
+// Returns the `type` property for an id: 0x and 16 hexadecimal digits.
+[[nodiscard]] std::string type_text(std::uint64_t id);
+// Returns the struct's name for a `type` property that is a known id, and otherwise the property itself.
+[[nodiscard]] std::string readable_type(std::string_view type);
+
+}  // namespace posthorn

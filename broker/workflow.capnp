@@ -1,0 +1,67 @@
+@0xe4a7c19b52d8f361;
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("posthorn::stored_workflow");
+
+# What the runs of workflows, and the calls of external workers, store in their actors. See docs/store.md.
+# Times are in milliseconds since 1970.
+
+struct Run {  # The state of a run's actor.
+  enum State {
+    none @0;
+    running @1;
+    compensating @2;
+    completed @3;
+    failed @4;
+    cancelled @5;
+  }
+  state @0 :State;
+  nonce @1 :UInt64;  # Part of the correlation ids of its steps. It changes with each start, retry and continuation.
+  startedAt @2 :Int64;
+  endedAt @3 :Int64;
+  callers @4 :List(Text);  # Reply addresses that wait for the end.
+  result @5 :Value;
+  failure @6 :Text;
+  isCancelled @7 :Bool;
+  progress @8 :Value;
+  retries @9 :UInt32;
+
+  # The history is a sequence of flat `Entry` messages. Full chunks of it are in the map "history".
+  chunkCount @10 :UInt32;
+  entryCount @11 :UInt32;
+  historySize @12 :UInt64;
+  tail @13 :Data;
+  stepCount @14 :UInt32;
+
+  signalCount @15 :UInt32;  # Those in the map "signals".
+  lastSignal @16 :UInt64;
+  undoCount @17 :UInt32;  # Compensations in the map "undo" that have not started.
+}
+
+struct Value {  # A flat message, or bytes without a type.
+  type @0 :UInt64;
+  body @1 :Data;
+}
+
+struct Entry {
+  what @0 :UInt8;  # history_entry::event
+  step @1 :UInt32;
+  at @2 :Int64;
+  kind @3 :UInt8;  # step_kind
+  end @4 :UInt8;   # step_end
+  resultType @5 :UInt64;
+  limit @6 :Int64;  # Milliseconds; 0: none.
+  valueType @7 :UInt64;
+  value @8 :Data;  # The input of a start, or the result of an end.
+  name @9 :Text;
+  text @10 :Text;  # The routing key of a start, or the reason of an end.
+}
+
+struct WorkerCall {  # An entry of the map "calls".
+  caller @0 :Text;
+  request @1 :Text;  # JSON
+  idempotencyKey @2 :Text;
+  attempts @3 :UInt32;  # Those that have failed.
+  deadline @4 :Int64;   # 0: none.
+  waitsForRetry @5 :Bool;
+}

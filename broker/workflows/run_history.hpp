@@ -1,0 +1,68 @@
+// What one run stores: its record, which is the actor's state, and its history, signals and compensations, which
+// are in the actor's maps. A turn writes only the record and what it appends, so its cost does not grow with the run.
+//
+// Ownership   lives as long as its turn.
+// Threads     the handler's.
+// Errors      `turn_error`; `run_stopped` if the history is too large.
+#pragma once
+
+#include "broker/durable/turn.hpp"
+#include "broker/workflows/step.hpp"
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace posthorn::workflows {
+
+// The values are stored.
+enum class run_state : std::uint8_t { none, running, compensating, completed, failed, cancelled };
+[[nodiscard]] std::string_view to_string(run_state state) noexcept;
+[[nodiscard]] run_state state_in(std::span<const std::byte> stored_record);
+
+// The fields of `Run` in broker/workflow.capnp.
+struct run_record {
+  run_state state = run_state::none;
+  std::uint64_t nonce = 0;
+  std::int64_t started_at = 0, ended_at = 0;
+  std::vector<std::string> callers{};
+  value_ptr result{}, progress{};
+  std::string failure{};
+  bool is_cancelled = false;
+  std::uint32_t retries = 0, chunk_count = 0, entry_count = 0, step_count = 0, signal_count = 0,
+                undo_count = 0;
+  std::uint64_t history_size = 0, last_signal = 0;
+  std::vector<std::byte> tail{};
+
+  [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
+};
+
+class run_history {
+public:
+  static constexpr std::size_t size_max = std::size_t{64} << 20;
+
+  explicit run_history(raw_turn& turn);
+  // Makes `record` the actor's new state.
+  void save();
+
+  [[nodiscard]] std::vector<history_entry> read() const;
+  void append(const history_entry& entry);
+  void clear();
+
+  // Signals of one type are taken in the order in which they came. `take_signal` returns null if there is none.
+  void keep_signal(const value& signal);
+  [[nodiscard]] value_ptr take_signal(std::uint64_t type);
+  void clear_signals();
+
+  // Compensations are a stack.
+  void push_undo(const step_spec& spec);
+  [[nodiscard]] std::optional<step_spec> pop_undo();
+
+  run_record record;
+
+private:
+  raw_turn& turn_;
+};
+
+}  // namespace posthorn::workflows

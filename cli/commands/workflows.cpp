@@ -1,0 +1,177 @@
+// posthorn workflows: lists the runs of a workflow, shows their steps, and signals, cancels and retries them.
+#include "base/answer_field.hpp"
+#include "base/json_text.hpp"
+#include "cli/api_request.hpp"
+#include "cli/terminal/human_time.hpp"
+#include "cli/terminal/text_table.hpp"
+#include "cli/verb.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+namespace posthorn {
+namespace {
+
+struct run_options {
+  std::string name, state, after, type, fields = "{}", reason;
+  std::uint64_t count = 100, after_step = 0;
+};
+
+// The option's validator has checked that the name contains a '/'.
+std::string path_of_run(const std::string& name) {
+  const auto slash = name.find('/');
+  return "/api/workflows/" + percent_encoded(name.substr(0, slash)) + '/' +
+         percent_encoded(name.substr(slash + 1));
+}
+
+std::string moment_of_run(const boost::json::value& from, std::string_view key) {
+  const auto at = number_at(from, key);
+  return at == 0 ? "" : human_time(static_cast<std::int64_t>(at));
+}
+
+std::string time_of_step(const boost::json::value& step) {
+  const auto began = number_at(step, "started_at"), ended = number_at(step, "ended_at");
+  if (began == 0 || ended < began) return "-";
+  return human_duration(std::chrono::milliseconds{static_cast<std::int64_t>(ended - began)});
+}
+
+// Returns an empty text if the message is null.
+std::string message_of_run(const boost::json::value& from, std::string_view key) {
+  const auto& message = part(from, key);
+  return message.is_null() ? "" : text_at(message, "type") + ' ' + json_text(part(message, "body"));
+}
+
+exit_code list_runs(const command_context& c, const run_options& o) {
+  const auto found = http_get_json(c.access, "/api/workflows/" + percent_encoded(o.name) +
+                                                 "?count=" + std::to_string(o.count) + "&state=" + o.state +
+                                                 "&after=" + percent_encoded(o.after));
+  if (!found) return c.fail(found.error());
+  if (c.is_json) return show_json(c, *found);
+  text_table table{{{"NAME"}, {"STATE"}}};
+  for (const auto& run : items_at(*found, "runs"))
+    table.add_row({text_at(run, "name"), text_at(run, "state")});
+  c.out << table.to_string(c.screen);
+  if (const auto next = text_at(*found, "next"); !next.empty())
+    c.out << "there are more: --after " << printable(next) << '\n';
+  return exit_code::ok;
+}
+
+void print_run(const command_context& c, const boost::json::value& run) {
+  const auto retries = number_at(run, "retries");
+  const std::pair<std::string, std::string> lines[] = {
+      {"name", text_at(run, "name")},
+      {"state", text_at(run, "state")},
+      {"problem", text_at(run, "problem")},
+      {"started", moment_of_run(run, "started_at")},
+      {"ended", moment_of_run(run, "ended_at")},
+      {"retries", retries == 0 ? "" : std::to_string(retries)},
+      {"input", message_of_run(run, "input")},
+      {"progress", message_of_run(run, "progress")},
+      {"result", message_of_run(run, "result")},
+      {"failure", text_at(run, "failure")}};
+  constexpr std::size_t label_width = 10;
+  for (const auto& [label, value] : lines) {
+    if (!value.empty())
+      c.out << label << std::string(label_width - label.size(), ' ') << printable(value) << '\n';
+  }
+}
+
+exit_code show_run(const command_context& c, const run_options& o) {
+  const auto run = http_get_json(c.access, path_of_run(o.name) + "?after=" + std::to_string(o.after_step) +
+                                               "&count=" + std::to_string(o.count));
+  if (!run) return c.fail(run.error());
+  if (c.is_json) return show_json(c, *run);
+  print_run(c, *run);
+  constexpr auto right = text_table::align::right;
+  text_table table{
+      {{"STEP", right}, {"KIND"}, {"NAME"}, {"STATE"}, {"STARTED"}, {"TOOK", right}, {"RESULT"}}};
+  for (const auto& step : items_at(*run, "steps")) {
+    const auto failure = text_at(step, "failure");
+    table.add_row({std::to_string(number_at(step, "number")), text_at(step, "kind"), text_at(step, "name"),
+                   text_at(step, "state"), moment_of_run(step, "started_at"), time_of_step(step),
+                   failure.empty() ? message_of_run(step, "result") : failure});
+  }
+  c.out << '\n' << table.to_string(c.screen);
+  if (!part(*run, "next").is_null()) c.out << "there are more: --after " << number_at(*run, "next") << '\n';
+  return exit_code::ok;
+}
+
+exit_code signal_run(const command_context& c, const run_options& o) {
+  const auto fields = json_value(o.fields);
+  if (!fields || !fields->is_object()) {
+    c.err << "posthorn: FIELDS must be a JSON object, such as '{\"by\": \"anna\"}'\n";
+    return exit_code::wrong_usage;
+  }
+  return order(c, "POST", path_of_run(o.name) + "/signal",
+               boost::json::object{{"type", o.type}, {"body", *fields}}, o.name + " has received the signal");
+}
+
+exit_code cancel_run(const command_context& c, const run_options& o) {
+  boost::json::object body;
+  if (!o.reason.empty()) body["reason"] = o.reason;
+  return order(c, "POST", path_of_run(o.name) + "/cancel", body, o.name + " is being cancelled");
+}
+
+exit_code retry_run(const command_context& c, const run_options& o) {
+  return order(c, "POST", path_of_run(o.name) + "/retry", boost::json::object{},
+               o.name + " is being retried");
+}
+
+std::pair<CLI::App*, run_options*> add_run_verb(CLI::App& group, command_context& context, const char* name,
+                                                const char* help,
+                                                exit_code (*run)(const command_context&,
+                                                                 const run_options&)) {
+  const auto verb = add_verb(group, context, name, help, run);
+  const auto check = [](const std::string& given) -> std::string {
+    const auto slash = given.find('/');
+    const bool is_name = slash != std::string::npos && slash != 0 && slash + 1 < given.size();
+    return is_name ? "" : "the name of a run is KIND/ID, such as booking/42";
+  };
+  verb.first->add_option("RUN", verb.second->name, "Such as booking/42")
+      ->required()
+      ->check(check)
+      ->option_text(" ");
+  return verb;
+}
+
+}  // namespace
+
+void add_workflows(CLI::App& app, command_context& context) {
+  auto& group = *app.add_subcommand("workflows", "List, show, signal, cancel and retry workflow runs");
+  group.require_subcommand(1);
+  group.fallthrough();
+
+  const auto [listing, listed] = add_verb(group, context, "list", "List the runs of a workflow", list_runs);
+  listing->add_option("KIND", listed->name, "A workflow that `posthorn actors kinds` lists")
+      ->required()
+      ->option_text(" ");
+  listing->add_option("--state", listed->state, "running, compensating, completed, failed or cancelled")
+      ->check(CLI::IsMember({"running", "compensating", "completed", "failed", "cancelled"}))
+      ->option_text("STATE");
+  listing->add_option("--after", listed->after, "Continue the list after this run")->option_text("RUN");
+  listing->add_option("--count", listed->count, "Maximum number of runs (100)")
+      ->check(CLI::Range(1, 1000))
+      ->option_text("N");
+
+  const auto [showing, shown] =
+      add_run_verb(group, context, "show", "Show a run's input, result and steps", show_run);
+  showing->add_option("--after", shown->after_step, "Continue the list after this step")->option_text("N");
+  showing->add_option("--count", shown->count, "Maximum number of steps (100)")
+      ->check(CLI::Range(1, 1000))
+      ->option_text("N");
+
+  const auto [signalling, sent] = add_run_verb(group, context, "signal", "Send a run a signal", signal_run);
+  signalling->add_option("TYPE", sent->type, "Message type, as listed by `posthorn actors kinds`")
+      ->required()
+      ->option_text(" ");
+  signalling->add_option("FIELDS", sent->fields, "Such as {\"by\": \"anna\"}")->option_text(" ");
+
+  const auto [cancelling, cancelled] =
+      add_run_verb(group, context, "cancel", "Cancel a run; its compensations run", cancel_run);
+  cancelling->add_option("--reason", cancelled->reason, "Recorded in the run")->option_text("TEXT");
+
+  add_run_verb(group, context, "retry", "Continue a run that has failed or stopped", retry_run);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,23 @@
+// Describes the routes for applications as an OpenAPI 3.1 document. Its schemas are the JSON that
+// capnp::JsonCodec writes for each message.
+//
+// Threads   pure functions.
+#pragma once
+
+#include "management/views/durable_view.hpp"
+
+#include <boost/json/object.hpp>
+
+#include <string>
+#include <vector>
+
+namespace posthorn::http {
+
+// `path_prefix` is what clients put before /actors. A struct is the component "KIND.Name".
+[[nodiscard]] boost::json::object openapi_of(const std::vector<kind_description>& kinds,
+                                             const std::string& path_prefix);
+
+// Adds the paths and schemas that `document` lacks from the document of another node.
+void merge_openapi(boost::json::object& document, const boost::json::value& other);
+
+}  // namespace posthorn::http

@@ -1,0 +1,36 @@
+// What `node::add` registers for the kinds, activities, workflows, services and routers that it is given.
+#pragma once
+
+#include "posthorn/standard.hpp"
+
+#include "base/result.hpp"
+#include "broker/durable/actor_kind.hpp"
+#include "broker/durable/router_definition.hpp"
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+namespace posthorn::detail {
+
+struct additions {
+  std::vector<std::shared_ptr<const actor_kind>> kinds;
+  std::vector<router_definition> routers;  // they are added after the kinds
+  std::optional<error> failure;
+  bool is_for_service = false;
+};
+
+// Each type that can be added has an overload of `add_to` in this namespace.
+template <class Part>
+concept addable = requires(additions& to, const Part& part) {
+  add_to(to, part);
+};
+
+template <class... Parts>
+[[nodiscard]] additions collect(const Parts&... parts) {
+  additions out;
+  (add_to(out, parts), ...);
+  return out;
+}
+
+}  // namespace posthorn::detail

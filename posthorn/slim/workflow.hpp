@@ -1,0 +1,219 @@
+// The steps of a workflow. See docs/workflows.md.
+//
+//   posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
+//     auto held = co_await w.ask<Hold, Held>("show/s7", 3s, fill);
+//     if (!held) co_return w.fail("no seat");
+//     w.on_failure<Release>("show/s7", fill);
+//     co_return co_await w.call<Charge, Ticket>("card", fill).within(30s);
+//   }
+//
+// After a restart, the coroutine runs again from its start, and its steps give their recorded outcomes. So it must
+// not block, and must depend only on its input and on these outcomes: `now` and `run` give it times and random numbers.
+//
+// Ownership   the workflow and its input live as long as the run's coroutines.
+// Threads     the handler's.
+// Errors      `workflow_failure` fails the run. Any other exception stops it as a listed problem.
+#pragma once
+
+#include "posthorn/standard.hpp"
+
+#include "broker/workflows/execution.hpp"
+#include "posthorn/slim/flow.hpp"
+
+#include <array>
+#include <charconv>
+#include <chrono>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+namespace posthorn {
+
+namespace detail {
+
+template <class Message>
+inline const bool is_signal = register_type(capnp::Schema::from<Message>(), /*is_signal=*/true);
+
+// Awaiting it gives what `read` makes of the group.
+template <class Read>
+class [[nodiscard]] step_group {
+public:
+  step_group(workflows::group_wait::until when, std::vector<std::shared_ptr<workflows::wait>> parts,
+             Read read)
+      : wait_{std::make_shared<workflows::group_wait>(when, std::move(parts))}, read_{std::move(read)} {}
+  auto result() const { return read_(*wait_); }
+  [[nodiscard]] const std::shared_ptr<workflows::group_wait>& raw() const noexcept { return wait_; }
+
+private:
+  std::shared_ptr<workflows::group_wait> wait_;
+  Read read_;
+};
+
+template <class Part>
+std::vector<std::shared_ptr<workflows::wait>> waits_of(const std::vector<Part>& parts) {
+  std::vector<std::shared_ptr<workflows::wait>> out;
+  for (const auto& part : parts) out.push_back(part.raw());
+  return out;
+}
+
+[[nodiscard]] workflows::value_ptr plain_value(std::string_view text);
+
+}  // namespace detail
+
+// Gives a run its steps. Those that return a `step` have to be awaited.
+class workflow {
+public:
+  // Called by the code that runs the workflow.
+  explicit workflow(workflows::execution& run) : run_{run} {}
+  workflow(const workflow&) = delete;
+  workflow& operator=(const workflow&) = delete;
+
+  // Sends a request to an actor or a queue, and gives the reply. It fails if the time is up, or if the actor rejects
+  // the request or handles it without a reply.
+  template <class Question, class Answer, class Fill = detail::no_fields>
+  step<Answer> ask(std::string_view to, std::chrono::milliseconds within, Fill&& fill = {}) {
+    return request<Question, Answer>(kind::ask, to, fill).within(within);
+  }
+  // Calls an activity, and gives its result. It fails when the activity's retry policy gives up.
+  template <class Request, class Result, class Fill = detail::no_fields>
+  step<Result> call(std::string_view activity, Fill&& fill = {}) {
+    return request<Request, Result>(kind::call, activity, fill);
+  }
+  // Starts the run "kind/id" of another workflow, and gives its result. It is cancelled if this run stops waiting.
+  template <class Input, class Result = void, class Fill = detail::no_fields>
+  step<Result> child(std::string_view name, Fill&& fill = {}) {
+    return request<Input, Result>(kind::child, name, fill);
+  }
+  // Waits for this time, which may be years.
+  step<void> sleep(std::chrono::milliseconds time) {
+    return step<void>{{.kind = kind::sleep, .limit = std::max(time, std::chrono::milliseconds{0})}};
+  }
+  // Waits for a message of this type to the run. Signals that come earlier are kept in their order.
+  template <class Message>
+  step<Message> signal() {
+    (void)detail::is_signal<Message>;
+    return step<Message>{{kind::signal, detail::name_of<Message>(), nullptr, capnp::typeId<Message>()}};
+  }
+
+  // Waits for the first of these steps or flows, and gives its index. The others are withdrawn: their timers end, their
+  // calls and children are cancelled, and their signals stay for later. The first one's `result()` is its outcome.
+  template <detail::workflow_awaitable... Parts>
+  auto any(const Parts&... parts) {
+    return first_of({parts.raw()...});
+  }
+  // The same for a number of them that is known only at run time.
+  template <class Part>
+  auto any(const std::vector<Part>& parts) {
+    return first_of(detail::waits_of(parts));
+  }
+  // Runs these steps or flows side by side, waits for all, and gives a tuple of their outcomes.
+  template <detail::workflow_awaitable... Parts>
+  auto all(const Parts&... parts) {
+    return detail::step_group{
+        workflows::group_wait::until::all, {parts.raw()...}, [parts...](const workflows::group_wait&) {
+          return std::tuple{parts.result()...};
+        }};
+  }
+  // The same with vectors.
+  template <class Part>
+  auto all(const std::vector<Part>& parts) {
+    return detail::step_group{workflows::group_wait::until::all, detail::waits_of(parts),
+                              [parts](const workflows::group_wait&) {
+                                std::vector<decltype(std::declval<Part>().result())> out;
+                                for (const auto& part : parts) out.push_back(part.result());
+                                return out;
+                              }};
+  }
+
+  // Sends to an actor or a queue, once, and does not wait.
+  template <class Message, class Fill = detail::no_fields>
+  void send(std::string_view to, Fill&& fill = {}) {
+    run_.record({kind::send, std::string{to}, detail::value_of<Message>(fill)});
+  }
+  // Publishes to an exchange, once.
+  template <class Message, class Fill = detail::no_fields>
+  void publish(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
+    run_.record(
+        {kind::publish, std::string{exchange}, detail::value_of<Message>(fill), 0, {}, std::string{key}});
+  }
+  // Registers a compensation: if the run fails or is cancelled, this message goes to an actor, an activity or a queue.
+  // Compensations run in reverse order, and each waits until the actor or activity has handled the one before.
+  template <class Message, class Fill = detail::no_fields>
+  void on_failure(std::string_view to, Fill&& fill = {}) {
+    run_.record({kind::on_failure, std::string{to}, detail::value_of<Message>(fill)});
+  }
+  // Calls `make` once and records its result, a number or a std::string. It must not block.
+  template <class Make>
+  auto run(std::string_view name, Make&& make) {
+    using value = std::remove_cvref_t<decltype(make())>;
+    const auto recorded = run_.run_once(name, 0, [&] {
+      if constexpr (std::is_arithmetic_v<value>) {
+        std::array<char, 64> text{};
+        return detail::plain_value(
+            {text.data(), std::to_chars(text.data(), text.data() + text.size(), +make()).ptr});
+      } else {
+        return detail::plain_value(make());
+      }
+    });
+    const std::string_view text{reinterpret_cast<const char*>(recorded->body.data()), recorded->body.size()};
+    if constexpr (std::is_arithmetic_v<value>) {
+      decltype(+value{}) number{};
+      if (const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
+          read.ec != std::errc{} || read.ptr != text.data() + text.size())
+        run_.stop("the recorded value of the step run '" + std::string{name} + "' has another type");
+      return static_cast<value>(number);
+    } else {
+      return std::string{text};
+    }
+  }
+  // Lets old and new runs share changed code. Returns `newest` to a run that gets here for the first time, and the same
+  // in its replays. Returns 0 to a run that had passed this point before the call was added.
+  [[nodiscard]] std::uint32_t version(std::string_view change, std::uint32_t newest) {
+    return run_.version(change, newest);
+  }
+  // Sets what the kind's `query` replies, and what `posthorn workflows show` prints as the run's progress.
+  template <class Progress, class Fill>
+  void report(Fill&& fill) {
+    run_.set_progress(detail::value_of<Progress>(fill));
+  }
+
+  // `co_return` or `throw` this to fail the run. Its callers get the reason as an error.
+  [[nodiscard]] workflow_failure fail(const std::string& why) const { return workflow_failure{why}; }
+  // Starts the run again with a new input and an empty history, as soon as the coroutine returns or waits. Callers and
+  // signals stay, and compensations are dropped.
+  template <class Input, class Fill = detail::no_fields>
+  continuation continue_as_new(Fill&& fill = {}) {
+    run_.continue_with(detail::value_of<Input>(fill));
+    return {};
+  }
+
+  // The run's name, "kind/id".
+  [[nodiscard]] const std::string& self() const noexcept { return run_.name(); }
+  // The part of the name after the '/'.
+  [[nodiscard]] std::string id() const { return self().substr(self().find('/') + 1); }
+  // When the run started, or its last step ended, in milliseconds since 1970. It is the same in each replay.
+  [[nodiscard]] std::int64_t now() const noexcept { return run_.now(); }
+
+private:
+  using kind = workflows::step_kind;
+  using group_reader = std::size_t (*)(const workflows::group_wait&);
+
+  template <class Request, class Result, class Fill>
+  static step<Result> request(kind how, std::string_view to, Fill& fill) {
+    workflows::step_spec spec{how, std::string{to}, detail::value_of<Request>(fill)};
+    if constexpr (!std::is_void_v<Result>) {
+      (void)detail::is_registered<Result>;
+      spec.result_type = capnp::typeId<Result>();
+    }
+    return step<Result>{std::move(spec)};
+  }
+  static detail::step_group<group_reader> first_of(std::vector<std::shared_ptr<workflows::wait>> parts) {
+    return {workflows::group_wait::until::any, std::move(parts),
+            [](const workflows::group_wait& group) { return group.first(); }};
+  }
+
+  workflows::execution& run_;
+};
+
+}  // namespace posthorn

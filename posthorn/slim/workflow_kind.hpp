@@ -1,0 +1,136 @@
+// A workflow as a kind of durable actors. Each actor is one run:
+//
+//   node.add(posthorn::workflow_kind<Book, Ticket>("booking", book).shards(24));
+//   auto ticket = node.ask<Book, Ticket>("booking/42", 10s, fill);
+//
+// The first `Input` to a name starts its run. Every sender of one, also of a later one, gets the run's result.
+//
+// Ownership   a value, until it is added.
+// Threads     the coroutines run on the node's threads, one turn at a time for each run.
+#pragma once
+
+#include "posthorn/standard.hpp"
+
+#include "posthorn/slim/durable.hpp"
+#include "posthorn/slim/workflow.hpp"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace posthorn {
+
+namespace detail {
+
+struct workflow_parts {
+  std::string name;
+  capnp::StructSchema input;
+  std::optional<capnp::StructSchema> result{};
+  workflows::execution::body code{};
+  std::optional<std::vector<capnp::StructSchema>> signals{};
+  std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> queries{};
+  std::chrono::milliseconds retention = std::chrono::days{7}, idle_after = std::chrono::minutes{1};
+  shard_rule shards{};
+};
+
+void add_to(additions& to, const workflow_parts& parts);
+
+// Its frame keeps the workflow and the input for the program's coroutine.
+template <class Result, class Input, class Body>
+flow<Result> run_workflow(std::shared_ptr<const Body> body, workflows::execution& run,
+                          step_result<Input> input) {
+  workflow steps{run};
+  const flow<Result> code = (*body)(steps, *input);
+  if constexpr (std::is_void_v<Result>) {
+    co_await code;
+  } else {
+    const auto result = co_await code;
+    co_return result;
+  }
+}
+
+}  // namespace detail
+
+// `Input` and `Result` are Cap'n Proto structs; `Result` may be void.
+template <class Input, class Result = void>
+class workflow_kind {
+public:
+  // `body` is `flow<Result>(workflow&, Input::Reader)`. `name` must not be empty or contain '/'.
+  template <class Body>
+  workflow_kind(std::string name, Body body) : parts_{std::move(name), capnp::Schema::from<Input>()} {
+    (void)type_of<Input>();
+    if constexpr (!std::is_void_v<Result>) {
+      (void)type_of<Result>();
+      parts_.result = capnp::Schema::from<Result>();
+    }
+    parts_.code = [shared = std::make_shared<const Body>(std::move(body))](
+                      workflows::execution& run,
+                      workflows::value_ptr input) -> std::shared_ptr<workflows::wait> {
+      if (input->type != capnp::typeId<Input>()) run.stop("its input has another type than the code takes");
+      return detail::run_workflow<Result>(shared, run,
+                                          step_result<Input>{{workflows::step_end::done, std::move(input)}})
+          .raw();
+    };
+  }
+  // Copies instead of moving, so that a named kind stays usable after a setter has returned it.
+  workflow_kind(const workflow_kind&) = default;
+  // The same.
+  workflow_kind& operator=(const workflow_kind&) = default;
+
+  // Lists the signals that its runs accept. Default: all for which some workflow of the program waits.
+  template <class... Messages>
+  workflow_kind&& signals() {
+    ((void)type_of<Messages>(), ...);
+    parts_.signals = {capnp::Schema::from<Messages>()...};
+    return std::move(*this);
+  }
+  // Answers a `Question` with the `Progress` that the run has last given to `workflow::report`, without a write.
+  template <class Question, class Progress>
+  workflow_kind&& query() {
+    (void)type_of<Question>();
+    (void)type_of<Progress>();
+    parts_.queries.emplace_back(capnp::Schema::from<Question>(), capnp::Schema::from<Progress>());
+    return std::move(*this);
+  }
+  // A run is forgotten this long after it has ended, and its name can then start a new one. Default: seven days.
+  workflow_kind&& retention(std::chrono::milliseconds time) {
+    parts_.retention = time;
+    return std::move(*this);
+  }
+  // A run that has waited this long leaves memory, and is replayed when it goes on. Default: one minute.
+  workflow_kind&& idle_after(std::chrono::milliseconds time) {
+    parts_.idle_after = time;
+    return std::move(*this);
+  }
+  // As `durable::shards`.
+  workflow_kind&& shards(std::uint32_t count) {
+    parts_.shards.service = parts_.name;
+    parts_.shards.count = count;
+    return std::move(*this);
+  }
+  // As `durable::shard_by`.
+  workflow_kind&& shard_by(shard_key key) {
+    parts_.shards.key = key;
+    return std::move(*this);
+  }
+
+  // The definition that `node::add` registers.
+  [[nodiscard]] const detail::workflow_parts& parts() const noexcept { return parts_; }
+
+private:
+  detail::workflow_parts parts_;
+};
+
+namespace detail {
+
+template <class Input, class Result>
+void add_to(additions& to, const workflow_kind<Input, Result>& kind) {
+  add_to(to, kind.parts());
+}
+
+}  // namespace detail
+
+}  // namespace posthorn

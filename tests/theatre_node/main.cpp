@@ -1,0 +1,76 @@
+// posthornd with the kinds that tests/e2e/network/applications.py calls over HTTP. Never installed.
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "node/daemon.hpp"
+#include "posthorn/durable.hpp"
+#include "posthorn/slim/workflow_kind.hpp"
+#include "tests/theatre_node/theatre.capnp.h"
+
+#include <chrono>
+#include <stdexcept>
+#include <string>
+
+namespace theatre {
+namespace {
+
+using counter_turn = posthorn::turn<Counter>;
+
+void add_to_counter(counter_turn& t, Add::Reader add) {
+  if (t.state().getClosed()) return t.reject("the counter is closed");
+  t.state().setCount(t.state().getCount() + add.getAmount());
+  t.reply<Count>([&](Count::Builder out) {
+    out.setCount(t.state().getCount());
+    if (add.hasDetails()) out.setDetails(add.getDetails());
+  });
+}
+
+posthorn::durable<Counter> counter() {
+  const auto count_of = [](counter_turn& t) {
+    return [&t](Count::Builder out) { out.setCount(t.state().getCount()); };
+  };
+  return posthorn::durable<Counter>("counter")
+      .shards(4)
+      .on<Add>(add_to_counter)
+      .on<Reset>([](counter_turn& t, Reset::Reader) { t.state().setCount(0); })
+      .on<Close>([](counter_turn& t, Close::Reader close) { t.state().setClosed(close.getClosed()); })
+      .on<Await>([](counter_turn& t, Await::Reader) { t.state().setWaiting(t.defer()); })
+      .on<Release>([count_of](counter_turn& t, Release::Reader) {
+        t.reply<Count>(t.state().getWaiting(), count_of(t));
+      })
+      .on<Announce>([count_of](counter_turn& t, Announce::Reader) {
+        t.publish_json<Count>("", "announced", count_of(t));
+      })
+      .query<Look, Count>([](auto seen, auto, auto out) { out.setCount(seen.state().getCount()); });
+}
+
+posthorn::flow<Ticket> book(posthorn::workflow& w, Book::Reader wish) {
+  const auto show = "counter/" + std::string{wish.getShow().cStr()};
+  const auto fill = [&](Add::Builder add) { add.setAmount(wish.getSeats()); };
+  auto held = co_await w.ask<Add, Count>(show, std::chrono::minutes{1}, fill);
+  if (!held) co_return w.fail("no seat");
+  w.on_failure<Reset>(show, [](Reset::Builder) {});
+  auto confirmed = co_await w.signal<Confirm>();
+  co_return [&](Ticket::Builder ticket) {
+    ticket.setLastSeat(held->getCount());
+    ticket.setConfirmedBy(confirmed->getBy());
+  };
+}
+
+// Its actors never get past an Add, so their mailboxes fill up.
+posthorn::durable<Counter> narrow() {
+  return posthorn::durable<Counter>("narrow").mailbox_max(1).strict_order().on<Add>(
+      [](counter_turn&, Add::Reader) { throw std::runtime_error{"it takes no number"}; });
+}
+
+posthorn::result<void> add_kinds(posthorn::broker& node) {
+  auto all = posthorn::detail::collect(posthorn::workflow_kind<Book, Ticket>("booking", book).shards(2));
+  if (all.failure) return *all.failure;
+  all.kinds.push_back(counter().kind());
+  all.kinds.push_back(narrow().kind());
+  return node.context().actors->add(std::move(all.kinds));
+}
+
+}  // namespace
+}  // namespace theatre
+
+int main(int argc, char** argv) { return posthorn::run_daemon(argc, argv, {}, theatre::add_kinds); }
