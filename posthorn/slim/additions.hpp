@@ -1,4 +1,4 @@
-// What `node::add` registers for the kinds, activities, workflows, services and routers that it is given.
+// What a node registers for the kinds, activities, workflows, services and routers that are added to it.
 #pragma once
 
 #include "posthorn/standard.hpp"

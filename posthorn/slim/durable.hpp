@@ -145,20 +145,20 @@ public:
   // the sender gets the reason as an error. `Answer` is only needed if the handler has `auto` parameters.
   template <class Question, class Answer = void, class Handler>
   durable&& query(Handler handler) {
-    using reply = typename detail::answer_type<Answer, Handler>::type;
+    using answer_struct = typename detail::answer_type<Answer, Handler>::type;
     const actor_kind::handler run = [handler = std::move(handler)](
                                         raw_turn& raw, std::span<const std::byte> body, body_format format) {
       capnp::MallocMessageBuilder out;
       detail::with_body<Question>(body, format, [&](typename Question::Reader question) {
         detail::with_state<State>(raw.state_bytes(), [&](typename State::Reader state) {
-          auto builder = out.initRoot<reply>();
+          auto builder = out.initRoot<answer_struct>();
           handler(view<State>{raw, state}, question, builder);
         });
       });
-      detail::reply_with(raw, type_of<reply>(), capnp::Schema::from<reply>(), out);
+      detail::reply_with(raw, type_of<answer_struct>(), capnp::Schema::from<answer_struct>(), out);
     };
     detail::add_handler(*kind_, type_of<Question>(), capnp::Schema::from<Question>(), run);
-    detail::set_reply_type(*kind_, capnp::Schema::from<Question>(), capnp::Schema::from<reply>());
+    detail::set_reply_type(*kind_, capnp::Schema::from<Question>(), capnp::Schema::from<answer_struct>());
     kind_->queries.insert({type_of<Question>(), detail::name_of<Question>()});
     return std::move(*this);
   }

@@ -1,5 +1,5 @@
-// The types of a workflow's coroutines: `flow<T>` is a coroutine, `step<T>` is something that it can await, and
-// `step_result<T>` is what a step gives. posthorn/slim/workflow.hpp has the steps themselves.
+// The types of workflows: a `flow` is a coroutine, a `step` is something that it can await, and a `step_result` is
+// what a step gives. posthorn/slim/workflow.hpp has the steps themselves.
 //
 // Ownership   all three are cheap to copy, and copies refer to the same thing.
 // Threads     the handler's.

@@ -35,7 +35,9 @@ struct client_world : world {
 
   void publish(const std::string& to, const std::string& type, const std::string& body,
                const std::string& key = "", const std::string& correlation = "q") {
-    basic_properties properties{.content_type = "application/json", .delivery_mode = std::uint8_t{2}};
+    basic_properties properties;
+    properties.content_type = "application/json";
+    properties.delivery_mode = std::uint8_t{2};
     properties.correlation_id = correlation;
     properties.reply_to = "back";
     properties.type = type;

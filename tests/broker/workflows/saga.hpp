@@ -52,16 +52,16 @@ struct world {
   }
 
   // `code` can be replaced, as a new release would.
-  using body = std::function<flow<Balance>(workflow&, Deposit::Reader)>;
-  void add(const body& first) {
-    code = std::make_shared<body>(first);
+  using workflow_code = std::function<flow<Balance>(workflow&, Deposit::Reader)>;
+  void add(const workflow_code& first) {
+    code = std::make_shared<workflow_code>(first);
     node.add(workflow_kind<Deposit, Balance>("run", [this](workflow& w, Deposit::Reader in) {
                ++replays;
                return (*code)(w, in);
              }).query<Ask, Balance>());
   }
-  void deploy(const body& next) {
-    code = std::make_shared<body>(next);
+  void deploy(const workflow_code& next) {
+    code = std::make_shared<workflow_code>(next);
     node.crash_and_restart();
     node.run();
   }
@@ -96,7 +96,7 @@ struct world {
     return {};
   }
 
-  std::shared_ptr<body> code;
+  std::shared_ptr<workflow_code> code;
   std::int64_t card_limit = 100;
   unsigned charges = 0, replays = 0;
   test_node node;
