@@ -9,6 +9,7 @@
 #include "management/api/members.hpp"
 #include "management/api/object_list.hpp"
 #include "management/api/openapi.hpp"
+#include "management/api/other_nodes.hpp"
 #include "management/api/shard_lists.hpp"
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
@@ -32,39 +33,6 @@ namespace json = boost::json;
 
 // The order for a group's leader is repeated with this pause, and so long. The command line waits 30 s for an answer.
 constexpr std::chrono::milliseconds repeat_pause{500}, repeat_time_max{15'000};
-
-// Keeps a copy of the call. The result runs the handler on the HTTP server's threads, and may be called on any.
-template <class Handler>
-std::function<void(responder)> postponed(Handler run, const call& asked) {
-  return [run, &node = asked.node, kept = std::make_shared<const request>(asked.request),
-          values = asked.values, who = asked.who, later = asked.later, samples = asked.samples,
-          imports = asked.imports](responder answer) {
-    (*later)([run, &node, kept, values, who, later, samples, imports, answer = std::move(answer)] {
-      run({node, *kept, values, who, node.administration.access(), later, samples, imports}, answer);
-    });
-  };
-}
-
-// A node of an older version does not know the data directory's administrator, and answers 401 without doing
-// anything. It is then asked again in the name of a user who is an administrator.
-void pass_call(const call& asked, node_number to, const request& what, std::chrono::milliseconds within,
-               std::function<void(result<response>)> answer) {
-  auto& cluster = *asked.node.cluster;
-  passed_call passed{asked.who->name, what};
-  std::string substitute;
-  if (passed.user == directory_admin_name) {
-    asked.access->users().for_each_user([&](const user& each) {
-      if (each.may_administer() && (substitute.empty() || each.name == "guest")) substitute = each.name;
-    });
-  }
-  if (substitute.empty()) return cluster.pass(to, std::move(passed), within, std::move(answer));
-  cluster.pass(to, std::move(passed), within,
-               [&cluster, to, within, again = passed_call{substitute, what}, later = asked.later,
-                answer = std::move(answer)](result<response> told) {
-                 if (!told || told->status != 401) return answer(std::move(told));
-                 (*later)([&cluster, to, within, again, answer] { cluster.pass(to, again, within, answer); });
-               });
-}
 
 void run_after_survey(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
   cluster.survey([&cluster, run = postponed(line.run, asked), answer] {
@@ -222,11 +190,6 @@ void run_at_named_node(const route& line, const call& asked, const responder& an
 
 // --- all nodes ----------------------------------------------------------------------------------------------------
 
-struct part_of_answer {
-  member_summary from;
-  result<response> told = response{};
-};
-
 // Entries with names stand in their order; of the bin, the newest comes first.
 bool is_listed_before(const json::object& a, const json::object& b) {
   const auto time = [](const json::object& entry) {
@@ -301,44 +264,16 @@ response weightiest_answer(const std::vector<part_of_answer>& parts) {
   return out;
 }
 
-// Runs the request `whole` on each of the nodes, and answers with the result of `join`.
-void run_on_each(std::vector<member_summary> nodes, const route& line, const call& asked,
-                 const request& whole, std::function<response(const std::vector<part_of_answer>&)> join,
-                 const responder& answer) {
-  struct gathering {
-    std::vector<part_of_answer> parts;  // each is written once, by the thread that brings it
-    std::atomic<std::size_t> left{0};
-  };
-  const auto all = std::make_shared<gathering>();
-  for (auto& one : nodes) all->parts.push_back({std::move(one)});
-  all->left = all->parts.size();
-  const auto conclude = [all, joined = std::move(join), answer] { answer(joined(all->parts)); };
-  for (auto& part : all->parts) {
-    const auto take = [all, &part, conclude, later = asked.later](result<response> told) {
-      part.told = std::move(told);
-      if (--all->left == 0) (*later)(conclude);
-    };
-    if (part.from.is_self) {
-      line.run({asked.node, whole, asked.values, asked.who, asked.access, asked.later, asked.samples,
-                asked.imports},
-               take);
-    } else {
-      pass_call(asked, part.from.number, whole,
-                whole.is_read() ? cluster_view::list_time : cluster_view::order_time, take);
-    }
-  }
-}
-
 void run_on_all(cluster_view& cluster, const route& line, const call& asked, const responder& answer) {
   if (line.where != answered::joined)
-    return run_on_each(cluster.summary().members, line, asked, asked.request, weightiest_answer, answer);
+    return run_on_each(cluster.summary().members, line.run, asked, asked.request, weightiest_answer, answer);
   // Lists are chosen from, sorted and paged when they are one.
   auto whole = asked.request;
   whole.query.clear();
   const auto join = [&line, query = asked.request.query](const auto& parts) {
     return joined_lists(line, query, parts);
   };
-  run_on_each(cluster.summary().members, line, asked, whole, join, answer);
+  run_on_each(cluster.summary().members, line.run, asked, whole, join, answer);
 }
 
 // --- the leaders of shards ----------------------------------------------------------------------------------------
@@ -386,7 +321,7 @@ void run_at_shard_leaders(cluster_view& cluster, const route& line, const call& 
   const auto join = [&cluster, kept = asked.request](const auto& parts) {
     return joined_pages(cluster, kept, parts);
   };
-  run_on_each(std::move(now.members), line, asked, asked.request, join, answer);
+  run_on_each(std::move(now.members), line.run, asked, asked.request, join, answer);
 }
 
 }  // namespace
@@ -405,7 +340,7 @@ void run_in_its_place(const route& line, const call& asked, const responder& ans
     case answered::joined: return run_on_all(*cluster, line, asked, answer);
     case answered::actor_leader: return run_at_actor_leader(*cluster, line, asked, answer);
     case answered::described:
-      return run_on_each(cluster->summary().members, line, asked, asked.request, joined_openapi, answer);
+      return run_on_each(cluster->summary().members, line.run, asked, asked.request, joined_openapi, answer);
     case answered::shards: return run_at_shard_leaders(*cluster, line, asked, answer);
   }
 }

@@ -2,13 +2,11 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
-#include "management/api/actor_json.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/api/durable_json.hpp"
+#include "management/live/live_json.hpp"
 #include "management/views/cluster_view.hpp"
-#include "management/views/message_view.hpp"
 #include "management/views/topology_view.hpp"
-#include "net/http/query.hpp"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -24,8 +22,6 @@ namespace {
 
 namespace json = boost::json;
 
-// How often a tree is looked at as a whole, and how long one stays that nobody wants.
-constexpr std::int64_t tree_interval = 950, tree_kept = 5000;
 constexpr std::int64_t clients_interval = 950;
 
 // The letters of ASCII, in any case.
@@ -50,12 +46,6 @@ bool sees_vhost(const live_viewer& viewer, std::string_view vhost) {
 std::string row_key(const live_subscription& want, const std::string& vhost, const std::string& name) {
   return want.vhost ? name : vhost + '/' + name;
 }
-
-std::string counts_text(std::size_t total, std::size_t matching) {
-  return "\"total\":" + std::to_string(total) + ",\"matching\":" + std::to_string(matching);
-}
-
-json::value time_or_null(std::int64_t at) { return at == 0 ? json::value(nullptr) : json::value(at); }
 
 // Those that stop or endanger work are bad; others are being tried again.
 std::string_view severity_of(std::string_view code) {
@@ -124,16 +114,6 @@ struct live_entry {
   friend auto operator<=>(const live_entry&, const live_entry&) = default;
 };
 
-// The mailbox of a queue or a durable actor: "/vhosts/%2F/queues/orders", "/actors/order/7".
-std::optional<live_entry> mailbox_named_by(const std::string& path) {
-  const auto parts = path_segments(path);
-  if (!parts) return std::nullopt;
-  if (parts->size() == 4 && (*parts)[0] == "vhosts" && (*parts)[2] == "queues")
-    return live_entry{(*parts)[1], (*parts)[3]};
-  if (parts->size() == 3 && (*parts)[0] == "actors") return live_entry{"/", (*parts)[1] + '/' + (*parts)[2]};
-  return std::nullopt;
-}
-
 template <class Visit>
 void each_seen_topology(const node_parts& node, const live_subscription& want, const live_viewer& viewer,
                         Visit visit) {
@@ -162,18 +142,7 @@ std::vector<Entry> wanted_rows(std::vector<Entry> all, const live_subscription& 
 void live_snapshots::begin(std::int64_t now, const std::set<std::string>& changed, bool some_missed) {
   now_ = now;
   pictures_.clear();
-  std::erase_if(trees_, [&](const auto& known) { return is_due(known.second.wanted_at, tree_kept); });
-  if (trees_.empty()) return;
-  auto touched = changed;
-  if (const auto version = live_.unable_version(); std::exchange(unable_version_, version) != version) {
-    const auto all = live_.list_unable();
-    std::set<std::string> unable{all.begin(), all.end()};
-    std::set_symmetric_difference(unable.begin(), unable.end(), unable_.begin(), unable_.end(),
-                                  std::inserter(touched, touched.end()));
-    unable_ = std::move(unable);
-  }
-  if (touched.empty() && !some_missed) return;
-  for (auto& [key, known] : trees_) known.tree.look_at(touched, now, unable_);
+  supervision_.begin(now, changed, some_missed);
 }
 
 void live_snapshots::on_clients(std::vector<client_report> all) {
@@ -201,9 +170,9 @@ live_snapshots::outcome live_snapshots::make(const live_subscription& want, cons
     return made{};
   switch (want.what) {
     case live_subject::health: return health();
-    case live_subject::tree: return tree(want);
-    case live_subject::failures: return failures();
-    case live_subject::actor: return actor(want);
+    case live_subject::tree:
+    case live_subject::failures:
+    case live_subject::actor: return supervision_.snapshot_of(want);
     case live_subject::queues: return queues(want, viewer);
     case live_subject::streams: return streams(want, viewer);
     case live_subject::exchanges: return exchanges(want, viewer);
@@ -212,106 +181,6 @@ live_snapshots::outcome live_snapshots::make(const live_subscription& want, cons
     case live_subject::cluster: break;
   }
   return live_fault{want.id, 501, "this node does not have this view yet"};
-}
-
-// --- the tree -----------------------------------------------------------------------------------------------------
-
-result<live_tree*> live_snapshots::tree_of(const std::string& path, live_figure figure, std::size_t cells) {
-  const auto key = std::to_string(static_cast<int>(figure)) + ' ' + std::to_string(cells) + ' ' + path;
-  auto found = trees_.find(key);
-  if (found == trees_.end()) {
-    found = trees_.emplace(key, followed_tree{live_tree{live_, node_.actors, path, figure, cells}}).first;
-    unable_version_ = live_.unable_version();
-    const auto all = live_.list_unable();
-    unable_ = {all.begin(), all.end()};
-  }
-  auto& known = found->second;
-  known.wanted_at = now_;
-  if (is_due(known.looked_at, tree_interval)) {
-    known.looked_at = now_;
-    if (const auto looked = known.tree.look(now_, unable_); !looked) {
-      trees_.erase(found);
-      return looked.error();
-    }
-  }
-  return &known.tree;
-}
-
-live_snapshots::outcome live_snapshots::tree(const live_subscription& want) {
-  const auto its = tree_of(want.path, want.figure, want.cells);
-  if (!its) return live_fault{want.id, 404, its.error().text};
-  return (*its)->picture();
-}
-
-live_snapshots::outcome live_snapshots::failures() {
-  const auto all = tree_of("/", live_figure::waiting, live_subscription{}.cells);
-  if (!all) return live_fault{0, 503, all.error().text};
-  const auto changes = (*all)->changes();
-  if (failures_ && failures_->version == changes) return failures_;
-  auto out = std::make_shared<live_snapshot>();
-  out->version = changes;
-  std::map<std::string, std::int64_t> since;
-  const auto paths = (*all)->down();
-  for (const auto& path : paths) {
-    if (out->rows.size() >= failures_max) break;
-    const auto found = live_.find_failure(path);
-    if (!found) continue;
-    const auto known = failing_since_.find(path);
-    const auto first_at = found->first_at != 0            ? found->first_at
-                          : known != failing_since_.end() ? known->second
-                                                          : found->last_at;
-    since.emplace(path, first_at);
-    json::object row;
-    row["slot"] = found->slot;
-    row["state"] = json_of_text(found->state);
-    row["kind"] = json_of_text(found->kind);
-    row["reason"] = json_of_text(found->reason);
-    row["reason_id"] = found->reason_id;
-    row["count"] = found->count;
-    row["first_at"] = first_at;
-    row["last_at"] = found->last_at;
-    row["next_try_at"] = time_or_null(found->next_try_at);
-    row["restarts_left"] = found->restarts_left;
-    out->rows.push_back({path, json_text(row)});
-  }
-  failing_since_ = std::move(since);
-  out->around = counts_text(paths.size(), paths.size());
-  failures_ = std::move(out);
-  return failures_;
-}
-
-// Only an actor that cannot get on is asked for it: the others have done with their first message before anybody could look.
-std::optional<std::uint64_t> live_snapshots::head_of_mailbox(const std::string& path) const {
-  const auto failure = node_.messages == nullptr ? std::nullopt : live_.find_failure(path);
-  const auto box = failure ? mailbox_named_by(path) : std::nullopt;
-  if (!box) return std::nullopt;
-  const auto first = node_.messages->list_messages(box->vhost, box->name, 0, 1);
-  return first && !first->empty() ? std::optional{first->front().place} : std::nullopt;
-}
-
-// A cell has no name. Who asks for the actor on it names its supervisor and the slot.
-result<std::string> live_snapshots::path_on_slot(const std::string& group, std::uint32_t slot) const {
-  std::string name;
-  const auto looked = live_.look(group, SIZE_MAX, [&](const live_child& child) {
-    if (child.slot == slot) name = child.name;
-  });
-  if (!looked) return looked.error();
-  if (name.empty()) return error{errc::unreachable, "this slot no longer has an actor"};
-  return (looked->path == "/" ? looked->path : looked->path + '/') + name;
-}
-
-live_snapshots::outcome live_snapshots::actor(const live_subscription& want) const {
-  const auto path = want.slot ? path_on_slot(want.path, *want.slot) : result<std::string>{want.path};
-  const auto found = path ? node_.actors.show_actor(*path) : result<actor_summary>{path.error()};
-  if (!found)
-    return live_fault{want.id, found.error().code == errc::refused ? 400U : 404U, found.error().text};
-  auto out = std::make_shared<live_snapshot>();
-  out->is_object = true;
-  auto row = actor_as_json(*found);
-  row["head"] = nullptr;
-  if (const auto place = head_of_mailbox(*path)) row["head"] = *place;
-  out->rows.push_back({"", json_text(row)});
-  return made{std::move(out)};
 }
 
 // --- health -------------------------------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 // `/live` shares one snapshot among all browsers with the same subscription and the same visibility. A
 // snapshot is built only when it is due for some subscriber.
 //
-// Owns      the current snapshots, and the subscribed trees.
+// Owns      the current snapshots.
 // Threads   its owner's.
 #pragma once
 
@@ -9,7 +9,7 @@
 #include "management/api/call.hpp"
 #include "management/live/live_client.hpp"
 #include "management/live/live_subscription.hpp"
-#include "management/live/live_tree.hpp"
+#include "management/live/live_supervision.hpp"
 #include "management/live/live_updates.hpp"
 #include "management/live/live_view.hpp"
 
@@ -33,18 +33,15 @@ struct live_viewer {
 
 class live_snapshots {
 public:
-  // The maximum number of rows of `failures`.
-  static constexpr std::size_t failures_max = 1000;
-
   // `ask_clients` requests the node's clients, and must pass the reply to `on_clients` on the owner's thread.
   live_snapshots(const node_parts& node, const live_view& live, std::function<void()> ask_clients)
-      : node_{node}, live_{live}, ask_clients_{std::move(ask_clients)} {}
+      : node_{node}, live_{live}, ask_clients_{std::move(ask_clients)}, supervision_{node, live} {}
 
   // Begins a new tick at `now`, in milliseconds since 1970. `changed` has the paths of actors with events
   // since the last tick. `some_missed` means that this set is incomplete.
   void begin(std::int64_t now, const std::set<std::string>& changed, bool some_missed);
   // Returns true if there is a subscription to the tree, or to its failures.
-  [[nodiscard]] bool follows_actors() const noexcept { return !trees_.empty(); }
+  [[nodiscard]] bool follows_actors() const noexcept { return supervision_.follows_actors(); }
   void on_clients(std::vector<client_report> all);
 
   // Null if there is no snapshot yet. An error if the user may not see the subject, or it does not exist.
@@ -53,23 +50,12 @@ public:
 
 private:
   using made = std::shared_ptr<const live_snapshot>;
-  struct followed_tree {
-    live_tree tree;
-    std::int64_t wanted_at = 0, looked_at = 0;
-  };
 
   // The clock may be set back.
   [[nodiscard]] bool is_due(std::int64_t last, std::int64_t interval) const noexcept {
     return now_ - last >= interval || now_ < last;
   }
   [[nodiscard]] outcome make(const live_subscription& want, const live_viewer& viewer);
-  [[nodiscard]] result<live_tree*> tree_of(const std::string& path, live_figure figure, std::size_t cells);
-  [[nodiscard]] outcome tree(const live_subscription& want);
-  [[nodiscard]] outcome failures();
-  [[nodiscard]] outcome actor(const live_subscription& want) const;
-  [[nodiscard]] result<std::string> path_on_slot(const std::string& group, std::uint32_t slot) const;
-  // Returns the position of the message on which an actor is failing.
-  [[nodiscard]] std::optional<std::uint64_t> head_of_mailbox(const std::string& path) const;
   [[nodiscard]] made health();
   [[nodiscard]] outcome queues(const live_subscription& want, const live_viewer& viewer) const;
   [[nodiscard]] made streams(const live_subscription& want, const live_viewer& viewer) const;
@@ -80,15 +66,11 @@ private:
   const node_parts& node_;
   const live_view& live_;
   const std::function<void()> ask_clients_;
+  live_supervision supervision_;
 
   std::int64_t now_ = 0;
-  std::map<std::string, outcome> pictures_;     // the snapshots of this tick
-  std::map<std::string, followed_tree> trees_;  // by path, metric and number of cells
-  std::set<std::string> unable_;                // paths
-  std::uint64_t unable_version_ = 0;
-  std::map<std::string, std::int64_t> failing_since_;
-  made failures_;         // the last snapshot of `failures`, or null
-  live_health before_{};  // the previous sample, to compute the sync latency
+  std::map<std::string, outcome> pictures_;  // the snapshots of this tick
+  live_health before_{};                     // the previous sample, to compute the sync latency
   double sync_us_ = 0;
   std::vector<client_report> clients_;
   bool are_clients_known_ = false;

@@ -82,6 +82,7 @@ live_request live_want_of(live_reader& in, std::uint32_t id) {
   out.what = *subject;
   if (in.present("path") != nullptr) out.path = in.text("path");
   if (in.present("vhost") != nullptr) out.vhost = in.text("vhost");
+  if (in.present("node") != nullptr) out.node = in.text("node");
   if (in.present("figure") != nullptr) {
     if (const auto figure = find_named(live_figures, in.text("figure")))
       out.figure = *figure;
@@ -127,6 +128,7 @@ std::string live_subscription::key() const {
   };
   add(path);
   add(vhost.value_or(""));
+  add(node);
   add(filter);
   add(sort);
   add(slot ? std::to_string(*slot) : "");

@@ -47,6 +47,7 @@ struct live_subscription {
   std::size_t cells = 60'000;           // with more actors than this, one cell represents several
   live_figure figure = live_figure::waiting;
   std::optional<std::string> vhost{};  // for lists; nullopt for all virtual hosts
+  std::string node{};                  // only what is on this node; empty: all
   std::string filter{};                // a substring of the name, case-insensitive
   std::string sort{};                  // a column; empty: by name
   bool is_reverse = false;             // "-ready"
