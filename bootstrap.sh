@@ -17,7 +17,8 @@ usage() {
   cat <<'TEXT'
 usage: ./bootstrap.sh run [OPTION...]   install what is missing, build, and run one node in the foreground;
                                         the options are posthornd's (./bootstrap.sh run --help), its data is in ./data
-       ./bootstrap.sh test              the same, then the checks, the unit tests and a smoke test on one node and on three
+       ./bootstrap.sh demo              the same, but run three nodes with a booking service and traffic, in a temporary folder
+       ./bootstrap.sh test              build, then run the checks, the unit tests and a smoke test on one node and on three
        ./bootstrap.sh test all          every test; this takes hours
        ./bootstrap.sh test STAGE...     only these stages: checks unit smoke tidy released dashboard e2e cluster suites
                                         models install package source fuzz asan tsan. With --changed, a stage leaves out
@@ -418,13 +419,17 @@ build() {
   NINJA_STATUS=${NINJA_STATUS:-'%p after %e s: '} ninja -C "$dir" -j "${JOBS:-$(job_count)}" "$@"
 }
 
-run_node() {
+# build_product [TARGET...]
+build_product() {
   if [[ ! -f $build_dir/build.ninja ]]; then
     say "Building; this takes 5 to 20 minutes on two CPU cores, the first time only"
   fi
   configure "$build_dir" -Dtests=false
-  build "$build_dir" >&2
+  build "$build_dir" "$@" >&2
+}
 
+run_node() {
+  build_product
   local -a data=(--data-dir "$PWD/data")
   local argument
   for argument in "$@"; do
@@ -441,6 +446,12 @@ case ${1:-} in
     shift
     prepare run
     run_node "$@"
+    ;;
+  demo)
+    shift
+    prepare run
+    build_product cli/posthorn examples/demo/demo_node examples/demo/demo_traffic
+    exec python3 examples/demo/run.py --build "$build_dir" "$@"
     ;;
   test)
     shift

@@ -190,6 +190,8 @@ result<void> amqp_client::handshake(const amqp_address& address) {
   capabilities.add("authentication_failure_close", field_value::of_bool(true));
   field_table properties;
   properties.add("product", field_value::of_string("posthorn"));
+  if (!address.connection_name.empty())
+    properties.add("connection_name", field_value::of_string(address.connection_name));
   properties.add("capabilities", field_value::of_table(std::move(capabilities)));
   const auto client_properties = table_body(properties);
   const std::string plain = std::string{'\0'} + address.user + '\0' + address.password;

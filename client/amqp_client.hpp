@@ -54,6 +54,7 @@ struct amqp_address {
   const interruption* ended_by = nullptr;  // ends every wait soon; outlives all that use the address
   std::chrono::seconds heartbeat{0};       // whoever asks for them has to send them
   socket_cover::maker cover{};             // null: the socket is used as it is
+  std::string connection_name{};           // shown to operators
 
   // For what is to be tidied up after the wish to end: it does not count any more, but nobody waits long.
   [[nodiscard]] amqp_address for_the_end() const {

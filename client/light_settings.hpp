@@ -39,6 +39,8 @@ struct light_settings {
   // Receives a log line when a node is connected or lost, and when a consumer is interrupted. It runs on the
   // client's thread, and must not block or throw.
   std::function<void(const std::string&)> log{};
+  // The name under which the dashboard and `posthorn list connections` show this client.
+  std::string name{};
 };
 
 }  // namespace posthorn

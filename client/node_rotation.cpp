@@ -43,6 +43,7 @@ result<std::vector<amqp_address>> addresses_in(const light_settings& settings) {
     one->user = settings.user;
     one->password = settings.password;
     one->vhost = settings.vhost;
+    one->connection_name = settings.name;
     one->answer_time = settings.silence_max;
     one->heartbeat = std::chrono::floor<std::chrono::seconds>(settings.silence_max / 2);
     one->cover = *cover;

@@ -23,7 +23,7 @@ export async function ask<T>(
   method: Method,
   path: string,
   body?: unknown,
-  options: { signal?: AbortSignal; headers?: Record<string, string> } = {},
+  options: { signal?: AbortSignal; headers?: Record<string, string>; onWarnings?: (texts: string[]) => void } = {},
 ): Promise<T> {
   // Other sites cannot send this header, so an order that has it comes from this page.
   const headers: Record<string, string> = { 'X-Posthorn': '1', ...options.headers };
@@ -50,6 +50,8 @@ export async function ask<T>(
     const reason = typeof sentence === 'string' ? sentence : `${answer.status} ${answer.statusText}`;
     throw new ApiError(answer.status, reason, said);
   }
+  const warnings = (answer.headers.get('Warning') ?? '').matchAll(/299 - "((?:[^"\\]|\\.)*)"/g);
+  options.onWarnings?.([...warnings].map(one => one[1]!));
   return (text ? JSON.parse(text) : undefined) as T;
 }
 

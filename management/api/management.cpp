@@ -5,6 +5,7 @@
 #include "base/readable_text.hpp"
 #include "management/api/actor_request.hpp"
 #include "management/api/login.hpp"
+#include "management/api/other_nodes.hpp"
 #include "management/api/pages.hpp"
 #include "management/api/placement.hpp"
 #include "management/api/routes.hpp"
@@ -175,7 +176,7 @@ void run(const management& m, const std::string& name, route_match& found, reque
 void run_passed(const management& m, passed_call& passed, const responder& answer) {
   const auto path = path_segments(passed.asked.path).value_or(std::vector<std::string>{});
   auto found = find_route(all_routes(), passed.asked.method, path);
-  if (found.line == nullptr || found.line->where == answered::here)
+  if (found.line == nullptr || (found.line->where == answered::here && !is_for_one_part(passed.asked)))
     return answer(error_response(501, "the node that must handle this request runs a different version"));
   run(m, passed.user, found, passed.asked, answer, asked_at::another_node);
 }

@@ -2,8 +2,8 @@
 
 #include "access/directory_admin.hpp"
 #include "base/readable_text.hpp"
-#include "management/api/given_values.hpp"
 #include "management/api/json_answer.hpp"
+#include "net/http/query.hpp"
 
 #include <atomic>
 #include <utility>
@@ -57,12 +57,11 @@ void run_on_each(std::vector<member_summary> nodes, handler local, const call& a
   }
 }
 
+bool is_for_one_part(const request& asked) { return parameter_in(asked.query, "local").has_value(); }
+
 void merge_from_nodes(handler local, const call& asked, answer_joiner join, const responder& answer) {
-  auto given = given_values::in_query(asked.request);
-  const bool is_local = given.text("local").has_value();
-  const auto only = given.text("node");
-  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
-  if (is_local) return local(asked, answer);
+  const auto only = parameter_in(asked.request.query, "node").value_or("*");
+  if (is_for_one_part(asked.request)) return local(asked, answer);
   std::vector<member_summary> nodes;
   if (const auto* const cluster = if_member(asked.node.cluster)) {
     nodes = cluster->summary().members;
@@ -71,8 +70,8 @@ void merge_from_nodes(handler local, const call& asked, answer_joiner join, cons
     self.name = asked.node.broker.node_name();
     self.is_self = self.is_running = true;
   }
-  if (only) std::erase_if(nodes, [&only](const member_summary& one) { return one.name != *only; });
-  if (nodes.empty()) return answer(error_response(404, "there is no node " + in_quotes(only.value_or(""))));
+  if (only != "*") std::erase_if(nodes, [&only](const member_summary& one) { return one.name != only; });
+  if (nodes.empty()) return answer(error_response(404, "there is no node " + in_quotes(only)));
   auto whole = asked.request;
   whole.query += whole.query.empty() ? "local=1" : "&local=1";
   run_on_each(std::move(nodes), local, asked, whole, std::move(join), answer);

@@ -42,5 +42,7 @@ void run_on_each(std::vector<member_summary> nodes, handler local, const call& a
 // For a route that is answered `here`, and merges the parts of all members, or only of the one in `?node=`. Each
 // node gets the request with `?local=1`, which `local` answers. A standalone node has one part.
 void merge_from_nodes(handler local, const call& asked, answer_joiner join, const responder& answer);
+// Returns true for the requests that `merge_from_nodes` sends to each node.
+[[nodiscard]] bool is_for_one_part(const request& asked);
 
 }  // namespace posthorn::http

@@ -23,8 +23,9 @@ def files() -> list[str]:
 
 def _environment(options: argparse.Namespace) -> dict[str, str]:
     shop = {"POSTHORN_SHOP": os.path.abspath(options.shop)} if options.shop else {}
-    return {**os.environ, **shop, "POSTHORN_PREFIX": os.path.abspath(options.prefix), "POSTHORN_LOADER": suite(options).loader(),
-            "POSTHORN_TEST_PORT": str(ports.port_range(128).start)}
+    demo = {"POSTHORN_DEMO": os.path.abspath(os.path.join(options.examples, "demo", "demo_node"))} if options.examples else {}
+    return {**os.environ, **shop, **demo, "POSTHORN_PREFIX": os.path.abspath(options.prefix),
+            "POSTHORN_LOADER": suite(options).loader(), "POSTHORN_TEST_PORT": str(ports.port_range(128).start)}
 
 
 def _run_node(options: argparse.Namespace, file: str, results: pathlib.Path) -> subprocess.CompletedProcess[str]:

@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 
 let nextPort = Number(process.env.POSTHORN_TEST_PORT ?? 0);
@@ -43,6 +44,24 @@ export async function until<T>(ask: () => Promise<T>, withinMs = 60_000): Promis
 
 export const installed = (name: string): string => join(process.env.POSTHORN_PREFIX ?? '/usr', 'bin', name);
 
+/** posthornd with the service of examples/demo. */
+export const demoProgram = process.env.POSTHORN_DEMO ?? '../build/examples/demo/demo_node';
+
+/** Starts the clients of examples/demo on nodes that run `demoProgram`. Returns the function that ends them. */
+export async function startDemoTraffic(nodes: TestNode[]): Promise<() => Promise<unknown>> {
+  const addresses = nodes.map(one => `127.0.0.1:${one.amqpPort}`);
+  const clients = spawn(join(dirname(demoProgram), 'demo_traffic'), addresses, {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const ended = once(clients, 'exit');
+  await Promise.race([once(clients.stdout, 'data'), ended]);
+  assert.equal(clients.exitCode, null, 'The traffic did not start');
+  return () => {
+    clients.kill();
+    return ended;
+  };
+}
+
 export const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 export class TestNode {
@@ -64,7 +83,11 @@ export class TestNode {
   }
 
   /** Starts mq1, mq2, … at once, and waits until each sees all. */
-  static async startCluster(count: number, optionsOf = (_index: number): string[] => []): Promise<TestNode[]> {
+  static async startCluster(
+    count: number,
+    optionsOf = (_index: number): string[] => [],
+    program = installed('posthornd'),
+  ): Promise<TestNode[]> {
     const addresses: string[] = [];
     while (addresses.length < count) addresses.push(`127.0.0.1:${await freePort()}`);
     const secret = randomUUID();
@@ -75,7 +98,7 @@ export class TestNode {
       await writeFile(file, secret, { mode: 0o600 });
       const options = ['--node-name', `mq${nodes.length + 1}`, '--cluster', address];
       options.push('--cluster-nodes', addresses.join(), '--cluster-secret-file', file, ...optionsOf(nodes.length));
-      nodes.push(new TestNode(folder, await freePort(), await freePort(), installed('posthornd'), options));
+      nodes.push(new TestNode(folder, await freePort(), await freePort(), program, options));
     }
     try {
       await Promise.all(nodes.map(one => one.run()));

@@ -1,0 +1,108 @@
+// The clients of the demo: a web shop that books tickets, a mailer that keeps up, and an invoice printer that does not.
+// They fail over between the nodes, and run until the process is killed.
+//
+// usage: demo_traffic HOST:PORT...
+#include "demo.capnp.h"
+
+#include <posthorn/light_client.hpp>
+
+#include <algorithm>
+#include <array>
+#include <iostream>
+#include <random>
+#include <string>
+#include <thread>
+#include <vector>
+
+namespace demo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr unsigned customer_count = 900, poison_count = 12;
+constexpr std::array cities{"Berlin", "Lyon", "Porto", "Gdansk", "Bergen"};
+constexpr std::array shows{"hamlet", "carmen", "tosca", "faust", "giselle", "macbeth", "aida", "medea"};
+
+template <class T>
+T checked(posthorn::result<T> outcome) {
+  if (!outcome) throw std::runtime_error{outcome.error().text};
+  if constexpr (!std::is_void_v<T>) return std::move(*outcome);
+}
+
+// Each client begins with another node.
+auto connect(std::vector<std::string>& addresses, std::string name) {
+  std::rotate(addresses.begin(), addresses.begin() + 1, addresses.end());
+  return checked(posthorn::light_client::connect({.addresses = addresses, .name = std::move(name)}));
+}
+
+void declare(posthorn::light_client& client) {
+  using posthorn::field_value;
+  checked(client.declare_exchange("tickets", posthorn::exchange_type::topic));
+  checked(client.declare_exchange("clicks", posthorn::exchange_type::fanout));
+  for (const char* queue : {"mail", "invoices", "analytics"})
+    checked(client.declare_quorum_queue(queue, {{"x-max-length", field_value::of_long(100'000)}}));
+  checked(client.bind("mail", "tickets", "sold"));
+  checked(client.bind("invoices", "tickets", "sold"));
+  checked(client.bind("analytics", "clicks"));
+}
+
+std::string customer(unsigned number) { return std::to_string(1000 + number % customer_count); }
+
+void add_customers(posthorn::light_client& shop) {
+  std::vector<std::future<posthorn::result<void>>> sent;
+  for (unsigned n = 0; n < customer_count; ++n) {
+    sent.push_back(shop.send<Move>("customer/" + customer(n),
+                                   [n](auto move) { move.setCity(cities[n % cities.size()]); }));
+  }
+  for (unsigned n = 1; n <= poison_count; ++n) {
+    sent.push_back(shop.send<Credit>("customer/" + customer(n * n * 173),
+                                     [n](auto credit) { credit.setPoints(-50 * std::int64_t{n}); }));
+  }
+  for (auto& one : sent) checked(one.get());
+}
+
+// Of a hundred bookings, one waits for an approval, two are declined, and five meet the flaky provider.
+int price_of(unsigned booking) {
+  const auto n = booking % 100;
+  return n == 1 ? 24'000 : n % 50 == 7 ? 90'000 : n % 20 == 3 ? 4'513 : 2'500 + static_cast<int>(n) * 50;
+}
+
+// The client resends what is unconfirmed, and rejects messages while too many wait. The demo can do without those.
+[[noreturn]] void sell(posthorn::light_client& shop) {
+  std::minstd_rand random{std::random_device{}()};
+  for (unsigned booking = 1;; ++booking) {
+    (void)shop.send<Book>("booking/" + std::to_string(booking), [&](Book::Builder wish) {
+      wish.setShow(shows[random() % shows.size()]);
+      wish.setCustomer(customer(static_cast<unsigned>(random())));
+      wish.setCents(price_of(booking));
+      wish.setAnnounce(true);
+    });
+    for (auto clicks = 2 + random() % 5; clicks > 0; --clicks)
+      (void)shop.publish_bytes("clicks", "", R"({"page": "/shows"})", "application/json");
+    std::this_thread::sleep_for(std::chrono::milliseconds{60 + random() % 130});
+  }
+}
+
+}  // namespace
+}  // namespace demo
+
+int main(int argc, char** argv) try {
+  using namespace demo;
+  if (argc < 2) throw std::invalid_argument{"usage: demo_traffic HOST:PORT..."};
+  std::vector<std::string> addresses{argv + 1, argv + argc};
+  const auto shop = connect(addresses, "web shop"), mailer = connect(addresses, "mailer"),
+             printer = connect(addresses, "invoice printer"), analyst = connect(addresses, "analytics");
+  declare(*shop);
+  const auto taking = [](std::chrono::milliseconds time) {
+    return [time](posthorn::light_message&) { std::this_thread::sleep_for(time); };
+  };
+  const auto mails = checked(mailer->consume_bytes("mail", 10, taking(20ms)));
+  const auto invoices = checked(printer->consume_bytes("invoices", 2, taking(400ms)));
+  const auto clicks = checked(analyst->consume_bytes("analytics", 50, taking(1ms)));
+  add_customers(*shop);
+  std::cout << "ready" << std::endl;
+  sell(*shop);
+} catch (const std::exception& failure) {
+  std::cerr << "demo_traffic: " << failure.what() << '\n';
+  return 1;
+}
