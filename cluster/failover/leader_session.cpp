@@ -1,6 +1,7 @@
 #include "cluster/failover/leader_session.hpp"
 
 #include "broker/queues/removed_queue.hpp"
+#include "cluster/queues/remote_trace.hpp"
 
 #include <algorithm>
 
@@ -103,6 +104,7 @@ void leader_session::pass_on(queue_call& call, const std::shared_ptr<queue_port>
   receive_call(call, stand_in_, id_, limits_, way_.node.clock);
   if (auto* batch = std::get_if<publish_batch>(&call.what)) {
     batch->count.node = node_;
+    trace_remote_publishes(way_.node, node_, call.to.vhost, queue, *batch);
     for (auto& one : batch->messages) one.from = {id_.value << 16U};
   } else if (const auto made = holder_made_by(call.what)) {
     holders_[*made] = queue;

@@ -1,6 +1,7 @@
 #include "cluster/queues/remote_clients.hpp"
 
 #include "broker/queues/removed_queue.hpp"
+#include "cluster/queues/remote_trace.hpp"
 
 #include <type_traits>
 
@@ -26,6 +27,7 @@ void remote_clients::on(node_number from, queue_call& call, bool knows_all) {
           if (!speaker.handle) return;  // the call has only changed a limit
         }
         if constexpr (std::is_same_v<Message, publish_batch>) {
+          trace_remote_publishes(way_.node, from, call.to.vhost, queue, message);
           for (auto& one : message.messages) {
             speaker.client = {one.from.value >> 16U};
             one.from = of_connection(speaker.id, one.from);

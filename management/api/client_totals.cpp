@@ -1,6 +1,9 @@
 #include "management/api/client_totals.hpp"
 
+#include "mailbox/message/field_table.hpp"
+
 #include <cstddef>
+#include <span>
 
 namespace posthorn::http {
 namespace {
@@ -49,6 +52,18 @@ std::string connection_name_of(const client_report& client) {
     return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + std::to_string(port);
   };
   return address(client.peer_host, client.peer_port) + " -> " + address(client.host, client.port);
+}
+
+std::string given_name_of(const client_report& client, std::string_view fallback) {
+  const auto table = decode_table(std::as_bytes(std::span{client.properties}));
+  if (!table) return {};
+  std::string out;
+  for (const auto& [name, value] : *table) {
+    const auto text = as_string(value).value_or("");
+    if (name == "connection_name" && !text.empty()) return std::string{text};
+    if (!fallback.empty() && name == fallback) out = text;
+  }
+  return out;
 }
 
 }  // namespace posthorn::http

@@ -1,5 +1,6 @@
 // Connections, their channels, and the consumers on them. Who may not watch the node sees its own.
 #include "access/definitions/topology_definitions.hpp"
+#include "base/json_text.hpp"
 #include "mailbox/message/field_table.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/api/handlers.hpp"
@@ -119,6 +120,8 @@ json::object consumer_as_json(const client_report& one, const channel_report& ch
                                         {"connection_name", text_of(connection_name_of(one))},
                                         {"peer_host", text_of(one.peer_host)},
                                         {"peer_port", one.peer_port}};
+  if (const auto given = given_name_of(one); !given.empty())
+    out["channel_details"].get_object()["user_provided_name"] = json_of_text(given);
   return out;
 }
 

@@ -4,6 +4,7 @@
 //   GET /api/streams/VHOST/NAME                with its readers
 //   GET /api/streams/VHOST/NAME/messages?offset=N&count=50, or ?time=MILLISECONDS_SINCE_1970
 #include "base/base64.hpp"
+#include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/api/given_values.hpp"
@@ -61,6 +62,8 @@ json::array readers_as_json(const stream_report& stream, const std::vector<clien
         reader["consumer_tag"] = text_of(consumer.tag);
         reader["user"] = text_of(client.user);
         reader["connection"] = text_of(connection_name_of(client));
+        if (const auto given = given_name_of(client); !given.empty())
+          reader["user_provided_name"] = json_of_text(given);
       }
     }
   }

@@ -23,7 +23,7 @@ using live_outcome = std::variant<std::shared_ptr<const live_snapshot>, live_fau
 
 class live_client {
 public:
-  static constexpr std::size_t wants_max = 32;
+  static constexpr std::size_t wants_max = 64;
   // A browser whose page is hidden still gets `health` at this interval.
   static constexpr std::chrono::milliseconds paused_interval{10'000};
 

@@ -4,8 +4,12 @@
 #include "base/json_text.hpp"
 #include "base/version.hpp"
 #include "management/api/handlers.hpp"
+#include "management/api/json_answer.hpp"
+#include "management/api/merged.hpp"
 #include "management/api/sign_in.hpp"
 #include "management/live/live_client.hpp"
+#include "management/live/live_nodes.hpp"
+#include "management/live/live_news.hpp"
 #include "management/live/live_snapshots.hpp"
 #include "management/live/live_socket.hpp"
 #include "management/views/cluster_view.hpp"
@@ -19,8 +23,6 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <mutex>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -39,30 +41,6 @@ std::int64_t live_clock() {
              std::chrono::steady_clock::now().time_since_epoch())
       .count();
 }
-
-// Paths of actors to which something has happened. Events come on other threads.
-class live_news {
-public:
-  static constexpr std::size_t paths_max = 2048;
-
-  void add(const std::string& path) {
-    const std::lock_guard guard{mutex_};
-    if (paths_.size() < paths_max)
-      paths_.insert(path);
-    else
-      some_missed_ = true;
-  }
-  // And whether there were more.
-  std::pair<std::set<std::string>, bool> take() {
-    const std::lock_guard guard{mutex_};
-    return {std::exchange(paths_, {}), std::exchange(some_missed_, false)};
-  }
-
-private:
-  std::mutex mutex_;
-  std::set<std::string> paths_;
-  bool some_missed_ = false;
-};
 
 // The list has "posthorn.live.1" in it.
 bool speaks_live(std::string_view protocols) {
@@ -162,6 +140,8 @@ void live_door_state::greet(const visitor& who) const {
   hello["op"] = "hello";
   hello["node"] = json_of_text(node.broker.node_name());
   hello["clustered"] = if_member(node.cluster) != nullptr;
+  auto& nodes = hello["nodes"].emplace_array();
+  for (const auto& one : members_or_self(node)) nodes.push_back(json_of_text(one.name));
   hello["incarnation"] = started_at / 1000;
   hello["started_at"] = started_at;
   hello["version"] = json_of_text(product_version);
@@ -314,11 +294,12 @@ void live_door_state::ask_clients() {
 }
 
 live_server::live_server(asio::io_context& io, const node_parts& node, live_view& live, std::string assets)
-    : state_{std::make_shared<live_door_state>(io, node, live, std::move(assets))} {}
+    : state_{std::make_shared<live_door_state>(io, node, live, std::move(assets))}, source_{io, node, live} {}
 
 live_server::~live_server() { stop(); }
 
 void live_server::stop() {
+  source_.stop();
   if (state_->is_stopped.exchange(true)) return;
   asio::post(state_->strand, [state = state_] { state->stop(); });
 }
@@ -358,6 +339,13 @@ response live_server::admit(const call& asked) {
                });
   };
   return out;
+}
+
+live_health live_server::health() const { return state_->live.health(); }
+
+response show_health_now(const call& asked) {
+  if (asked.node.live == nullptr) return error_response(404, "nothing is here");
+  return json_response(own_health_as_json(asked.node.broker, asked.node.live->health()));
 }
 
 response open_live(const call& asked) {

@@ -4,12 +4,13 @@
 // One timer runs while there are subscriptions. When all sockets are closed, no work or state remains.
 //
 // Owns      the sockets and the snapshots made for them.
-// Threads   `admit`, `stop` and the destructor from any; all else runs on a strand of the io_context.
+// Threads   `admit`, `health`, `stop` and the destructor from any; all else runs on a strand of the io_context.
 // Limits    `sockets_max` sockets. A socket with `unsent_max` unsent bytes gets no more updates. If it reads
 //           none of them for `stuck_time`, they are dropped, and it gets full snapshots when it reads again.
 #pragma once
 
 #include "management/api/call.hpp"
+#include "management/live/live_source.hpp"
 #include "management/live/live_view.hpp"
 #include "net/http/message.hpp"
 
@@ -39,12 +40,16 @@ public:
 
   // Handles the request of an authorized user. The response takes over the connection, or is an error.
   [[nodiscard]] response admit(const call& asked);
+  [[nodiscard]] live_health health() const;
   // Closes all sockets at once. The node is no longer read after the io_context has run the handlers that
   // were queued before this returned.
   void stop();
+  // Serves this node's tree to other nodes.
+  [[nodiscard]] live_source& source() noexcept { return source_; }
 
 private:
   std::shared_ptr<live_door_state> state_;
+  live_source source_;
 };
 
 }  // namespace posthorn::http

@@ -10,8 +10,10 @@
 #include "management/live/live_client.hpp"
 #include "management/live/live_subscription.hpp"
 #include "management/live/live_supervision.hpp"
+#include "management/live/live_tables.hpp"
 #include "management/live/live_updates.hpp"
 #include "management/live/live_view.hpp"
+#include "management/live/peer_readings.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -24,12 +26,6 @@
 #include <vector>
 
 namespace posthorn::http {
-
-// The user for whom a snapshot is built.
-struct live_viewer {
-  std::shared_ptr<const user> who;
-  std::shared_ptr<const access_registry> access;
-};
 
 class live_snapshots {
 public:
@@ -56,17 +52,14 @@ private:
     return now_ - last >= interval || now_ < last;
   }
   [[nodiscard]] outcome make(const live_subscription& want, const live_viewer& viewer);
-  [[nodiscard]] made health();
-  [[nodiscard]] outcome queues(const live_subscription& want, const live_viewer& viewer) const;
-  [[nodiscard]] made streams(const live_subscription& want, const live_viewer& viewer) const;
-  [[nodiscard]] made exchanges(const live_subscription& want, const live_viewer& viewer) const;
-  [[nodiscard]] made kinds(const live_subscription& want, const live_viewer& viewer) const;
-  [[nodiscard]] made connections(const live_subscription& want, const live_viewer& viewer);
+  [[nodiscard]] made health(const live_subscription& want, const live_viewer& viewer);
+  [[nodiscard]] outcome connections(const live_subscription& want, const live_viewer& viewer);
 
   const node_parts& node_;
   const live_view& live_;
   const std::function<void()> ask_clients_;
   live_supervision supervision_;
+  peer_readings peers_;
 
   std::int64_t now_ = 0;
   std::map<std::string, outcome> pictures_;  // the snapshots of this tick

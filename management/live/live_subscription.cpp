@@ -102,8 +102,6 @@ live_request live_want_of(live_reader& in, std::uint32_t id) {
   out.from = in.number("from", any).value_or(out.from);
   out.count =
       std::min(in.number("count", any).value_or(out.count), std::uint64_t{live_subscription::rows_max});
-  if (in.present("node") != nullptr)
-    return live_fault{id, 501, "this node can show only itself: omit 'node'"};
   if (!in.fault().empty()) return live_fault{id, 400, in.fault()};
   return out;
 }

@@ -47,12 +47,16 @@ struct live_subscription {
   std::size_t cells = 60'000;           // with more actors than this, one cell represents several
   live_figure figure = live_figure::waiting;
   std::optional<std::string> vhost{};  // for lists; nullopt for all virtual hosts
-  std::string node{};                  // only what is on this node; empty: all
+  std::string node{};                  // a node's name, "*" for all nodes, or empty
   std::string filter{};                // a substring of the name, case-insensitive
   std::string sort{};                  // a column; empty: by name
   bool is_reverse = false;             // "-ready"
   std::size_t from = 0, count = 100;   // rows
 
+  // Returns true if the subscription covers the node with this name.
+  [[nodiscard]] bool selects(std::string_view name) const noexcept {
+    return node.empty() || node == "*" || node == name;
+  }
   // Subscriptions with equal keys show the same data to one user.
   [[nodiscard]] std::string key() const;
 };

@@ -13,6 +13,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <unordered_map>
 #include <utility>
@@ -253,9 +254,22 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
       return its;
     return some_are_given_up ? state_of(problems, path_of(one.vhost, one.name)) : "running";
   };
-  queue_page page{which, *rules, running.context().now(), state};
+  std::map<node_number, std::string> node_names;
+  const auto node_of = [&](const queue_definition* queue) -> std::string_view {
+    const auto home = queue == nullptr ? std::nullopt : other_home_of(*queue, running.context());
+    if (!home) return node_name;
+    const auto [known, is_new] = node_names.try_emplace(*home);
+    if (is_new) known->second = running.context().others->name_of(*home);
+    return known->second;
+  };
+  queue_page page{which, *rules, running.context().now(),
+                  [&](const queue_page::entry& one, const queue_port* awake) {
+                    return which.sort == "node" ? node_of(one.queue) : state(one, awake);
+                  }};
   const auto offer = [&](std::string_view where, std::string_view name, const queue_definition* queue,
                          const queue_port* awake) {
+    if (which.only_streams && (queue == nullptr || !queue->port || !port_of(*queue).stream)) return;
+    if (!which.node.empty() && node_of(queue) != which.node) return;
     ++out.unfiltered;
     if (which.chosen && !which.chosen(name)) return;
     ++out.total;
@@ -269,12 +283,12 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
     std::unordered_map<std::string_view, const queue_definition*> bound;
     sweep_queues(*snapshot, [&](const queue_ptr& queue) {
       if (queue->of_actor) {
-        bound.emplace(queue->name, queue.get());
+        if (which.with_actors) bound.emplace(queue->name, queue.get());
       } else {
         offer(where, queue->name, queue.get(), nullptr);
       }
     });
-    if (where == actors_vhost_name) {
+    if (which.with_actors && where == actors_vhost_name) {
       each_awake_actor(running, [&](const std::string& name, const queue_port& awake) {
         const auto its = bound.empty() ? decltype(bound)::node_type{} : bound.extract(name);
         offer(where, name, its ? its.mapped() : nullptr, &awake);
@@ -341,14 +355,18 @@ void add_queue_totals(broker& running, const std::function<bool(std::string_view
   if (is_seen) return;
   // The queues themselves keep the sums of all.
   const auto& types = running.context().figures.queues;
-  for (const auto& type : types) {
-    const auto now = [](const std::atomic<std::int64_t>& count) {
-      return static_cast<std::uint64_t>(std::max<std::int64_t>(0, count.load(std::memory_order_relaxed)));
-    };
-    out.messages_ready += now(type.ready);
-    if (&type != &types[static_cast<std::size_t>(queue_type::stream)])
-      out.messages_unacknowledged += now(type.held);
-    out.consumers += now(type.consumers);
+  const auto now = [](const std::atomic<std::int64_t>& count) {
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(0, count.load(std::memory_order_relaxed)));
+  };
+  for (std::size_t i = 0; i < types.size(); ++i) {
+    const auto type = static_cast<queue_type>(i);
+    const auto ready = now(types[i].ready), consumers = now(types[i].consumers);
+    out.messages_ready += ready;
+    out.consumers += consumers;
+    if (type != queue_type::stream) out.messages_unacknowledged += now(types[i].held);
+    if (type == queue_type::stream) out.stream_messages = ready;
+    if (type == queue_type::classic) out.classic_messages = ready;
+    if (type == queue_type::actor) out.actor_consumers = consumers;
   }
 }
 

@@ -55,8 +55,9 @@ key_reader figure_reader(std::string_view field, std::int64_t now) {
 }
 
 std::string_view text_field_named(std::string_view field) {
-  return field == "vhost" || field == "type" || field == "policy" || field == "state" ? field
-                                                                                      : std::string_view{};
+  const bool is_text =
+      field == "vhost" || field == "type" || field == "policy" || field == "state" || field == "node";
+  return is_text ? field : std::string_view{};
 }
 
 std::string_view text_key_of(const queue_page::entry& one, std::string_view field,
@@ -80,6 +81,12 @@ key_reader reader_of(std::string_view field, std::int64_t now) {
   if (field == "messages")
     return sum_of_counters(&port::ready, &port::held, &port::delayed, &port::dead_waiting);
   if (field == "messages_ready") return sum_of_counters(&port::ready);
+  if (field == "messages_waiting") {
+    return [](const queue_definition*, const port* its) {
+      return its == nullptr || its->stream ? 0
+                                           : static_cast<double>(its->ready.load(std::memory_order_relaxed));
+    };
+  }
   if (field == "messages_unacknowledged") return sum_of_counters(&port::held);
   if (field == "messages_delayed") return sum_of_counters(&port::delayed);
   if (field == "messages_dead_waiting") return sum_of_counters(&port::dead_waiting);
@@ -126,7 +133,8 @@ void queue_page::offer(std::string_view vhost, std::string_view name, const queu
     one.key =
         key_of_(queue, queue != nullptr && !queue->of_actor && queue->port ? &*working_port{*queue} : awake);
   if (!text_field_.empty())
-    one.text = text_field_ == "state" ? state_of_(one, awake) : text_key_of(one, text_field_, rules_);
+    one.text = text_field_ == "state" || text_field_ == "node" ? state_of_(one, awake)
+                                                               : text_key_of(one, text_field_, rules_);
   if (is_cut_ && !comes_before(one, kept_[end_ - 1])) return;
   if (awake != nullptr) {
     // The actor may fall asleep before the page is finished; its port keeps the name.

@@ -27,10 +27,11 @@ public:
     std::string_view vhost, name;
     const queue_definition* queue = nullptr;
     std::shared_ptr<const queue_port> awake{};
-    std::string_view text{};  // replaces `key` when sorting by virtual host, type, policy or state
+    std::string_view text{};  // replaces `key` when sorting by virtual host, type, policy, state or node
   };
   // Either argument may be null.
   using key_reader = std::function<double(const queue_definition*, const queue_port*)>;
+  // Returns the name of the queue's node if the page is sorted by node, and otherwise its state.
   using state_reader = std::function<std::string_view(const entry&, const queue_port* awake)>;
 
   // `which` and `rules` outlive the page.

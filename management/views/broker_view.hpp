@@ -136,6 +136,8 @@ struct node_summary {
   // Only the metrics of a node in a cluster have these.
   std::uint64_t nodes_down = 0;
   std::string cluster_id{};
+  // Parts of `messages_ready` and `consumers`. They are counted only in a summary of all virtual hosts.
+  std::uint64_t stream_messages = 0, classic_messages = 0, actor_consumers = 0;
 };
 
 // Which metrics of queues are wanted.
@@ -185,6 +187,8 @@ public:
     std::function<bool(std::string_view vhost)> is_seen{};  // null: all are
     std::string sort{};                                     // a field, instead of the name; empty: by name
     bool is_reverse = false;
+    std::string node{};  // only queues that this node owns or leads; empty for all
+    bool with_actors = true, only_streams = false;
   };
   struct listed_queues {
     std::vector<queue_summary> queues;

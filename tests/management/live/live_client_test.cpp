@@ -74,7 +74,7 @@ TEST_CASE("a want that cannot be followed is told why", "[live]") {
   CHECK(fault_of(R"({"op":"want","id":1,"what":"nothing"})")->status == 404);
   CHECK(fault_of(R"({"op":"want","id":1,"what":"tree","cells":"many"})")->status == 400);
   CHECK(fault_of(R"({"op":"want","id":1,"what":"tree","path":7})")->status == 400);
-  CHECK(fault_of(R"({"op":"want","id":1,"what":"tree","node":"other"})")->status == 501);
+  CHECK(fault_of(R"({"op":"want","id":1,"what":"tree","node":7})")->status == 400);
   CHECK(fault_of(R"({"op":"shout","id":1})")->id == 1U);
   CHECK(live_error_text({2, 403, "no"}) == R"({"id":2,"error":{"status":403,"reason":"no"}})");
 }
