@@ -3,9 +3,10 @@
 import { signal, useSignalEffect } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { health, healthError, samples } from '../live/health';
-import { rateNow } from '../live/samples';
+import { allProblems, health, healthError, isOfChosenNode, samples } from '../live/health';
+import { total } from '../live/samples';
 import { connection, heardAt, hello } from '../live/socket';
+import { NodeSwitch, onChosenNode } from '../parts/node';
 import { headline } from '../parts/problem';
 import { Logo, Shape } from '../parts/shapes';
 import { SheetPlace } from '../parts/sheet';
@@ -16,6 +17,7 @@ import { type Entry, entries, seenEntries } from './menu';
 import { isNews, news } from './news';
 import { isPaletteOpen, Palette } from './palette';
 import { address, go, names } from './router';
+import { chosenNode } from './scope';
 import { me, signOut } from './session';
 import { isUtc, letterKeys, themeChoice, zone } from './settings';
 import { openKeys } from './shortcuts';
@@ -55,6 +57,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
           Posthorn
         </a>
         <Say />
+        <NodeSwitch />
         <button type="button" class="find" onClick={() => (isPaletteOpen.value = true)}>
           <svg width="14" height="14" viewBox="0 0 14 14" aria-hidden="true">
             <circle cx="6" cy="6" r="4.2" />
@@ -80,13 +83,12 @@ export function Shell({ children }: { children: ComponentChildren }) {
   );
 }
 
-// The node in one line, on every page but the one that says it at length.
+// The cluster in one line, on every page but the one that says it at length.
 function Say() {
-  const now = health.value;
-  if (address.value.path === '/' || !now) return <p class="say" />;
-  const { kind, text, rest } = headline(now.value.problems);
-  const into = rateNow(samples.value, 'published');
-  const out = rateNow(samples.value, 'delivered');
+  if (address.value.path === '/' || !health.value) return <p class="say" />;
+  const { kind, text, rest } = headline(allProblems.value);
+  const into = total(samples.value.at(-1), chosenNode.value, 'in');
+  const out = total(samples.value.at(-1), chosenNode.value, 'out');
   return (
     <p class="say">
       <a href="/">
@@ -94,10 +96,7 @@ function Say() {
         <b>{text}.</b>
       </a>
       <span>
-        {rest}{' '}
-        {into !== null &&
-          out !== null &&
-          `${rate(into)}/s in, ${rate(out)}/s out${hello.value?.clustered ? ` on ${hello.value.node}` : ''}.`}
+        {rest} {into !== null && out !== null && `${rate(into)}/s in, ${rate(out)}/s out${onChosenNode()}.`}
       </span>
     </p>
   );
@@ -141,7 +140,7 @@ const aboutActors = [
 function brokenActors(): number {
   const problems = health.value?.value.problems ?? [];
   return problems
-    .filter(one => !one.node && aboutActors.includes(one.code))
+    .filter(one => aboutActors.includes(one.code) && isOfChosenNode(one))
     .reduce((sum, one) => sum + (one.count ?? 1), 0);
 }
 
@@ -153,8 +152,8 @@ function GoKey({ entry }: { entry: Entry }) {
 // A phone has four tabs at its foot; the last one has all the rest.
 function Tabs() {
   const seen = seenEntries();
-  const tabs = seen.slice(0, 3);
-  const rest = seen.slice(3);
+  const tabs = seen.filter(entry => entry.path !== '/flow').slice(0, 3);
+  const rest = seen.filter(entry => !tabs.includes(entry));
   return (
     <nav class="tabs" aria-label="Pages">
       {isMoreOpen.value && (
@@ -306,7 +305,7 @@ function Announcer() {
   const place = useRef<HTMLParagraphElement>(null);
   const last = useRef({ text: '', at: 0, timer: 0 });
   useSignalEffect(() => {
-    const problems = health.value?.value.problems ?? [];
+    const problems = allProblems.value;
     const { text, kind } = headline(problems);
     const shown =
       names.value.length > 1 ? shortened(names.value.at(-1) ?? '') : entries.find(one => one && isAt(one.path))?.name;

@@ -13,7 +13,9 @@ export interface Want {
   cells?: number;
   figure?: 'waiting' | 'rate' | 'restarts';
   vhost?: string;
-  name?: string;
+  filter?: string;
+  /** A name, or `*` for all nodes. */
+  node?: string;
   sort?: string;
   from?: number;
   count?: number;
@@ -23,6 +25,7 @@ export interface Hello {
   op: 'hello';
   node: string;
   clustered: boolean;
+  nodes: string[];
   incarnation: number;
   started_at: number;
   version: string;
@@ -84,7 +87,30 @@ export interface Problem {
   since?: number;
 }
 
+/** A node that does not reply has only `running`, and one of an older release has no resources. */
+export type NodeHealth = { running: boolean } & Partial<
+  Record<
+    | 'in'
+    | 'out'
+    | 'waiting'
+    | 'waiting_in_classic'
+    | 'consumers'
+    | 'connections'
+    | 'uptime_ms'
+    | 'syncs'
+    | 'sync_time_us'
+    | 'memory_bytes'
+    | 'memory_limit_bytes'
+    | 'store_bytes'
+    | 'disk_free_bytes'
+    | 'disk_free_limit_bytes',
+    number
+  >
+>;
+
+/** `nodes` and `problems` are the cluster's. The rest is about the node that serves the page. */
 export interface Health {
+  nodes: Record<string, NodeHealth>;
   problems: Problem[];
   published: number;
   confirmed: number;

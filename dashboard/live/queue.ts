@@ -27,27 +27,8 @@ export interface QueueRow {
 }
 
 /** Says why nobody knows how many messages the queue has; their counts are null then. Undefined: they are known. */
-export const uncounted = ({ state }: QueueRow): string | undefined =>
+export const uncounted = ({ state }: { state: string }): string | undefined =>
   ({ starting: 'loading', damaged: 'damaged' })[state];
-
-export const queueColumns = [
-  'name',
-  'vhost',
-  'type',
-  'node',
-  'group',
-  'state',
-  'messages',
-  'messages_ready',
-  'messages_unacknowledged',
-  'messages_ready_details.rate',
-  'message_bytes',
-  'consumers',
-  'policy',
-  'oldest_message_since',
-  'message_stats.publish_details.rate',
-  'message_stats.deliver_get_details.rate',
-];
 
 export interface StreamState {
   segments: number;
@@ -79,5 +60,12 @@ export interface Consumer {
   exclusive: boolean;
   prefetch_count: number;
   active: boolean;
-  channel_details: { name: string; user: string; connection_name: string; peer_host: string; peer_port: number };
+  channel_details: {
+    name: string;
+    user: string;
+    connection_name: string;
+    user_provided_name?: string;
+    peer_host: string;
+    peer_port: number;
+  };
 }

@@ -20,11 +20,16 @@ export function mergeRows<Row extends object>(before: Rows<Row> | null, frame: F
   for (const key of frame.gone ?? []) rows.delete(key);
   return {
     rows,
-    order: frame.order ?? [...rows.keys()],
+    order: frame.order ?? (frame.all ? [...rows.keys()] : keptOrder(before?.order ?? [], rows)),
     total: frame.total ?? before?.total ?? rows.size,
     matching: frame.matching ?? before?.matching ?? rows.size,
   };
 }
+
+/** The node sends an order only when it changes. In a view without one, new rows come last. */
+const keptOrder = (before: string[], rows: Map<string, unknown>): string[] => [
+  ...new Set([...before.filter(key => rows.has(key)), ...rows.keys()]),
+];
 
 /** Reads a binary frame: little-endian, sixteen octets of head. */
 export function readCells(buffer: ArrayBuffer): CellFrame {

@@ -1,28 +1,52 @@
-// The node's counters are kept from second to second.
+// The nodes' traffic is kept from second to second. Each node measures its own rates, so no sum jumps when a node's
+// counters disappear or begin anew.
+
+import type { NodeHealth } from './protocol';
 
 export interface Sample {
   at: number;
-  published: number;
-  delivered: number;
-  ready: number;
-  sync_us: number;
+  nodes: Record<string, NodeHealth>;
 }
 
 export const spanMs = 15 * 60 * 1000;
 
-/** Per second between samples; null where a count began anew with its node, or nobody looked. */
-export function ratesOf(all: Sample[], what: 'published' | 'delivered'): (number | null)[] {
-  return all.map((one, index) => {
-    const before = all[index - 1];
-    if (!before || one[what] < before[what] || one.at - before.at > 30_000) return null;
-    return ((one[what] - before[what]) * 1000) / (one.at - before.at);
+/** A node that does not report keeps the messages that were last seen in its classic queues, because they wait for it. */
+export function sampleOf(at: number, nodes: Sample['nodes'], before: Sample | undefined): Sample {
+  const entries = Object.entries(nodes).map(([name, now]): [string, NodeHealth] => {
+    const kept = before?.nodes[name]?.waiting_in_classic ?? 0;
+    return [name, now.waiting === undefined ? { ...now, waiting: kept, waiting_in_classic: kept } : now];
   });
+  return { at, nodes: Object.fromEntries(entries) };
 }
 
-/** Per second over the last three seconds or so, so that the number can be read. */
-export function rateNow(all: Sample[], what: 'published' | 'delivered'): number | null {
-  const last = all.at(-1);
-  const before = all.at(-4) ?? all[0];
-  if (!last || !before || last === before || last[what] < before[what]) return null;
-  return ((last[what] - before[what]) * 1000) / (last.at - before.at);
+/** All nodes if `node` is null. */
+export const nodesIn = (sample: Sample | undefined, node: string | null): [string, NodeHealth][] =>
+  Object.entries(sample?.nodes ?? {}).filter(([name]) => node === null || name === node);
+
+/** Null if none of the nodes reports it. */
+export function total(
+  sample: Sample | undefined,
+  node: string | null,
+  what: Exclude<keyof NodeHealth, 'running'>,
+): number | null {
+  const known = nodesIn(sample, node).flatMap(([, one]) => one[what] ?? []);
+  return known.length > 0 ? known.reduce((sum, one) => sum + one) : null;
+}
+
+/** The mean time of the syncs since the sample before, in microseconds. Without a sync, it stays as it was. */
+export function syncTimes(all: Sample[], node: string | null): (number | null)[] {
+  let mean: number | null = null;
+  return all.map((sample, index) => {
+    let syncs = 0;
+    let time = 0;
+    for (const [name, now] of nodesIn(sample, node)) {
+      const before = all[index - 1]?.nodes[name];
+      const more = (now.syncs ?? 0) - (before?.syncs ?? 0);
+      if (more <= 0) continue;
+      syncs += more;
+      time += now.sync_time_us! - (before?.sync_time_us ?? 0);
+    }
+    if (syncs > 0) mean = Math.max(0, time / syncs);
+    return mean;
+  });
 }

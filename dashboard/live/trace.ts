@@ -12,6 +12,8 @@ export interface Station {
 }
 
 export interface Traced {
+  /** Each node numbers its own messages. */
+  node: string;
   number: number;
   cause?: number;
   at: number;

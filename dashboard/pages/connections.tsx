@@ -5,13 +5,13 @@ import { apiPath, ask } from '../app/api';
 import { useOrder } from '../app/orders';
 import { address, go, link, names, setQuery } from '../app/router';
 import { isAdministrator, me } from '../app/session';
-import { useList } from '../live/lists';
 import { usePath } from '../live/polled';
 import type { Rate } from '../live/queue';
+import { useLiveTable } from '../live/table';
 import { Open } from '../parts/act';
-import { figureColumn, rateColumn, Strip } from '../parts/figures';
+import { figure, figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
-import { onNode, withNode } from '../parts/node';
+import { onChosenNode, onNode, withNode } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
@@ -42,27 +42,21 @@ interface Connection {
   client_properties: Record<string, unknown>;
 }
 
-const fields = [
-  'name',
-  'node',
-  'user',
-  'vhost',
-  'waits_for',
-  'channels',
-  'connected_at',
-  'peer_host',
-  'peer_port',
-  'ssl',
-  'publish_rate',
-  'deliver_rate',
-  'messages_unacknowledged',
-  'client_properties.connection_name',
-  'client_properties.product',
-];
+interface ConnectionRow extends Pick<Connection, 'name' | 'node' | 'user' | 'vhost' | 'waits_for'> {
+  /** Its address. */
+  client: string;
+  /** Its `connection_name`, or else its `product`; empty if it sent neither. */
+  client_name: string;
+  tls: string | null;
+  since: number;
+}
+
+const keyOf = (one: ConnectionRow) => `${one.node} ${one.name}`;
+const nameOf = (one: ConnectionRow) => one.client_name || one.client;
 
 /** A client calls itself so. */
-function clientName({ client_properties: own }: Connection): string {
-  return String(own?.connection_name || own?.product || 'a client');
+function clientName(one: Connection): string {
+  return String(one.client_properties?.connection_name || one.client_properties?.product || addressOf(one));
 }
 const addressOf = (one: Connection) => `${one.peer_host}:${one.peer_port}`;
 
@@ -75,36 +69,37 @@ const hindrances: Record<string, string> = {
 const prefetchHindrance =
   'A consumer has reached its prefetch limit. It gets the next message when it acknowledges one.';
 
-const columns: Column<Connection>[] = [
+const columns: Column<ConnectionRow>[] = [
   {
     title: 'Client',
+    sort: 'client_name',
     width: 'minmax(90px, 2fr)',
-    cell: one => <a href={link('connections', one.name)}>{shortened(clientName(one), 50)}</a>,
+    cell: one => <a href={link('connections', one.name)}>{shortened(nameOf(one), 50)}</a>,
   },
   { title: 'User', sort: 'user', width: 'minmax(50px, 1fr)', cell: one => shortened(one.user, 30) },
   {
     title: 'Address',
-    sort: 'peer_host',
+    sort: 'client',
     width: 'minmax(116px, 1fr)',
     from: 800,
-    cell: one => <span class="muted">{addressOf(one)}</span>,
+    cell: one => <span class="muted">{one.client}</span>,
   },
-  { title: 'TLS', sort: 'ssl', width: '28px', from: 1040, cell: one => <span class="muted">{one.ssl && 'yes'}</span> },
+  { title: 'TLS', sort: 'tls', width: '28px', from: 1040, cell: one => <span class="muted">{one.tls && 'yes'}</span> },
   {
     title: 'Since',
-    sort: 'connected_at',
+    sort: 'since',
     width: 'minmax(64px, 1fr)',
     from: 940,
     cell: one => (
       <span class="muted">
-        <When at={one.connected_at} />
+        <When at={one.since} />
       </span>
     ),
   },
   figureColumn('Channels', 'channels', 62, count, 1040),
-  rateColumn('In/s', 'publish_rate'),
-  rateColumn('Out/s', 'deliver_rate'),
-  figureColumn('Unacknowledged', 'messages_unacknowledged', 118, count, 640),
+  rateColumn('In/s', 'in'),
+  rateColumn('Out/s', 'out'),
+  figureColumn('Unacked', 'unacknowledged', 64, count, 640),
   {
     title: 'Waits for',
     sort: 'waits_for',
@@ -119,25 +114,23 @@ const columns: Column<Connection>[] = [
 ];
 
 export function Connections() {
-  const vhostColumn = useVhostColumn<Connection>();
+  const vhostColumn = useVhostColumn<ConnectionRow>();
   const sort = address.value.query.get('sort') ?? '-waits_for';
   const name = filterOf();
-  const vhost = vhostOf();
-  const path = vhost === null ? apiPath('connections') : apiPath('vhosts', vhost, 'connections');
-  const list = useList<Connection>({ path, sort, name, columns: fields }, one => one.name);
+  const list = useLiveTable<ConnectionRow>({ what: 'connections', vhost: vhostOf(), sort, filter: name }, keyOf);
   const slice = list.answer.value.value;
   const slowest = sort === '-waits_for' && !name && slice?.rows.get(0);
   return (
     <>
       <div class="bar">
         <h1>Connections</h1>
-        <Filter label="Filter by address" matching={slice?.matching} total={slice?.total} />
+        <Filter label="Filter by name, user or address" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
         <span class="muted">
-          {slice && !name && counted(slice.total, 'client')}
+          {slice && !name && counted(slice.total, 'client') + onChosenNode()}
           {slowest &&
             (slowest.waits_for
-              ? `; ${shortened(clientName(slowest), 30)} waits for ${slowest.waits_for}`
+              ? `; ${shortened(nameOf(slowest), 30)} waits for ${slowest.waits_for}`
               : '; none is blocked')}
         </span>
       </div>
@@ -145,19 +138,19 @@ export function Connections() {
         label="Connections"
         columns={[columns[0]!, ...vhostColumn, ...withNode(columns.slice(1))]}
         list={list}
-        keyOf={one => one.name}
+        keyOf={keyOf}
         hrefOf={one => link('connections', one.name)}
         sort={sort}
         onSort={to => setQuery({ sort: to })}
         filter={name}
         onClear={() => setQuery({ name: null })}
         phone={one => ({
-          title: shortened(clientName(one), 30),
-          figure: <span class="muted">{duration(Date.now() - one.connected_at)}</span>,
-          detail: one.waits_for ? `waits for ${one.waits_for}` : `${one.user}, from ${addressOf(one)}`,
+          title: shortened(nameOf(one), 30),
+          figure: <span class="muted">{duration(Date.now() - one.since)}</span>,
+          detail: one.waits_for ? `waits for ${one.waits_for}` : `${one.user}, from ${one.client}${onNode(one.node)}`,
         })}
         empty={
-          <Empty title="No connections">
+          <Empty title={`No connections${onChosenNode()}`}>
             <p>Clients connect with AMQP 0-9-1. To generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>
@@ -260,6 +253,8 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
   );
 }
 
+const prefetchOf = (limit: number) => (limit > 0 ? count(limit) : <span class="muted">no limit</span>);
+
 function Channels({ connection }: { connection: Connection }) {
   const { answer } = usePath<Channel[]>(apiPath('connections', connection.name, 'channels'));
   return (
@@ -287,18 +282,18 @@ function Channels({ connection }: { connection: Connection }) {
                   <tr key={one.number}>
                     <td>{one.number}</td>
                     <td class="muted">{one.confirm ? 'confirms' : one.transactional ? 'transactions' : ''}</td>
-                    <td class="number">{one.consumer_count || ''}</td>
-                    <td class="number">{one.global_prefetch_count || one.prefetch_count || ''}</td>
+                    <td class="number">{figure(one.consumer_count)}</td>
+                    <td class="number">{prefetchOf(one.global_prefetch_count || one.prefetch_count)}</td>
                     <td class="number">
-                      {one.messages_unacknowledged > 0 && count(one.messages_unacknowledged)}
+                      {figure(one.messages_unacknowledged)}
                       {one.prefetch_count > 0 &&
                         one.messages_unacknowledged >= one.prefetch_count * Math.max(1, one.consumer_count) && (
                           <span class="tag">at prefetch limit</span>
                         )}
                     </td>
-                    <td class="number">{one.messages_unconfirmed > 0 && count(one.messages_unconfirmed)}</td>
-                    <td class="number">{one.message_stats.publish > 0 && count(one.message_stats.publish)}</td>
-                    <td class="number">{one.message_stats.deliver_get > 0 && count(one.message_stats.deliver_get)}</td>
+                    <td class="number">{figure(one.messages_unconfirmed)}</td>
+                    <td class="number">{figure(one.message_stats.publish)}</td>
+                    <td class="number">{figure(one.message_stats.deliver_get)}</td>
                   </tr>
                 ))}
               </tbody>
@@ -337,8 +332,8 @@ function Consumers({ connection }: { connection: Connection }) {
                     </td>
                     <td class="muted">{shortened(one.consumer_tag, 40)}</td>
                     <td class="number">{one.channel_details.number}</td>
-                    <td class="number">{one.prefetch_count || ''}</td>
-                    <td class="number">{one.messages_unacknowledged > 0 && count(one.messages_unacknowledged)}</td>
+                    <td class="number">{prefetchOf(one.prefetch_count)}</td>
+                    <td class="number">{figure(one.messages_unacknowledged)}</td>
                   </tr>
                 ))}
               </tbody>
@@ -364,7 +359,7 @@ function Close({ connection }: { connection: Connection }) {
           headers: { 'X-Reason': encodeReason(reason) },
         });
         go('/connections');
-        return `${addressOf(connection)} is closed: ${reason}`;
+        return `${shortened(clientName(connection), 50)} is closed: ${reason}`;
       }}
     >
       <p>

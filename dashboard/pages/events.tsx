@@ -5,18 +5,18 @@ import { useOrder } from '../app/orders';
 import { address, go, setQuery } from '../app/router';
 import { isAdministrator } from '../app/session';
 import { isUtc } from '../app/settings';
-import { eventsKept, useEvents } from '../live/events';
+import { type NodeEvent as Event, eventKey, eventsKept, useEvents } from '../live/events';
 import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
 import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
+import { Incomplete, nodeFirst, onNode, withNode } from '../parts/node';
 import { actorName, supervisionOf } from '../parts/problem';
 import { type Kind, Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { count, counted, printable, shortened } from '../parts/words';
-import type { Happening as Event } from '../picture/past';
 
 const words: Record<string, [string, Kind]> = {
   started: ['started', 'running'],
@@ -33,7 +33,7 @@ const words: Record<string, [string, Kind]> = {
   node_up: ['node back', 'running'],
   no_majority: ['no majority', 'bad'],
   majority_back: ['majority back', 'running'],
-  bin_erased: ['bin erased', 'bad'],
+  bin_erased: ['trash erased', 'bad'],
   alarm_raised: ['alarm raised', 'bad'],
   alarm_cleared: ['alarm cleared', 'running'],
   login_refused: ['login refused', 'trying'],
@@ -68,7 +68,7 @@ const columns: Column<Event>[] = [
     sort: 'count',
     width: '64px',
     isNumber: true,
-    cell: one => ((one.count ?? 1) > 1 ? count(one.count!) : ''),
+    cell: one => <span class={(one.count ?? 1) > 1 ? '' : 'muted'}>{count(one.count ?? 1)}</span>,
   },
 ];
 
@@ -103,7 +103,8 @@ function open(one: Event): void {
         <p class="mono name">{printable(one.path)}</p>
         <p class="name">{printable(one.reason)}</p>
         <p class="muted">
-          {counted(one.count ?? 1, 'time')}, last at <When at={one.at} />
+          {counted(one.count ?? 1, 'time')}
+          {onNode(one.node)}, last at <When at={one.at} />
         </p>
       </Sheet>,
     );
@@ -112,11 +113,11 @@ function open(one: Event): void {
 export function Events() {
   const sort = address.value.query.get('sort') ?? '-at';
   const name = filterOf();
-  const { answer } = useEvents('/api/events', 2000, momentOf('from'), momentOf('to'));
+  const { answer, warnings } = useEvents('/api/events', 2000, momentOf('from'), momentOf('to'));
   const list = useWhole<Event>(answer.value, {
     sort,
     name,
-    textOf: one => `${one.path} ${wordOf(one.kind)[0]} ${one.reason}`,
+    textOf: one => `${one.path} ${wordOf(one.kind)[0]} ${one.reason}${onNode(one.node)}`,
   });
   useOrder({ drill: isAdministrator.value && (() => openSheet(<Drill />)) });
   const slice = list.answer.value.value;
@@ -139,11 +140,12 @@ export function Events() {
         <Moment name="to" />
         <span class="muted">{answer.value.value && inShort(answer.value.value)}</span>
       </div>
+      <Incomplete warnings={warnings.value} />
       <Table
         label="Events"
-        columns={columns}
+        columns={[columns[0]!, ...withNode(columns.slice(1), 'minmax(60px, 0.5fr)')]}
         list={list}
-        keyOf={one => `${one.number}`}
+        keyOf={eventKey}
         open={open}
         sort={sort}
         onSort={to => setQuery({ sort: to })}
@@ -158,12 +160,12 @@ export function Events() {
               <When at={one.at} />
             </span>
           ),
-          detail: printable(one.reason) || one.path,
+          detail: nodeFirst(one.node) + printable(one.reason || one.path),
         })}
         empty={
           <Empty title="No events in this period">
             <p>
-              The node keeps its last {count(eventsKept)} events. <a href="/events">Show all of them</a>
+              Each node keeps its last {count(eventsKept)} events. <a href="/events">Show all of them</a>
             </p>
           </Empty>
         }
@@ -174,7 +176,7 @@ export function Events() {
 
 function inShort(events: Event[]): string {
   const troubles = events.filter(one => ['bad', 'trying'].includes(wordOf(one.kind)[1])).length;
-  return `${counted(events.length, 'event')}, ${troubles ? count(troubles) : 'none'} of them about problems.`;
+  return `${counted(events.length, 'event')}, ${troubles ? count(troubles) : 'none'} about problems.`;
 }
 
 function save(events: Event[]): void {

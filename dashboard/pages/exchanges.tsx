@@ -8,34 +8,42 @@ import { isNarrow } from '../app/settings';
 import { useList } from '../live/lists';
 import { usePath } from '../live/polled';
 import type { Rate } from '../live/queue';
+import { useLiveTable } from '../live/table';
 import { Open } from '../parts/act';
 import { figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
+import { onChosenNode } from '../parts/node';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
-import { listPath, useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
+import { useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
 import { count, counted, rate, shortened } from '../parts/words';
 import { headersOf } from './headers';
 import { Publish } from './queue-sheets';
 import { TryRoute } from './route-form';
 import { StartTrace } from './trace-start';
 
-interface Exchange {
+/** What the table and the page of one exchange both know. */
+interface Declared {
   name: string;
   vhost: string;
   type: string;
   durable: boolean;
   auto_delete: boolean;
   internal: boolean;
-  binding_count: number;
-  message_stats: Record<'publish_in_details' | 'publish_out_details' | 'unroutable_details', Rate>;
   arguments: Record<string, unknown>;
 }
 
-const titleOf = (one: Exchange) => (one.name === '' ? 'default exchange' : shortened(one.name, 90));
-const hrefOf = (one: Exchange) => link('exchanges', one.vhost, one.name || 'amq.default');
-const keyOf = (one: Exchange) => `${one.vhost}\n${one.name}`;
+interface Exchange extends Declared {
+  binding_count: number;
+  message_stats: Record<'publish_in_details' | 'publish_out_details' | 'unroutable_details', Rate>;
+}
+
+type ExchangeRow = Declared & Record<'bindings' | 'in' | 'out' | 'unroutable', number>;
+
+const titleOf = (one: Declared) => (one.name === '' ? 'default exchange' : shortened(one.name, 90));
+const hrefOf = (one: Declared) => link('exchanges', one.vhost, one.name || 'amq.default');
+const keyOf = (one: Declared) => `${one.vhost}\n${one.name}`;
 
 const typeWords: Record<string, string> = {
   direct: 'to the bindings that equal its routing key',
@@ -51,7 +59,7 @@ const typeWords: Record<string, string> = {
   'x-message-deduplication': 'to all bindings, unless it is a duplicate',
 };
 
-function traits(one: Exchange): string {
+function traits(one: Declared): string {
   return [
     one.durable ? '' : 'transient',
     one.auto_delete ? 'auto-delete' : '',
@@ -62,14 +70,14 @@ function traits(one: Exchange): string {
     .join(', ');
 }
 
-function trafficOf({ message_stats: { publish_in_details, unroutable_details } }: Exchange): string {
-  if (publish_in_details.rate < 0.05) return '';
-  return `gets ${rate(publish_in_details.rate)}/s${unroutable_details.rate < 0.05 ? '' : `, ${rate(unroutable_details.rate)}/s of them unroutable`}`;
+function trafficOf(one: ExchangeRow): string {
+  if (one.in < 0.05) return '';
+  return `gets ${rate(one.in)}/s${one.unroutable < 0.05 ? '' : `, ${rate(one.unroutable)}/s of them unroutable`}`;
 }
 
-const unwanted = 'message_stats.unroutable_details.rate';
+const unwanted = 'unroutable';
 
-const columns: Column<Exchange>[] = [
+const columns: Column<ExchangeRow>[] = [
   { title: 'Name', sort: 'name', width: 'minmax(140px, 2fr)', cell: one => <a href={hrefOf(one)}>{titleOf(one)}</a> },
   { title: 'Type', sort: 'type', width: 'minmax(70px, 150px)', cell: one => one.type },
   {
@@ -78,29 +86,17 @@ const columns: Column<Exchange>[] = [
     from: 1000,
     cell: one => <span class="muted">{shortened(traits(one), 80)}</span>,
   },
-  rateColumn('In/s', 'message_stats.publish_in_details.rate'),
-  rateColumn('Out/s', 'message_stats.publish_out_details.rate'),
-  figureColumn('Bindings', 'binding_count', 64, count, 640),
+  rateColumn('In/s', 'in'),
+  rateColumn('Out/s', 'out'),
+  figureColumn('Bindings', 'bindings', 64, count, 640),
   rateColumn('Unroutable/s', unwanted, 138),
 ];
 
-const fields = [
-  'binding_count',
-  'message_stats',
-  'name',
-  'vhost',
-  'type',
-  'durable',
-  'auto_delete',
-  'internal',
-  'arguments',
-];
-
 export function Exchanges() {
-  const vhostColumn = useVhostColumn<Exchange>();
+  const vhostColumn = useVhostColumn<ExchangeRow>();
   const sort = address.value.query.get('sort') ?? `-${unwanted}`;
   const name = filterOf();
-  const list = useList<Exchange>({ path: listPath('exchanges'), sort, name, columns: fields }, keyOf);
+  const list = useLiveTable<ExchangeRow>({ what: 'exchanges', vhost: vhostOf(), sort, filter: name }, keyOf);
   const slice = list.answer.value.value;
   const worst = sort === `-${unwanted}` && !name && slice?.rows.get(0);
   return (
@@ -111,10 +107,9 @@ export function Exchanges() {
         <VhostChoice />
         <span class="muted">
           {slice && !name && counted(slice.total, 'exchange')}
+          {slice && !name && onChosenNode() && `, with the rates${onChosenNode()}`}
           {worst &&
-            (worst.message_stats.unroutable_details.rate < 0.05
-              ? '; none is dropping messages'
-              : `; ${titleOf(worst)} ${trafficOf(worst)}`)}
+            (worst.unroutable < 0.05 ? '; none is dropping messages' : `; ${titleOf(worst)} ${trafficOf(worst)}`)}
         </span>
         <span class="end">
           {openVhosts.value.length > 0 && (
@@ -122,7 +117,7 @@ export function Exchanges() {
           )}
         </span>
       </div>
-      <Table
+      <Table<ExchangeRow>
         label="Exchanges"
         columns={[columns[0]!, ...vhostColumn, ...columns.slice(1)]}
         list={list}
@@ -145,13 +140,13 @@ export function Exchanges() {
 }
 
 /** Tries one of the exchanges that the table shows; at first, the one with most bindings. */
-function TryAny({ among }: { among: Exchange[] }) {
+function TryAny({ among }: { among: ExchangeRow[] }) {
   const [chosen, setChosen] = useState('');
-  const all = [...among].sort((a, b) => b.binding_count - a.binding_count || keyOf(a).localeCompare(keyOf(b)));
+  const all = [...among].sort((a, b) => b.bindings - a.bindings || keyOf(a).localeCompare(keyOf(b)));
   const exchange = all.find(one => keyOf(one) === chosen) ?? all[0];
   if (!exchange) return null;
   return (
-    <TryRoute exchange={exchange}>
+    <TryRoute exchange={{ ...exchange, binding_count: exchange.bindings }}>
       <label class="field">
         <span>Where would a message go from</span>
         <select value={keyOf(exchange)} onChange={event => setChosen(event.currentTarget.value)}>
@@ -466,8 +461,8 @@ function Delete({ exchange }: { exchange: Exchange }) {
       }}
     >
       <p>
-        It gets {rate(exchange.message_stats.publish_in_details.rate)} messages per second now. Publishing to it
-        afterwards is an error. Queues and their messages stay.
+        Its incoming rate is {rate(exchange.message_stats.publish_in_details.rate)}/s now. Publishing to it afterwards
+        is an error. Queues and their messages stay.
       </p>
     </Sheet>
   );

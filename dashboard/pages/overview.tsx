@@ -2,29 +2,22 @@
 
 import { useMemo } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
+import { chosenNode, nodeQuery } from '../app/scope';
 import { isAdministrator } from '../app/session';
-import { health, healthError, samples } from '../live/health';
+import { health, healthError, isOfChosenNode, samples } from '../live/health';
 import { usePath } from '../live/polled';
-import type { Problem } from '../live/protocol';
-import { rateNow, ratesOf, spanMs } from '../live/samples';
-import { hello } from '../live/socket';
+import { mergeFailures } from '../live/problems';
+import type { NodeHealth, Problem } from '../live/protocol';
+import { nodesIn, spanMs, syncTimes, total } from '../live/samples';
 import { Act } from '../parts/act';
+import { onChosenNode, onNode } from '../parts/node';
 import { actorName, headline, summary, tell } from '../parts/problem';
 import { Shape } from '../parts/shapes';
 import { Failed, Loading } from '../parts/states';
 import { Timeline } from '../parts/timeline';
-import { bytes, count, counted, duration, micros, rate } from '../parts/words';
+import { bytes, count, counted, duration, micros, rate, shortened } from '../parts/words';
 import { EmptyBin } from './bin-sheets';
 import { Particulars } from './overview-remedies';
-
-interface Totals {
-  object_totals: Record<'connections' | 'channels' | 'consumers' | 'exchanges' | 'queues', number>;
-}
-interface Node {
-  uptime: number;
-  disk_free_limit: number;
-  store_used: number;
-}
 
 const shownMax = 7;
 
@@ -39,13 +32,14 @@ export function Overview() {
       </>
     );
   }
-  const { problems } = now.value;
+  const problems = mergeFailures(now.value.problems.filter(isOfChosenNode));
+  const elsewhere = mergeFailures(now.value.problems.filter(one => !isOfChosenNode(one))).length;
   const { kind } = headline(problems);
   return (
     <div class="overview">
       <h1 class="headline">
         {kind !== 'calm' && <Shape kind={kind} />}
-        {summary(problems)}
+        {problems.length > 0 ? summary(problems) : summary(problems) + onChosenNode()}
       </h1>
       <About />
       {problems.length > 0 && (
@@ -58,31 +52,49 @@ export function Overview() {
       {problems.length > shownMax && (
         <p class="hint">And {counted(problems.length - shownMax, 'other')}, less severe.</p>
       )}
-      {hello.value?.clustered && (
+      {elsewhere > 0 && (
         <p class="hint">
-          The metrics below are for {hello.value.node}, one node of the <a href="/cluster">cluster</a>.
+          Other nodes have {counted(elsewhere, 'problem')}.{' '}
+          <button type="button" class="link" onClick={() => (chosenNode.value = null)}>
+            Show all nodes
+          </button>
         </p>
       )}
-      <Charts />
+      <Charts key={chosenNode.value} />
       <Limits />
     </div>
   );
 }
 
-const useThisNode = () => usePath<Node>(hello.value && apiPath('nodes', hello.value.node), 5000).answer.value.value;
-
 function About() {
-  const totals = usePath<Totals>('/api/overview?columns=object_totals', 5000).answer.value.value?.object_totals;
-  const node = useThisNode();
+  const node = chosenNode.value;
+  const last = samples.value.at(-1);
+  const nodes = nodesIn(last, node);
+  const members = usePath<{ nodes: { name: string; queues: number }[] }>(node && '/api/cluster', 5000).answer.value
+    .value;
+  const queues = node === null ? health.value?.value.queues : members?.nodes.find(one => one.name === node)?.queues;
+  const uptime = total(last, node, 'uptime_ms');
+  const running = nodes.filter(([, one]) => one.running).length;
+  const kept = nodes.filter(([, one]) => !one.running && one.waiting);
   return (
     <p class="about">
-      {totals && node && (
+      {uptime === null && node !== null && `${shortened(node, 30)} does not report its metrics.`}
+      {uptime !== null && queues !== undefined && (
         <>
-          Up for {duration(node.uptime)}, with <a href="/queues">{counted(totals.queues, 'queue')}</a>,{' '}
-          <a href="/connections">{counted(totals.connections, 'connection')}</a> and{' '}
-          {counted(totals.consumers, 'consumer')}.
+          {nodes.length > 1 ? (
+            <a href="/cluster">
+              {running < nodes.length && `${running} of `}
+              {nodes.length} nodes
+            </a>
+          ) : (
+            `Up for ${duration(uptime)}`
+          )}
+          , with <a href="/queues">{counted(queues, 'queue')}</a>,{' '}
+          <a href="/connections">{counted(total(last, node, 'connections') ?? 0, 'connection')}</a> and{' '}
+          {counted(total(last, node, 'consumers') ?? 0, 'consumer')}.
         </>
       )}
+      {kept.map(([name, one]) => ` Queued messages include ${count(one.waiting!)} last seen${onNode(name)}.`)}
       &nbsp;
     </p>
   );
@@ -152,16 +164,17 @@ function EndDrill({ resource }: { resource: string }) {
   );
 }
 
-type History = Record<'at' | 'published_per_s' | 'delivered_per_s' | 'ready' | 'sync_us', number[]>;
+type History = Record<'at' | 'published_per_s' | 'delivered_per_s' | 'waiting' | 'sync_us', number[]>;
 
 function Charts() {
   const all = samples.value;
-  // The node's notes fill the time before this page was opened.
+  const node = chosenNode.value;
+  // The nodes' notes fill the time before this page was opened.
   const from = useMemo(() => (all[0]?.at ?? Date.now()) - spanMs, []);
-  const history = usePath<History>(`/api/health/history?from=${from}`, spanMs).answer.value.value;
+  const history = usePath<History>(`/api/health/history?${nodeQuery.value}&from=${from}`, spanMs).answer.value.value;
   const notes = history?.at.filter(at => at < (all[0]?.at ?? 0)).length ?? 0;
   const since = (what: keyof History, seen: (number | null)[]) => {
-    const past = history?.[what].slice(0, notes) ?? [];
+    const past = history?.[what]?.slice(0, notes) ?? [];
     // No sync between two notes says nothing about the disk: the line goes on as it was.
     if (what === 'sync_us') for (let at = 1; at < past.length; at++) past[at] ||= past[at - 1]!;
     return [...past, seen[0] ?? past.at(-1) ?? null, ...seen.slice(1)];
@@ -170,7 +183,9 @@ function Charts() {
     'at',
     all.map(one => one.at),
   );
-  const last = all.at(-1);
+  const [into, out, waiting] = (['in', 'out', 'waiting'] as const).map(what => all.map(one => total(one, node, what)));
+  const syncs = syncTimes(all, node);
+  const now = (...lines: (number | null)[][]) => lines.map(one => one.at(-1) ?? null);
   return (
     <div class="charts">
       <Timeline
@@ -179,66 +194,60 @@ function Charts() {
           { label: 'in', colour: 'muted' },
           { label: 'out', colour: 'accent', isFilled: true },
         ]}
-        values={[
-          times,
-          since('published_per_s', ratesOf(all, 'published')),
-          since('delivered_per_s', ratesOf(all, 'delivered')),
-        ]}
-        now={[rateNow(all, 'published'), rateNow(all, 'delivered')]}
+        values={[times, since('published_per_s', into!), since('delivered_per_s', out!)]}
+        now={now(into!, out!)}
         format={rate}
       />
       <Timeline
         title="Queued messages"
         lines={[{ label: 'waiting', colour: 'accent', isFilled: true }]}
-        values={[
-          times,
-          since(
-            'ready',
-            all.map(one => one.ready),
-          ),
-        ]}
-        now={[last?.ready ?? null]}
+        values={[times, since('waiting', waiting!)]}
+        now={now(waiting!)}
         format={count}
       />
       <Timeline
         title="Disk sync latency"
         lines={[{ label: 'time', colour: 'accent', isFilled: true }]}
-        values={[
-          times,
-          since(
-            'sync_us',
-            all.map(one => one.sync_us),
-          ),
-        ]}
-        now={[last?.sync_us ?? null]}
+        values={[times, since('sync_us', syncs)]}
+        now={now(syncs)}
         format={micros}
       />
     </div>
   );
 }
 
+type Resources = Required<NodeHealth>;
+
+// An alarm on any node blocks the publishers of all, so each meter shows the node that is nearest to its limit.
 function Limits() {
-  const node = useThisNode();
-  const now = health.value?.value;
-  if (!now) return null;
+  const nodes = nodesIn(samples.value.at(-1), chosenNode.value).filter(
+    (entry): entry is [string, Resources] => entry[1].memory_bytes !== undefined,
+  );
+  if (nodes.length === 0) return null;
+  const fullest = (title: string, use: (one: Resources) => number): [string, Resources] => {
+    const [name, one] = nodes.reduce((most, each) => (use(each[1]) > use(most[1]) ? each : most));
+    return [title + onNode(name) + (nodes.length > 1 ? ', the fullest node' : ''), one];
+  };
+  const spare = (one: Resources) => Math.max(0, one.disk_free_bytes - one.disk_free_limit_bytes);
+  const [memoryName, memory] = fullest('Memory', one => one.memory_bytes / (one.memory_limit_bytes || 2 ** 50));
+  const [diskName, disk] = fullest('Disk', one => -spare(one));
+  const limit = memory.memory_limit_bytes;
   return (
     <div class="limits">
       <Meter
-        name="Memory"
-        used={now.memory_bytes}
-        limit={now.memory_limit_bytes}
-        text={bytes(now.memory_bytes) + (now.memory_limit_bytes ? ` of ${bytes(now.memory_limit_bytes)}` : '')}
-        beyond={now.memory_limit_bytes ? 'publishers are blocked above the limit' : 'no limit is set'}
+        name={memoryName}
+        used={memory.memory_bytes}
+        limit={limit}
+        text={bytes(memory.memory_bytes) + (limit ? ` of ${bytes(limit)}` : '')}
+        beyond={limit ? 'publishers are blocked above the limit' : 'no limit is set'}
       />
-      {node && (
-        <Meter
-          name="Disk"
-          used={node.store_used}
-          limit={node.store_used + Math.max(0, now.disk_free_bytes - node.disk_free_limit)}
-          text={`${bytes(now.disk_free_bytes)} free, ${bytes(node.store_used)} of messages`}
-          beyond={`publishers are blocked below ${bytes(node.disk_free_limit)}`}
-        />
-      )}
+      <Meter
+        name={diskName}
+        used={disk.store_bytes}
+        limit={disk.store_bytes + spare(disk)}
+        text={`${bytes(disk.disk_free_bytes)} free, ${bytes(disk.store_bytes)} of messages`}
+        beyond={`publishers are blocked below ${bytes(disk.disk_free_limit_bytes)}`}
+      />
     </div>
   );
 }

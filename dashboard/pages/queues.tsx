@@ -2,101 +2,108 @@
 
 import { address, link, setQuery } from '../app/router';
 import { openVhosts } from '../app/session';
-import { useList } from '../live/lists';
-import { type QueueRow, queueColumns, uncounted } from '../live/queue';
+import { uncounted } from '../live/queue';
+import { useLiveTable } from '../live/table';
 import { Open } from '../parts/act';
+import { figure, figureColumn, rateColumn } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
-import { NodeIsDown, withNode } from '../parts/node';
+import { Sparkline } from '../parts/history';
+import { NodeIsDown, nodeFirst, onChosenNode, withNode } from '../parts/node';
 import { openSheet } from '../parts/sheet';
 import { Command, Empty } from '../parts/states';
 import { type Column, Table } from '../parts/table';
-import { listPath, useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
-import { bytes, count, counted, duration, rate, shortened, trend } from '../parts/words';
+import { useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
+import { bytes, count, counted, duration, shortened, trend } from '../parts/words';
 import { NewQueue } from './queue-sheets';
 
-const figure = (n: number, format: (n: number) => string = count) => (n > 0 ? format(n) : '');
-const shownRate = (n: number) => (n >= 0.05 ? rate(n) : '');
+interface QueueRow {
+  name: string;
+  vhost: string;
+  type: string;
+  node: string;
+  state: string;
+  group?: number;
+  /** Of a stream, these are the messages that it retains. */
+  ready: number;
+  unacknowledged: number;
+  delayed: number;
+  in: number;
+  out: number;
+  /** The change of `ready` per second. */
+  grows: number;
+  oldest_since: number | null;
+  consumers: number;
+  bytes: number;
+  policy: string | null;
+}
+
+const isStream = (row: QueueRow) => row.type === 'stream';
+const trendOf = (row: QueueRow) => (isStream(row) ? `retains ${count(row.ready)}` : trend(row.ready, row.grows));
+const none = <span class="muted">–</span>;
+
+/** The counts of a queue are unknown while its node is down. */
+export const unlessDown = <Row extends { state: string }>(column: Column<Row>): Column<Row> =>
+  column.isNumber ? { ...column, cell: row => (row.state === 'down' ? none : column.cell(row)) } : column;
+
+export const historyColumn = (from: number): Column<{ name: string; vhost: string }> => ({
+  title: 'In, 15 min',
+  width: '80px',
+  from,
+  cell: row => <Sparkline of="queue" name={row.name} vhost={row.vhost} />,
+});
 
 const columns: Column<QueueRow>[] = [
   {
     title: 'Name',
     sort: 'name',
-    width: 'minmax(140px, 3fr)',
+    width: 'minmax(120px, 3fr)',
     cell: row => <a href={hrefOf(row)}>{shortened(row.name, 90)}</a>,
   },
-  { title: 'Type', sort: 'type', width: '62px', from: 700, cell: row => <span class="muted">{row.type}</span> },
+  { title: 'Type', sort: 'type', width: '52px', from: 700, cell: row => <span class="muted">{row.type}</span> },
   {
     title: 'Ready',
-    sort: 'messages_ready',
-    width: '74px',
-    isNumber: true,
-    cell: row => uncounted(row) ?? figure(row.messages_ready),
-  },
-  {
-    title: 'Unacked',
-    sort: 'messages_unacknowledged',
+    sort: 'waiting',
     width: '70px',
     isNumber: true,
-    cell: row => figure(row.messages_unacknowledged),
+    cell: row => uncounted(row) ?? (isStream(row) ? none : figure(row.ready)),
   },
-  {
-    title: 'In/s',
-    sort: 'message_stats.publish_details.rate',
-    width: '60px',
-    isNumber: true,
-    cell: row => shownRate(row.message_stats.publish_details.rate),
-  },
-  {
-    title: 'Out/s',
-    sort: 'message_stats.deliver_get_details.rate',
-    width: '60px',
-    isNumber: true,
-    cell: row => shownRate(row.message_stats.deliver_get_details.rate),
-  },
-  {
-    title: 'Trend',
-    sort: 'messages_ready_details.rate',
-    width: '120px',
-    from: 820,
-    cell: row => <span class="muted">{trend(row.messages_ready, row.messages_ready_details.rate)}</span>,
-  },
+  figureColumn('Unacked', 'unacknowledged', 60),
+  rateColumn('In/s', 'in', 50),
+  rateColumn('Out/s', 'out', 50),
+  historyColumn(740),
+  { title: 'Trend', sort: 'grows', width: '112px', from: 830, cell: row => <span class="muted">{trendOf(row)}</span> },
   {
     title: 'Oldest',
-    sort: 'oldest_message_since',
-    width: '84px',
+    sort: 'oldest_since',
+    width: '76px',
     isNumber: true,
-    from: 920,
-    cell: row => row.oldest_message_since && duration(Math.max(0, Date.now() - row.oldest_message_since)),
+    from: 970,
+    cell: row => (row.oldest_since && !isStream(row) ? duration(Date.now() - row.oldest_since) : none),
   },
-  { title: 'Consumers', sort: 'consumers', width: '76px', isNumber: true, cell: row => figure(row.consumers) },
-  {
-    title: 'Size',
-    sort: 'message_bytes',
-    width: '74px',
-    isNumber: true,
-    from: 760,
-    cell: row => figure(row.message_bytes, bytes),
-  },
+  figureColumn('Consumers', 'consumers', 72),
+  figureColumn('Size', 'bytes', 60, bytes, 900),
   {
     title: 'Policy',
     sort: 'policy',
-    width: 'minmax(60px, 1fr)',
-    from: 1040,
+    width: 'minmax(50px, 1fr)',
+    from: 1050,
     cell: row => <span class="muted">{shortened(row.policy ?? '', 40)}</span>,
   },
 ];
 
-function hrefOf(row: QueueRow): string {
-  return row.type === 'actor' ? `/actors?actor=${encodeURIComponent(row.name)}` : link('queues', row.vhost, row.name);
-}
+const hrefOf = (row: QueueRow) => link('queues', row.vhost, row.name);
 const keyOf = (row: QueueRow) => `${row.vhost}\n${row.name}`;
 
 export function Queues() {
   const vhostColumn = useVhostColumn<QueueRow>();
-  const sort = address.value.query.get('sort') ?? '-messages_ready';
+  const sort = address.value.query.get('sort') ?? '-waiting';
   const name = filterOf();
   const vhost = vhostOf();
-  const list = useList<QueueRow>({ path: listPath('queues'), sort, name, columns: queueColumns }, keyOf);
+  const list = useLiveTable<QueueRow>({ what: 'queues', vhost, sort, filter: name }, keyOf);
+  // The optional columns give way to that of the virtual host.
+  const others = columns
+    .slice(1)
+    .map(one => unlessDown({ ...one, from: one.from ? one.from + 70 * vhostColumn.length : 0 }));
   const slice = list.answer.value.value;
   return (
     <>
@@ -104,14 +111,14 @@ export function Queues() {
         <h1>Queues</h1>
         <Filter label="Filter by name" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
-        <span class="muted">{slice && !name && counted(slice.total, 'queue')}</span>
+        <span class="muted">{slice && !name && counted(slice.total, 'queue') + onChosenNode()}</span>
         <span class="end">
           {openVhosts.value.length > 0 && <Open run={() => openSheet(<NewQueue vhost={vhost} />)}>New queue…</Open>}
         </span>
       </div>
       <Table
         label="Queues"
-        columns={[columns[0]!, ...vhostColumn, ...withNode(columns.slice(1))]}
+        columns={[columns[0]!, ...vhostColumn, ...withNode(others)]}
         list={list}
         keyOf={keyOf}
         hrefOf={hrefOf}
@@ -121,21 +128,21 @@ export function Queues() {
         onClear={() => setQuery({ name: null })}
         phone={row => ({
           title: shortened(row.name, 36),
-          figure: row.state !== 'down' && (uncounted(row) ?? count(row.messages)),
+          figure:
+            row.state !== 'down' &&
+            (uncounted(row) ?? (isStream(row) ? none : figure(row.ready + row.unacknowledged + row.delayed))),
           detail:
             row.state === 'down' ? (
               <NodeIsDown node={row.node} />
             ) : (
-              [
-                row.consumers === 0 ? 'no consumers' : counted(row.consumers, 'consumer'),
-                trend(row.messages_ready, row.messages_ready_details.rate),
-              ]
+              nodeFirst(row.node) +
+              [row.consumers === 0 ? 'no consumers' : counted(row.consumers, 'consumer'), trendOf(row)]
                 .filter(Boolean)
                 .join(', ')
             ),
         })}
         empty={
-          <Empty title={`No queue${vhost === null ? '' : ` in ${vhost}`} yet`}>
+          <Empty title={`No queue${vhost === null ? '' : ` in ${vhost}`}${onChosenNode()} yet`}>
             <p>Declare a queue from a client, create one here, or generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>

@@ -9,7 +9,8 @@ import { bodyOf, type Message } from '../live/message';
 import { usePath } from '../live/polled';
 import type { QueueRow } from '../live/queue';
 import { Open } from '../parts/act';
-import { Strip } from '../parts/figures';
+import { figure, Strip } from '../parts/figures';
+import { HistoryCharts } from '../parts/history';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
@@ -27,6 +28,7 @@ interface Reader {
   consumer_tag?: string;
   user?: string;
   connection?: string;
+  user_provided_name?: string;
 }
 
 export function StreamPage() {
@@ -41,7 +43,7 @@ export function StreamPage() {
             <div>
               <h1>{shortened(name, 100)}</h1>
               <p class="muted">
-                A stream{vhost !== '/' && ` in ${shortened(vhost, 40)}`} with {lagOf(stream)}.{' '}
+                A stream{vhost !== '/' && ` in ${shortened(vhost, 40)}`} with {lagOf(stream.reader_count, stream)}.{' '}
                 <a href={link('queues', vhost, name)}>Filter and settings</a>
               </p>
             </div>
@@ -62,6 +64,7 @@ export function StreamPage() {
               age: duration(stream.age_ms),
             }}
           />
+          <HistoryCharts of="queue" name={name} vhost={vhost} />
           {stream.readers.length > 0 && <Readers all={stream.readers} of={stream.reader_count} mayRead={mayRead} />}
           {mayRead ? (
             <Reading stream={stream} />
@@ -98,7 +101,7 @@ function Readers({ all, of, mayRead }: { all: Reader[]; of: number; mayRead: boo
       </thead>
       <tbody>
         {all.map((one, index) => {
-          const tag = shortened(one.consumer_tag ?? 'the node’s program', 40);
+          const tag = shortened(one.user_provided_name ?? one.consumer_tag ?? 'the node’s program', 40);
           return (
             <tr key={index}>
               <td>
@@ -106,6 +109,9 @@ function Readers({ all, of, mayRead }: { all: Reader[]; of: number; mayRead: boo
                   <a href={link('connections', one.connection)}>{tag}</a>
                 ) : (
                   tag
+                )}
+                {one.user_provided_name && one.user_provided_name !== one.consumer_tag && (
+                  <span class="muted"> {shortened(one.consumer_tag ?? '', 40)}</span>
                 )}
               </td>
               <td class="number">
@@ -117,8 +123,8 @@ function Readers({ all, of, mayRead }: { all: Reader[]; of: number; mayRead: boo
                   count(one.offset)
                 )}
               </td>
-              <td class="number">{one.lag > 0 && count(one.lag)}</td>
-              <td class="number">{one.lag > 0 && duration(one.lag_ms)}</td>
+              <td class="number">{figure(one.lag)}</td>
+              <td class="number">{figure(one.lag_ms, duration)}</td>
             </tr>
           );
         })}

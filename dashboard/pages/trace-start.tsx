@@ -21,7 +21,7 @@ export function StartTrace({ watch }: { watch: Watch | null }) {
   if (!watch || !isAdministrator.value) return null;
   const start = async () => {
     try {
-      await ask('POST', '/api/trace', watch);
+      await ask('POST', '/api/trace?node=*', watch);
     } catch (error) {
       // The other trace is stopped there, and the form then has this one.
       if (error instanceof ApiError && error.status === 409) go(`/trace?${new URLSearchParams(watch)}`);

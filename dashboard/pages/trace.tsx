@@ -3,13 +3,15 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ask, reasonOf } from '../app/api';
 import { address, setQuery } from '../app/router';
+import { nodeQuery } from '../app/scope';
 import { isNarrow, tracerAddress } from '../app/settings';
 import { useWhole } from '../live/lists';
 import { refresh, usePoll } from '../live/polled';
-import { isOnline } from '../live/socket';
+import { hello, isOnline } from '../live/socket';
 import { type Station, type TraceAnswer, type Traced, traceIdOf, tracerLink } from '../live/trace';
 import { Act } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
+import { Incomplete, onNode, withNode } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { Command, Empty, Loading, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
@@ -23,7 +25,10 @@ const wordOf = ({ station }: Station): string =>
 const shapeOf = ({ station }: Station) =>
   /dropped|rejected|dead/.test(station) ? 'bad' : /failed|returned/.test(station) ? 'trying' : 'calm';
 const chosenMessage = (): number => Math.min(1000, Math.max(0, Number(address.value.query.get('message')) | 0));
-const choose = (number: number) => setQuery({ message: `${number}` }, chosenMessage() ? 'replace' : 'push');
+const isChosen = ({ number, node }: Traced) =>
+  number === chosenMessage() && node === (address.value.query.get('on') ?? hello.value?.node);
+const choose = (number: number, node: string) =>
+  setQuery({ message: `${number}`, on: hello.value?.clustered ? node : null }, chosenMessage() ? 'replace' : 'push');
 
 const lastOf = ({ last }: Row) => (
   <>
@@ -33,7 +38,7 @@ const lastOf = ({ last }: Row) => (
 
 const columns: Column<Row>[] = [
   { title: 'No.', sort: 'number', width: '40px', isNumber: true, cell: row => row.number },
-  { title: 'Published', width: '92px', from: 720, cell: row => <When at={row.at} /> },
+  { title: 'Published', sort: 'at', width: '92px', from: 720, cell: row => <When at={row.at} /> },
   {
     title: 'Exchange',
     sort: 'exchange',
@@ -47,23 +52,27 @@ const columns: Column<Row>[] = [
 
 export function Trace() {
   const chosen = chosenMessage();
+  const [warnings, onWarnings] = useState<string[]>([]);
+  const path = `/api/trace?${nodeQuery.value}`;
   const poll = usePoll(
-    signal => ask<TraceAnswer>('GET', `/api/trace?stations=${chosenMessage() || 'none'}`, undefined, { signal }),
-    'trace',
+    signal =>
+      ask<TraceAnswer>('GET', `${path}&stations=${chosenMessage() || 'none'}`, undefined, { signal, onWarnings }),
+    path,
   );
   useEffect(poll.again, [chosen]);
   const trace = poll.answer.value.value;
-  const sort = address.value.query.get('sort') ?? 'number';
+  const sort = address.value.query.get('sort') ?? 'at';
   const list = useWhole<Row>(
     { ...poll.answer.value, value: trace?.messages.map(one => ({ ...one, took: one.last.at_us })) },
     {
       sort,
       name: filterOf(),
       textOf: row =>
-        [row.exchange, row.routing_key, row.message_id, row.traceparent, wordOf(row.last), row.last.where].join(' '),
+        [row.exchange, row.routing_key, row.message_id, row.traceparent, wordOf(row.last), row.last.where].join(' ') +
+        onNode(row.node),
     },
   );
-  const message = trace?.messages[chosen - 1];
+  const message = trace?.messages.find(isChosen);
   if (message && isNarrow.value) return <Way message={message} />;
   const isRunning = trace?.state === 'watching' || trace?.state === 'following';
   const slice = list.answer.value.value;
@@ -79,15 +88,16 @@ export function Trace() {
         </span>
       </div>
       {trace && !isRunning && <Watch last={trace.watch ?? {}} />}
+      <Incomplete warnings={warnings} />
       <div class={message ? 'beside' : 'whole'}>
         <div class="whole">
-          <Table
+          <Table<Row>
             label="Traced messages"
-            columns={columns}
+            columns={withNode(columns, 'minmax(50px, 0.5fr)')}
             list={list}
-            keyOf={row => `${row.number}`}
-            open={row => choose(row.number)}
-            isChosen={row => row.number === chosen}
+            keyOf={row => `${row.node} ${row.number}`}
+            open={row => choose(row.number, row.node)}
+            isChosen={isChosen}
             sort={sort}
             onSort={to => setQuery({ sort: to })}
             filter={filterOf()}
@@ -95,7 +105,12 @@ export function Trace() {
             phone={row => ({
               title: shortened(row.routing_key, 30) || 'without a key',
               figure: micros(row.took),
-              detail: lastOf(row),
+              detail: (
+                <>
+                  {lastOf(row)}
+                  {onNode(row.node)}
+                </>
+              ),
             })}
             empty={
               trace?.state === 'none' ? (
@@ -118,12 +133,12 @@ export function Trace() {
 }
 
 async function stop(): Promise<string> {
-  await ask('DELETE', '/api/trace');
+  await ask('DELETE', '/api/trace?node=*');
   return 'The trace is stopped, and stays until the next one starts';
 }
 
 async function save(): Promise<string> {
-  const trace = await ask<TraceAnswer>('GET', '/api/trace');
+  const trace = await ask<TraceAnswer>('GET', `/api/trace?${nodeQuery.value}`);
   const anchor = document.createElement('a');
   anchor.href = URL.createObjectURL(new Blob([JSON.stringify(trace)], { type: 'application/octet-stream' }));
   anchor.download = 'trace.json';
@@ -155,7 +170,7 @@ function Summary({ trace: { state, watch, messages, ends_at, stations_lost } }: 
           It {state === 'watching' ? 'watches' : 'follows these'} until <When at={ends_at!} />.
         </>
       )}
-      {stations_lost > 0 && ` The oldest ${count(stations_lost)} stages were discarded.`}
+      {stations_lost > 0 && ` It has discarded ${counted(stations_lost, 'old stage')}.`}
     </>
   );
 }
@@ -174,7 +189,7 @@ function Watch({ last }: { last: Record<string, string | number> }) {
     event.preventDefault();
     const given = [...new FormData(form.current!)].filter(([, value]) => value !== '');
     try {
-      await ask('POST', '/api/trace', { ...Object.fromEntries(given), vhost: where });
+      await ask('POST', '/api/trace?node=*', { ...Object.fromEntries(given), vhost: where });
       setQuery(Object.fromEntries([...query.keys()].map(name => [name, null])));
       refresh();
     } catch (error) {
@@ -231,15 +246,18 @@ function Way({ message }: { message: Traced }) {
   const { stations, cause } = message;
   const longest = stations?.reduce((most, one) => Math.max(most, one.after_us), 1) ?? 1;
   const other = (number: number) => (
-    <button type="button" class="link" onClick={() => choose(number)}>
+    <button type="button" class="link" onClick={() => choose(number, message.node)}>
       message {number}
     </button>
   );
   return (
     <section class="panel" aria-label="Message path">
       <header>
-        <h2>Message {message.number}</h2>
-        <button type="button" class="quiet" aria-label="Close" onClick={() => setQuery({ message: null })}>
+        <h2>
+          Message {message.number}
+          {onNode(message.node)}
+        </h2>
+        <button type="button" class="quiet" aria-label="Close" onClick={() => setQuery({ message: null, on: null })}>
           ×
         </button>
       </header>

@@ -3,11 +3,14 @@
 import type { Column } from './table';
 import { count, rate } from './words';
 
-/** A column of numbers that leaves its zeros out. `field` is the path of the number in a row, and the node sorts by it. */
+/** A zero is muted, and so is a rate that rounds to it. */
+export const figure = (value: number, show = count) => (value >= 0.05 ? show(value) : <span class="muted">0</span>);
+
+/** A column of numbers. `field` is the path of the number in a row, and the node sorts by it. */
 export function figureColumn<Row>(title: string, field: string, width: number, show = count, from = 0): Column<Row> {
   const cell = (row: Row) => {
     const value = Number(field.split('.').reduce<unknown>((at, name) => (at as Record<string, unknown>)?.[name], row));
-    return value >= 0.05 ? show(value) : '';
+    return Number.isNaN(value) ? <span class="muted">–</span> : figure(value, show);
   };
   return { title, sort: field, width: `${width}px`, isNumber: true, from, cell };
 }

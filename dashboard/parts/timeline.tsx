@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isUtc, theme } from '../app/settings';
-import { spanMs } from '../live/samples';
+import { spanMs as defaultSpanMs } from '../live/samples';
 import type { Chart, Line, Values } from './chart';
 import { time } from './words';
 
@@ -16,9 +16,11 @@ interface Props {
   format(value: number): string;
   /** For the axis, where there is less room. */
   axis?(value: number): string;
+  /** The chart shows at most this much time. */
+  spanMs?: number;
 }
 
-export function Timeline({ title, lines, values, now, format, axis = format }: Props) {
+export function Timeline({ title, lines, values, now, format, axis = format, spanMs = defaultSpanMs }: Props) {
   const place = useRef<HTMLDivElement>(null);
   const chart = useRef<Chart | null>(null);
   const latest = useRef(values);
@@ -41,7 +43,7 @@ export function Timeline({ title, lines, values, now, format, axis = format }: P
       chart.current?.end();
       chart.current = null;
     };
-  }, [theme.value, isUtc.value]);
+  }, [theme.value, isUtc.value, spanMs]);
   useEffect(() => chart.current?.show(values), [values]);
 
   const at = point === null ? undefined : values[0]?.[point];

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { keepPlaces } from '../live/places';
+import { mergeFailures } from '../live/problems';
 import { mergeRows, readCells } from '../live/rows';
-import { rateNow, ratesOf, type Sample } from '../live/samples';
+import { sampleOf, syncTimes, total } from '../live/samples';
 import { timesShown } from '../parts/chart';
 
 test('a difference changes the fields that it names', () => {
@@ -38,12 +39,46 @@ test('rows keep their places while somebody points at them', () => {
   assert.equal(kept.get(1)?.n, 1, 'one that is no longer there keeps its old ones');
 });
 
-test('rates have a hole where the node began anew', () => {
-  const at = (at: number, published: number): Sample => ({ at, published, delivered: 0, ready: 0, sync_us: 0 });
-  const samples = [at(0, 100), at(1000, 300), at(2000, 10), at(4000, 30)];
-  assert.deepEqual(ratesOf(samples, 'published'), [null, 200, null, 10]);
-  assert.equal(rateNow(samples.slice(0, 2), 'published'), 200);
-  assert.equal(rateNow(samples.slice(0, 3), 'published'), null);
+test('the order of the rows stays until the node sends another', () => {
+  const first = mergeRows(null, { id: 1, seq: 1, at: 1, all: { 1: {}, 2: {} }, order: ['2', '1'] });
+  assert.deepEqual(mergeRows(first, { id: 1, seq: 2, at: 2, set: { 1: { ready: 5 } } }).order, ['2', '1']);
+});
+
+test('totals do not jump when a node dies and restarts', () => {
+  const a = (syncs: number) => ({ running: true, in: 5, waiting: 1, syncs, sync_time_us: syncs * 100 });
+  const b = { running: true, in: 2, waiting: 9, waiting_in_classic: 7, syncs: 10, sync_time_us: 3000 };
+  const up = sampleOf(0, { a: a(10), b }, undefined);
+  const down = sampleOf(1000, { a: a(11), b: { running: false } }, up);
+  const still = sampleOf(2000, { a: a(11), b: { running: false } }, down);
+  const back = sampleOf(3000, { a: a(11), b: { ...b, waiting: 7, syncs: 1, sync_time_us: 300 } }, still);
+  const all = [up, down, still, back];
+  assert.deepEqual(
+    all.map(one => [total(one, null, 'in'), total(one, 'b', 'in'), total(one, null, 'waiting')]),
+    [
+      [7, 2, 10],
+      [5, null, 8],
+      [5, null, 8],
+      [7, 2, 8],
+    ],
+  );
+  assert.deepEqual(syncTimes(all, null), [200, 100, 100, 300]);
+});
+
+test('actors of one kind that fail alike on several nodes are one problem', () => {
+  const failing = (path: string, reason: string, node: string, since: number) =>
+    ({ code: 'failing', severity: 'trying', path, reason, node, since, count: 2 }) as const;
+  const merged = mergeFailures([
+    failing('/actors/order/1', 'cannot pay 5', 'mq2', 20),
+    failing('/actors/card/1', 'cannot pay 5', 'mq2', 30),
+    failing('/actors/order/2', 'cannot pay 70', 'mq3', 10),
+  ]);
+  assert.deepEqual(
+    merged.map(one => [one.path, one.node, one.count, one.since]),
+    [
+      ['/actors/order/1', undefined, 4, 10],
+      ['/actors/card/1', 'mq2', 2, 30],
+    ],
+  );
 });
 
 test('a chart has an axis before it has values', () => {

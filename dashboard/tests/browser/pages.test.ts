@@ -254,7 +254,7 @@ test('[23] each page has its frame and grey lines while it loads, and says what 
       .waitFor();
   }
   await page.unroute(asked);
-  await visit(page, '/exchanges');
+  await visit(page, '/events');
   const table = page.getByRole('grid').first();
   await table.waitFor();
   await breakRequests();

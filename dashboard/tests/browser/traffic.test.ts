@@ -152,7 +152,7 @@ test('a stream shows the lag of each reader in messages and time, and is read fr
   const readers = page.getByRole('table', { name: 'Readers' }).getByRole('cell');
   await until(async () => {
     const cells = (await readers.allInnerTexts()).map(text => text.replace(/^[1-9]\d* s$/, 'seconds'));
-    return isDeepStrictEqual(cells, [markup, '1', '5', 'seconds', 'quick', '6', '', '']);
+    return isDeepStrictEqual(cells, [markup, '1', '5', 'seconds', 'quick', '6', '0', '0']);
   });
   const shows = (...bodies: string[]) =>
     until(async () => isDeepStrictEqual(await page.locator('.table code').allInnerTexts(), bodies));
@@ -186,7 +186,7 @@ test('a connection says what it waits for, and is closed with a reason that its 
     [await lastCells(1), await lastCells(2)],
     [
       ['1', 'prefetch 1'],
-      ['', ''],
+      ['0', ''],
     ],
   );
   await page.getByRole('link', { name: markup }).click();
