@@ -96,7 +96,7 @@ class Demo:
         program.symlink_to(self.build / "examples/demo/demo_node")
         cluster = self.start(self.build / "cli/posthorn", "cluster", "start-local", "3", "--data-dir", data, "--port", str(port))
         nodes = [Node(name, amqp, url, int(pid)) for name, amqp, url, pid in NODE_LINE.findall(self.wait_for("Try ", cluster))]
-        traffic = self.start(self.build / "examples/demo/demo_traffic", *(node.amqp for node in nodes))
+        traffic = self.start(self.build / "examples/demo/demo_traffic", "900", *(node.amqp for node in nodes))
         self.wait_for("ready", traffic)
         print(GUIDE.format(url=nodes[0].url, victim=nodes[-1].pid, pause=pause, log=self.log), flush=True)
 

@@ -1,13 +1,14 @@
 // The clients of the demo: a web shop that books tickets, a mailer that keeps up, and an invoice printer that does not.
 // They fail over between the nodes, and run until the process is killed.
 //
-// usage: demo_traffic HOST:PORT...
+// usage: demo_traffic CUSTOMERS HOST:PORT...
 #include "demo.capnp.h"
 
 #include <posthorn/light_client.hpp>
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <iostream>
 #include <random>
 #include <string>
@@ -19,7 +20,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr unsigned customer_count = 900, poison_count = 12;
+constexpr unsigned poison_count = 12, window = 1000;
 constexpr std::array cities{"Berlin", "Lyon", "Porto", "Gdansk", "Bergen"};
 constexpr std::array shows{"hamlet", "carmen", "tosca", "faust", "giselle", "macbeth", "aida", "medea"};
 
@@ -46,16 +47,17 @@ void declare(posthorn::light_client& client) {
   checked(client.bind("analytics", "clicks"));
 }
 
-std::string customer(unsigned number) { return std::to_string(1000 + number % customer_count); }
+std::string customer(unsigned number) { return std::to_string(1000 + number); }
 
-void add_customers(posthorn::light_client& shop) {
+void add_customers(posthorn::light_client& shop, unsigned customer_count) {
   std::vector<std::future<posthorn::result<void>>> sent;
   for (unsigned n = 0; n < customer_count; ++n) {
+    if (n >= window) sent[n - window].wait();
     sent.push_back(shop.send<Move>("customer/" + customer(n),
                                    [n](auto move) { move.setCity(cities[n % cities.size()]); }));
   }
   for (unsigned n = 1; n <= poison_count; ++n) {
-    sent.push_back(shop.send<Credit>("customer/" + customer(n * n * 173),
+    sent.push_back(shop.send<Credit>("customer/" + customer(n * n * 173 % customer_count),
                                      [n](auto credit) { credit.setPoints(-50 * std::int64_t{n}); }));
   }
   for (auto& one : sent) checked(one.get());
@@ -68,12 +70,12 @@ int price_of(unsigned booking) {
 }
 
 // The client resends what is unconfirmed, and rejects messages while too many wait. The demo can do without those.
-[[noreturn]] void sell(posthorn::light_client& shop) {
+[[noreturn]] void sell(posthorn::light_client& shop, unsigned customer_count) {
   std::minstd_rand random{std::random_device{}()};
   for (unsigned booking = 1;; ++booking) {
     (void)shop.send<Book>("booking/" + std::to_string(booking), [&](Book::Builder wish) {
       wish.setShow(shows[random() % shows.size()]);
-      wish.setCustomer(customer(static_cast<unsigned>(random())));
+      wish.setCustomer(customer(static_cast<unsigned>(random() % customer_count)));
       wish.setCents(price_of(booking));
       wish.setAnnounce(true);
     });
@@ -88,8 +90,9 @@ int price_of(unsigned booking) {
 
 int main(int argc, char** argv) try {
   using namespace demo;
-  if (argc < 2) throw std::invalid_argument{"usage: demo_traffic HOST:PORT..."};
-  std::vector<std::string> addresses{argv + 1, argv + argc};
+  const auto customer_count = argc < 3 ? 0U : static_cast<unsigned>(std::strtoul(argv[1], nullptr, 10));
+  if (customer_count == 0) throw std::invalid_argument{"usage: demo_traffic CUSTOMERS HOST:PORT..."};
+  std::vector<std::string> addresses{argv + 2, argv + argc};
   const auto shop = connect(addresses, "web shop"), mailer = connect(addresses, "mailer"),
              printer = connect(addresses, "invoice printer"), analyst = connect(addresses, "analytics");
   declare(*shop);
@@ -99,9 +102,9 @@ int main(int argc, char** argv) try {
   const auto mails = checked(mailer->consume_bytes("mail", 10, taking(20ms)));
   const auto invoices = checked(printer->consume_bytes("invoices", 2, taking(400ms)));
   const auto clicks = checked(analyst->consume_bytes("analytics", 50, taking(1ms)));
-  add_customers(*shop);
+  add_customers(*shop, customer_count);
   std::cout << "ready" << std::endl;
-  sell(*shop);
+  sell(*shop, customer_count);
 } catch (const std::exception& failure) {
   std::cerr << "demo_traffic: " << failure.what() << '\n';
   return 1;

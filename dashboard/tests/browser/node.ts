@@ -48,9 +48,9 @@ export const installed = (name: string): string => join(process.env.POSTHORN_PRE
 export const demoProgram = process.env.POSTHORN_DEMO ?? '../build/examples/demo/demo_node';
 
 /** Starts the clients of examples/demo on nodes that run `demoProgram`. Returns the function that ends them. */
-export async function startDemoTraffic(nodes: TestNode[]): Promise<() => Promise<unknown>> {
+export async function startDemoTraffic(nodes: TestNode[], customers = 900): Promise<() => Promise<unknown>> {
   const addresses = nodes.map(one => `127.0.0.1:${one.amqpPort}`);
-  const clients = spawn(join(dirname(demoProgram), 'demo_traffic'), addresses, {
+  const clients = spawn(join(dirname(demoProgram), 'demo_traffic'), [String(customers), ...addresses], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = once(clients, 'exit');
