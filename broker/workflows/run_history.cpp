@@ -97,9 +97,10 @@ run_state state_in(std::span<const std::byte> stored_record) {
   return static_cast<run_state>(record_reader(stored_record).getRoot<stored::Run>().getState());
 }
 
-run_history::run_history(raw_turn& turn) : turn_{turn} {
-  if (turn.state_bytes().empty()) return;
-  auto reader = record_reader(turn.state_bytes());
+run_record record_in(std::span<const std::byte> stored_record) {
+  run_record record;
+  if (stored_record.empty()) return record;
+  auto reader = record_reader(stored_record);
   const auto in = reader.getRoot<stored::Run>();
   record.state = static_cast<run_state>(in.getState());
   record.nonce = in.getNonce();
@@ -119,7 +120,10 @@ run_history::run_history(raw_turn& turn) : turn_{turn} {
   record.signal_count = in.getSignalCount();
   record.last_signal = in.getLastSignal();
   record.undo_count = in.getUndoCount();
+  return record;
 }
+
+run_history::run_history(raw_turn& turn) : record{record_in(turn.state_bytes())}, turn_{turn} {}
 
 void run_history::save() {
   const auto set_value = [](stored::Value::Builder out, const value& from) {

@@ -38,6 +38,9 @@ struct run_record {
   [[nodiscard]] bool has_ended() const noexcept { return state >= run_state::completed; }
 };
 
+// Returns an empty record if there are no bytes.
+[[nodiscard]] run_record record_in(std::span<const std::byte> stored_record);
+
 class run_history {
 public:
   static constexpr std::size_t size_max = std::size_t{64} << 20;

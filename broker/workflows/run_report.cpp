@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 
 namespace posthorn::workflows {
 
@@ -66,6 +67,8 @@ json::object shown_start(const history_entry& entry) {
   out["state"] = waits ? "waiting" : "done";
   out["started_at"] = entry.at;
   out["ended_at"] = time_or_null(waits ? 0 : entry.at);
+  out["due_at"] =
+      time_or_null(waits && entry.spec.limit.count() > 0 ? entry.at + entry.spec.limit.count() : 0);
   out["input"] = shown_value(is_value ? nullptr : entry.spec.input);
   out["result"] = shown_value(is_value ? entry.spec.input : nullptr);
   out["failure"] = nullptr;
@@ -78,6 +81,21 @@ void add_end(json::object& step, const history_entry& entry) {
   step["ended_at"] = entry.at;
   step["result"] = shown_value(entry.outcome.result);
   step["failure"] = text_or_null(entry.outcome.reason);
+}
+
+// Returns the first steps that have not ended, whichever page they are on.
+json::array open_steps_of(const std::vector<history_entry>& entries) {
+  constexpr std::size_t count_max = 10;
+  std::map<std::uint32_t, const history_entry*> open;
+  for (const auto& entry : entries) {
+    if (entry.what == history_entry::event::ended) open.erase(entry.step);
+    if (entry.what == history_entry::event::started && has_outcome(entry.spec.kind))
+      open[entry.step] = &entry;
+  }
+  json::array out;
+  for (auto one = open.begin(); one != open.end() && out.size() < count_max; ++one)
+    out.push_back(shown_start(*one->second));
+  return out;
 }
 
 }  // namespace
@@ -114,6 +132,10 @@ std::string report_of_run(raw_turn& turn, std::span<const std::byte> query) {
   out["started_at"] = time_or_null(run.started_at);
   out["ended_at"] = time_or_null(run.ended_at);
   out["retries"] = run.retries;
+  out["execution"] = std::to_string(run.nonce);
+  out["step_count"] = run.step_count;
+  out["queued_signals"] = run.signal_count;
+  out["waits_for"] = open_steps_of(entries);
   out["input"] = shown_value(entries.empty() ? nullptr : entries.front().spec.input);
   out["result"] = shown_value(run.result);
   out["failure"] = text_or_null(run.failure);

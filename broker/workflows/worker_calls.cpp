@@ -74,7 +74,10 @@ public:
       if (call_.waits_for_retry) return publish();
       return retry("no worker replied within " + std::to_string(policy_.timeout.count()) + " ms");
     }
-    if (type == error_reply_type) return give_up(error_in(reply));
+    if (type == error_reply_type) {
+      note_failure(error_in(reply));
+      return give_up(error_in(reply));
+    }
     std::string why = "a worker rejected the request, or it expired in the queue";
     try {
       // A late result of an earlier attempt is as good as any.
@@ -124,7 +127,13 @@ private:
     store();
   }
 
+  void note_failure(const std::string& why) const {
+    if (const auto caller = reply_address::parse(call_.caller))
+      turn_.note_failed_attempt(caller->correlation, call_.attempts + 1, why);
+  }
+
   void retry(const std::string& why) {
+    note_failure(why);
     if (call_.attempts >= policy_.retries_max) return give_up(why);
     const auto delay =
         std::min(policy_.delay_max, policy_.first_delay * (std::int64_t{1} << std::min(call_.attempts, 20U)));

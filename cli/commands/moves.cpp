@@ -83,15 +83,27 @@ result<std::string> move_body_of(const move_options& o) {
   return text;
 }
 
+// Actors are named by their kind, unless each is the only one of its kind.
+void print_move_targets(std::ostream& out, const json::value& plan) {
+  auto left = number_at(plan, "to_others");
+  for (const auto& each : items_at(plan, "targets")) left += number_at(each, "count");
+  bool is_grouped = false;
+  for (const auto& each : items_at(plan, "grouped_targets"))
+    is_grouped = is_grouped || number_at(each, "actors") > 1;
+  for (const auto& each : items_at(plan, is_grouped ? "grouped_targets" : "targets")) {
+    const auto count = number_at(each, "count"), actors = number_at(each, "actors");
+    out << "  " << with_thousands(count) << " to ";
+    if (actors != 0) out << with_thousands(actors) << (actors == 1 ? " actor" : " actors") << " of the kind ";
+    out << printable(text_at(each, actors != 0 ? "kind" : "queue")) << '\n';
+    left -= count < left ? count : left;
+  }
+  if (left != 0) out << "  " << with_thousands(left) << " to others\n";
+}
+
 void print_move_plan(std::ostream& out, const json::value& plan) {
   out << (part(plan, "complete") == true ? "" : "at least ") << counted_messages(number_at(plan, "count"))
       << " would be moved, " << with_thousands(number_at(plan, "bytes")) << " bytes\n";
-  if (const auto* targets = part(plan, "targets").if_array()) {
-    for (const auto& each : *targets)
-      out << "  " << with_thousands(number_at(each, "count")) << " to " << printable(text_at(each, "queue"))
-          << '\n';
-  }
-  if (const auto more = number_at(plan, "to_others")) out << "  " << with_thousands(more) << " to others\n";
+  print_move_targets(out, plan);
   if (const auto before = number_at(plan, "moved_before"))
     out << with_thousands(before) << " of them were moved before\n";
   if (const auto kept = number_at(plan, "kept"))

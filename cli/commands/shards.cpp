@@ -18,7 +18,7 @@ namespace {
 struct shard_options {
   std::string name;
   std::uint32_t count = 0;
-  bool no_wait = false;
+  bool no_wait = false, with_load = false;
 };
 
 result<boost::json::array> shards_of(const command_context& c, const std::string& name) {
@@ -26,7 +26,43 @@ result<boost::json::array> shards_of(const command_context& c, const std::string
                        "/api/actors/shards" + (name.empty() ? "" : "?name=" + percent_encoded(name)));
 }
 
+// The nodes only count turns, so the rate takes two samples.
+exit_code show_shard_load(const command_context& c, const shard_options& o) {
+  const auto path = "/api/actors/load" + (o.name.empty() ? "" : "?name=" + percent_encoded(o.name));
+  const auto before = http_get_json(c.access, path);
+  if (!before) return c.fail(before.error());
+  const auto begun = std::chrono::steady_clock::now();
+  std::this_thread::sleep_for(std::chrono::seconds{1});
+  const auto after = http_get_json(c.access, path);
+  if (!after) return c.fail(after.error());
+  const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - begun;
+  auto shards = items_at(*after, "shards");
+  for (auto& one : shards) {
+    if (!one.is_object()) continue;
+    auto& rate = one.get_object()["turns_per_second"];
+    for (const auto& earlier : items_at(*before, "shards")) {
+      const auto from = number_at(earlier, "turns"), to = number_at(one, "turns");
+      if (part(earlier, "id") == part(one, "id") && part(one, "leader").is_string() &&
+          part(earlier, "leader") == part(one, "leader") && to >= from)
+        rate = std::llround(static_cast<double>(to - from) / elapsed.count());
+    }
+  }
+  if (c.is_json) return show_json(c, shards);
+  constexpr auto right = text_table::align::right;
+  text_table table{{{"NAME"}, {"GROUP", right}, {"LEADER"}, {"TURNS/S", right}, {"ACTORS", right}}};
+  for (const auto& one : shards) {
+    const auto& actors = part(one, "actors");
+    table.add_row(
+        {text_at(one, "name"), cell_of(part(one, "id")), cell_of(part(one, "leader")),
+         cell_of(part(one, "turns_per_second")),
+         cell_of(part(actors, "count")) + (part(actors, "exact") == boost::json::value(false) ? "+" : "")});
+  }
+  c.out << table.to_string(c.screen);
+  return exit_code::ok;
+}
+
 exit_code show_shards(const command_context& c, const shard_options& o) {
+  if (o.with_load) return show_shard_load(c, o);
   const auto shards = shards_of(c, o.name);
   if (!shards) return c.fail(shards.error());
   if (c.is_json) return show_json(c, *shards);
@@ -85,6 +121,7 @@ void add_shards(CLI::App& app, command_context& context) {
   const auto [list, which] =
       add_verb(group, context, "shards", "List the shards of durable actors", show_shards);
   list->add_option("NAME", which->name, "A kind or a service (all)")->option_text(" ");
+  list->add_flag("--load", which->with_load, "Show turns per second, measured for a second, and actors");
   const auto [split, wanted] =
       add_verb(group, context, "reshard", "Split the shards of a kind or a service", split_shards);
   split->add_option("NAME", wanted->name, "A kind or a service")->required()->option_text(" ");

@@ -44,17 +44,6 @@ json::object typed_as_json(const typed_json& message) {
   return out;
 }
 
-json::object durable_as_json(const durable_summary& actor) {
-  json::object out;
-  out["name"] = text_of(actor.name);
-  out["awake"] = actor.is_awake;
-  out["waiting"] = actor.waiting;
-  out["last_turn_at"] = known_date(actor.last_turn_at);
-  out["failures"] = actor.failures;
-  out["state_bytes"] = actor.state_size ? json::value(*actor.state_size) : json::value(nullptr);
-  return out;
-}
-
 json::array timers_as_json(const std::vector<durable_inside::timer>& all) {
   json::array out;
   for (const auto& timer : all) {
@@ -100,6 +89,17 @@ std::int64_t shards_led_here(const cluster_view& cluster, const std::string& kin
 
 }  // namespace
 
+json::object durable_as_json(const durable_summary& actor) {
+  json::object out;
+  out["name"] = text_of(actor.name);
+  out["awake"] = actor.is_awake;
+  out["waiting"] = actor.waiting;
+  out["last_turn_at"] = known_date(actor.last_turn_at);
+  out["failures"] = actor.failures;
+  out["state_bytes"] = actor.state_size ? json::value(*actor.state_size) : json::value(nullptr);
+  return out;
+}
+
 json::object kind_as_json(const kind_summary& kind) {
   json::object out;
   out["name"] = text_of(kind.name);
@@ -131,26 +131,36 @@ response list_actor_kinds(const call& asked) {
       one["shards"] = placed->groups.size();
     }
     one["workflow"] = kind.is_workflow;
+    if (const auto described = asked.node.durable->describe_kind(kind.name)) {
+      one["indexes"] = list_of(described->indexes);
+      if (kind.is_workflow) one["signals"] = list_of(described->signals);
+    }
     one["messages"] = std::move(forms);
     out.push_back(std::move(one));
   }
   return json_response(out);
 }
 
-response list_durable_actors(const call& asked) {
+result<durable_range> durable_range_in(given_values& given) {
   // They stand in the order of durable_range::figure.
   constexpr std::array<std::string_view, 4> figures{"", "waiting", "failures", "last_turn_at"};
-  if (asked.node.durable == nullptr) return nothing_here(asked);
-  auto given = given_values::in_query(asked.request);
   durable_range which;
   which.prefix = given.text("prefix").value_or("");
   which.after = given.text("after").value_or("");
   which.count_max = given.number("count", 1, 1000).value_or(which.count_max);
   const auto first = std::find(figures.begin(), figures.end(), given.text("first").value_or(""));
-  if (const auto wrong = given.fault()) return error_response(*wrong);
-  if (first == figures.end()) return error_response(400, "'first' must be waiting, failures or last_turn_at");
+  if (const auto wrong = given.fault()) return *wrong;
+  if (first == figures.end()) return refused("'first' must be waiting, failures or last_turn_at");
   which.first = static_cast<durable_range::figure>(first - figures.begin());
-  const auto found = asked.node.durable->list_actors(which);
+  return which;
+}
+
+response list_durable_actors(const call& asked) {
+  if (asked.node.durable == nullptr) return nothing_here(asked);
+  auto given = given_values::in_query(asked.request);
+  const auto which = durable_range_in(given);
+  if (!which) return error_response(which.error());
+  const auto found = asked.node.durable->list_actors(*which);
   if (!found) return error_response(found.error());
   json::array actors;
   for (const auto& actor : found->actors) actors.push_back(durable_as_json(actor));

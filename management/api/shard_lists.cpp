@@ -64,7 +64,8 @@ std::vector<boost::json::object> joined_kinds(std::vector<boost::json::object> e
   std::vector<boost::json::object> out;
   for (auto& entry : entries) {
     boost::json::object share;
-    for (const auto* field : {"node", "shards_led", "turns"}) share[field] = entry[field];
+    for (const auto* field : {"node", "shards_led", "turns", "awake", "waiting", "failures"})
+      share[field] = entry[field];
     entry.erase("shards_led");
     if (out.empty() || out.back()["name"] != entry["name"]) {
       out.emplace_back(std::move(entry))["nodes"].emplace_array();

@@ -19,15 +19,6 @@ namespace {
 
 namespace json = boost::json;
 
-response no_shards_alone() {
-  return error_response(409, "this is a standalone node, which has no shards: make it a cluster first");
-}
-
-response no_such_actors(const std::string& name) {
-  return error_response(404, "the cluster has no kind of actors or service named " + in_quotes(name) +
-                                 ": `posthorn actors shards` lists them");
-}
-
 // One command recovers several groups, one after the other.
 struct recovery_of_actors : std::enable_shared_from_this<recovery_of_actors> {
   cluster_view* cluster = nullptr;
@@ -53,6 +44,19 @@ struct recovery_of_actors : std::enable_shared_from_this<recovery_of_actors> {
 
 }  // namespace
 
+response no_shards_alone() {
+  return error_response(409, "this is a standalone node, which has no shards: make it a cluster first");
+}
+
+response no_such_actors(const std::string& name) {
+  return error_response(404, "the cluster has no kind of actors or service named " + in_quotes(name) +
+                                 ": `posthorn actors shards` lists them");
+}
+
+double share_of(const group_record& group) {
+  return (static_cast<double>(group.range.last) - group.range.first + 1) / (UINT32_MAX + 1.0);
+}
+
 std::string name_of_actors(const group_record& group) {
   return group.is_shard() ? group.service : group.kinds.front();
 }
@@ -77,7 +81,7 @@ response list_shards(const call& asked) {
     one.erase("queues");
     one["name"] = text_of(name_of_actors(*group));
     one["kinds"] = list_of(group->kinds);
-    one["share"] = (static_cast<double>(group->range.last) - group->range.first + 1) / (UINT32_MAX + 1.0);
+    one["share"] = share_of(*group);
     one["splits_into"] = group->pieces == 0 ? json::value(nullptr) : json::value(group->pieces);
     out.push_back(std::move(one));
   }

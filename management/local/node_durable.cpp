@@ -3,11 +3,13 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/failed_attempts.hpp"
 #include "broker/durable/forgetting.hpp"
 #include "broker/durable/history.hpp"
 #include "broker/durable/patient_read.hpp"
 #include "broker/metrics_text.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/workflows/run_history.hpp"
 #include "mailbox/message/properties.hpp"
 #include "management/local/node_status.hpp"
 #include "management/views/field_check.hpp"
@@ -40,10 +42,26 @@ http::durable_summary durable_summary_of(const node_context& node, std::string n
   return {std::move(name), true, waiting_in(*port), port->turns.failures, last_turn_of(node, *port)};
 }
 
+std::optional<http::run_summary> run_summary_of(const node_context& node, std::string_view name,
+                                                const actor_state& stored) {
+  constexpr std::size_t failure_size_max = 300;
+  const auto kind = node.actors->find_kind(kind_in(name));
+  if (!kind || !kind->is_workflow || stored.type != kind->state_type) return std::nullopt;
+  const auto run = workflows::record_in(stored.state);
+  if (run.state == workflows::run_state::none) return std::nullopt;
+  const bool has_stopped = node.problems.has(problem_kind::workflow_stopped, stored.path);
+  return http::run_summary{has_stopped ? "stopped" : std::string{workflows::to_string(run.state)},
+                           std::string{cut_between_characters(run.failure, failure_size_max)},
+                           run.started_at,
+                           run.ended_at,
+                           run.step_count,
+                           run.retries};
+}
+
 // Only actors that are awake have these figures.
 std::vector<std::string> foremost_actors(const node_context& node, const http::durable_range& which) {
   using figure = http::durable_range::figure;
-  if (which.first == figure::none) return {};
+  if (which.first == figure::none || !which.index.empty()) return {};
   std::multimap<std::uint64_t, std::string> most;
   node.actors->each_awake([&which, &most](const std::string& name, const queue_port& port) {
     const auto value = which.first == figure::waiting    ? waiting_in(port)
@@ -159,7 +177,10 @@ std::optional<http::kind_description> node_durable::describe_kind(std::string_vi
   http::kind_description out{found->name, found->is_workflow};
   for (const auto& [name, form] : found->forms) {
     if (form.schema) out.messages.push_back({name, form.schema, form.reply_schema, found->is_query(name)});
+    if (found->is_workflow && form.schema && name != found->workflow_input && !found->is_query(name))
+      out.signals.push_back(name);
   }
+  for (const auto& [name, indexer] : found->indexes) out.indexes.push_back(name);
   return out;
 }
 
@@ -185,7 +206,8 @@ bool node_durable::knows(std::string_view actor) const {
 result<http::durable_list> node_durable::list_actors(const http::durable_range& which) const {
   const node_context* const node = node_;
   if (node == nullptr) return not_yet();
-  auto in_order = node->actors->names(which.prefix, which.after, which.count_max + 1);
+  const actor_selection page{which.prefix, which.after, which.count_max + 1, which.index, which.value};
+  auto in_order = which.is_led_only ? led_actor_names(*node, page) : node->actors->names(page);
   if (!in_order) return in_order.error();
   http::durable_list out;
   if (in_order->size() > which.count_max) {
@@ -205,6 +227,7 @@ result<http::durable_list> node_durable::list_actors(const http::durable_range& 
     if (!state) return state.error();
     one.state_size = *state ? (*state)->state.size() : 0;
     read += *one.state_size;
+    if (*state && which.is_led_only) one.run = run_summary_of(*node, one.name, **state);
   }
   return out;
 }
@@ -265,6 +288,33 @@ result<void> node_durable::check_message(std::string_view actor, const http::typ
     return mismatch(plain_complaint(failure.what()));
   }
   return {};
+}
+
+std::vector<std::uint64_t> node_durable::led_groups() const {
+  std::vector<std::uint64_t> out;
+  if (const node_context* const node = node_) {
+    for (const auto& [group, lead] : node->actors->leads_with_kinds()) out.push_back(group.value);
+  }
+  return out;
+}
+
+std::vector<http::step_attempts> node_durable::list_attempts(std::string_view run) const {
+  std::vector<http::step_attempts> out;
+  if (const node_context* const node = node_) {
+    for (auto& one : node->actors->step_failures().of_run(run))
+      out.push_back({std::move(one.execution), one.step, one.count, one.at, std::move(one.reason)});
+  }
+  return out;
+}
+
+std::vector<http::shard_load> node_durable::load_of(const std::vector<std::uint64_t>& groups) {
+  const node_context* const node = node_;
+  return node == nullptr ? std::vector<http::shard_load>{} : counts_.of_shards(*node, groups);
+}
+
+std::vector<http::workflow_summary> node_durable::list_workflows() {
+  const node_context* const node = node_;
+  return node == nullptr ? std::vector<http::workflow_summary>{} : counts_.of_workflows(*node);
 }
 
 result<std::vector<std::string>> node_durable::select_actors(const actor_selection& which) {

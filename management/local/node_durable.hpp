@@ -5,6 +5,7 @@
 
 #include "broker/broker.hpp"
 #include "gateway/core/awaited_replies.hpp"
+#include "management/local/led_actors.hpp"
 #include "management/views/durable_view.hpp"
 
 #include <atomic>
@@ -32,6 +33,10 @@ public:
                                                          std::uint64_t events_before) const override;
   [[nodiscard]] result<void> check_message(std::string_view actor,
                                            const http::typed_json& message) const override;
+  [[nodiscard]] std::vector<std::uint64_t> led_groups() const override;
+  [[nodiscard]] std::vector<http::step_attempts> list_attempts(std::string_view run) const override;
+  [[nodiscard]] std::vector<http::shard_load> load_of(const std::vector<std::uint64_t>& groups) override;
+  [[nodiscard]] std::vector<http::workflow_summary> list_workflows() override;
   [[nodiscard]] result<std::vector<std::string>> select_actors(const actor_selection& which) override;
   [[nodiscard]] result<std::vector<std::string>> forget_actors(
       const std::vector<std::string>& names) override;
@@ -44,6 +49,7 @@ public:
 private:
   std::atomic<node_context*> node_ = nullptr;  // null while the store is read
   const std::shared_ptr<awaited_replies> answers_ = std::make_shared<awaited_replies>();
+  led_actor_counts counts_;
 
   mutable std::mutex mutex_;                               // guards what follows
   std::map<unsigned, std::uint64_t> responses_{{200, 0}};  // by status

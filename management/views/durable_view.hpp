@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -53,6 +54,8 @@ struct kind_description {
   std::string name;
   bool is_workflow = false;
   std::vector<message> messages{};
+  std::vector<std::string> indexes{};
+  std::vector<std::string> signals{};  // only a workflow has them
 
   // Returns null if the kind does not handle this type.
   [[nodiscard]] const message* find(std::string_view type) const {
@@ -63,6 +66,12 @@ struct kind_description {
   }
 };
 
+struct run_summary {
+  std::string state, failure;
+  std::int64_t started_at = 0, ended_at = 0;
+  std::uint32_t step_count = 0, retries = 0;
+};
+
 struct durable_summary {
   std::string name;
   bool is_awake = false;
@@ -70,6 +79,7 @@ struct durable_summary {
   std::uint64_t failures = 0;  // since it woke
   std::int64_t last_turn_at = 0;
   std::optional<std::uint64_t> state_size{};  // nullopt if the state was not read
+  std::optional<run_summary> run{};           // is set in a list, for a workflow's run whose state was read
 };
 
 struct durable_range {
@@ -77,7 +87,42 @@ struct durable_range {
 
   std::string prefix, after;
   std::size_t count_max = 100;
-  figure first = figure::none;  // up to `count_max` actors with the highest values are listed first
+  figure first = figure::none;   // up to `count_max` actors with the highest values are listed first
+  bool is_led_only = false;      // leaves out the actors of the Raft groups that this node only follows
+  std::string index{}, value{};  // these need `is_led_only`, and a prefix with a kind
+};
+
+struct actor_count {
+  std::uint64_t count = 0;
+  bool is_exact = true;  // false if there may be more
+};
+
+struct shard_load {
+  std::uint64_t group = 0;
+  std::uint64_t turns = 0;  // on this node, since its start
+  actor_count actors{};
+};
+
+// The runs of one workflow that this node leads.
+struct workflow_summary {
+  static constexpr std::size_t stopped_max = 100;
+
+  struct stopped_run {
+    std::string name, reason;
+    std::int64_t since = 0;
+  };
+
+  std::string name;
+  std::map<std::string, actor_count> runs{};  // by state, which includes "stopped"
+  std::vector<stopped_run> stopped{};         // the first by name
+};
+
+// The failed attempts of one step: see broker/durable/failed_attempts.hpp.
+struct step_attempts {
+  std::string execution;
+  std::uint32_t step = 0, count = 0;
+  std::int64_t at = 0;
+  std::string reason;
 };
 
 struct durable_list {
@@ -131,6 +176,13 @@ public:
   // Fails with `refused` if the actor could not decode this message.
   [[nodiscard]] virtual result<void> check_message(std::string_view actor,
                                                    const typed_json& message) const = 0;
+
+  // Returns the Raft groups of this program's kinds that this node leads.
+  [[nodiscard]] virtual std::vector<std::uint64_t> led_groups() const = 0;
+  [[nodiscard]] virtual std::vector<step_attempts> list_attempts(std::string_view run) const = 0;
+  // These two count actors in the store, so they are for background jobs. The first takes ids of groups.
+  [[nodiscard]] virtual std::vector<shard_load> load_of(const std::vector<std::uint64_t>& groups) = 0;
+  [[nodiscard]] virtual std::vector<workflow_summary> list_workflows() = 0;
 
   // These two block, and are for a standalone node. The second returns the names of those that existed.
   [[nodiscard]] virtual result<std::vector<std::string>> select_actors(const actor_selection& which) = 0;

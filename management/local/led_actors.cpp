@@ -1,0 +1,125 @@
+#include "management/local/led_actors.hpp"
+
+#include "broker/access_registry.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/requests.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace posthorn {
+namespace {
+
+// The group 0 stands for actors that are not replicated.
+std::vector<group_id> led_groups_of(const node_context& node, const std::string& kind) {
+  const auto access = node.access->snapshot();
+  const auto* const placed = access->placement_of(kind);
+  if (node.others == nullptr || placed == nullptr) return std::vector<group_id>(1);
+  std::vector<group_id> out;
+  for (const auto& [first, group] : placed->groups) {
+    if (node.actors->lead_of(group)) out.push_back(group);
+  }
+  return out;
+}
+
+}  // namespace
+
+result<std::vector<std::string>> led_actor_names(const node_context& node, const actor_selection& which) {
+  if (node.others == nullptr) return node.actors->names(which);
+  std::vector<std::string> prefixes;
+  node.actors->each_kind(
+      [&prefixes](const actor_kind& kind, const kind_stats&) { prefixes.push_back(kind.name + '/'); });
+  std::sort(prefixes.begin(), prefixes.end());
+  std::vector<std::string> out;
+  for (const auto& prefix : prefixes) {
+    if (out.size() == which.count_max) break;
+    if (!prefix.starts_with(which.prefix) && !which.prefix.starts_with(prefix)) continue;
+    const auto groups = led_groups_of(node, prefix.substr(0, prefix.size() - 1));
+    if (groups.empty()) continue;
+    auto part = which;
+    part.prefix = std::max(prefix, which.prefix);
+    part.count_max -= out.size();
+    auto names = node.actors->names(std::move(part), groups);
+    if (!names) return names.error();
+    std::move(names->begin(), names->end(), std::back_inserter(out));
+  }
+  return out;
+}
+
+led_actor_counts::census led_actor_counts::count(const node_context& node, const std::string& kind,
+                                                 const std::string& state) {
+  // The other nodes wait two seconds for a response.
+  constexpr std::chrono::milliseconds time_max{500};
+  constexpr std::size_t page_size = 1000;
+  const auto begun = std::chrono::steady_clock::now();
+  census out{led_groups_of(node, kind)};
+  if (out.led.empty()) return out;
+  {
+    const std::lock_guard guard{mutex_};
+    const auto found = known_.find({kind, state});
+    if (found != known_.end() && found->second.led == out.led && begun < found->second.valid_until)
+      return found->second;
+  }
+  actor_selection page{kind + '/', {}, page_size};
+  if (!state.empty()) page.index = requests::run_state_index;
+  page.value = state;
+  const auto access = node.access->snapshot();
+  out.all.is_exact = false;
+  while (!out.all.is_exact && out.all.count < (state.empty() ? actors_max : runs_max) &&
+         std::chrono::steady_clock::now() < begun + time_max) {
+    // After a change of leader, the index is not ready for a moment.
+    const auto names = node.actors->names(page, out.led);
+    if (!names) break;
+    if (state.empty()) {
+      for (const auto& name : *names) ++out.by_group[access->group_of_actor(name)];
+    }
+    out.all.count += names->size();
+    out.all.is_exact = names->size() < page_size;
+    if (!names->empty()) page.after = names->back();
+  }
+  out.valid_until = begun + std::chrono::milliseconds{static_cast<std::int64_t>(out.all.count)};
+  const std::lock_guard guard{mutex_};
+  known_.insert_or_assign({kind, state}, out);
+  return out;
+}
+
+std::vector<http::shard_load> led_actor_counts::of_shards(const node_context& node,
+                                                          const std::vector<std::uint64_t>& groups) {
+  const auto access = node.access->snapshot();
+  std::map<std::string, census> by_kind;
+  std::vector<http::shard_load> out;
+  for (const auto& [group, lead] : node.actors->leads_with_kinds()) {
+    if (std::find(groups.begin(), groups.end(), group.value) == groups.end()) continue;
+    http::shard_load load{group.value, node.actors->turns_in(group)};
+    for (const auto& kind : access->kinds_of(group)) {
+      if (!by_kind.contains(kind)) by_kind.emplace(kind, count(node, kind, {}));
+      auto& counted = by_kind.at(kind);
+      load.actors.count += counted.by_group[group];
+      load.actors.is_exact = load.actors.is_exact && counted.all.is_exact;
+    }
+    out.push_back(load);
+  }
+  return out;
+}
+
+std::vector<http::workflow_summary> led_actor_counts::of_workflows(const node_context& node) {
+  std::vector<http::workflow_summary> out;
+  node.actors->each_kind([&out](const actor_kind& kind, const kind_stats&) {
+    if (kind.is_workflow) out.push_back({kind.name});
+  });
+  const auto stopped = node.problems.of(problem_kind::workflow_stopped);
+  for (auto& workflow : out) {
+    for (const auto* state : {"running", "compensating", "completed", "failed", "cancelled"})
+      workflow.runs[state] = count(node, workflow.name, state).all;
+    auto& stopped_count = workflow.runs["stopped"];
+    stopped_count.is_exact = stopped.size() < problem_list::entries_max;
+    const auto prefix = actor_registry::path_of(workflow.name) + '/';
+    for (const auto& one : stopped) {
+      if (one.path.starts_with(prefix) && ++stopped_count.count <= http::workflow_summary::stopped_max)
+        workflow.stopped.push_back({std::string{actor_registry::name_of(one.path)}, one.reason, one.since});
+    }
+  }
+  return out;
+}
+
+}  // namespace posthorn
