@@ -1,4 +1,4 @@
-// Sends a durable actor a message, or asks it, by a form that is made of the message's schema.
+// Sends a durable actor a message, asks it, or signals a run, by a form that is made of the message's schema.
 
 import { useState } from 'preact/hooks';
 import { ask } from '../app/api';
@@ -12,6 +12,7 @@ import { shortened } from '../parts/words';
 interface KindForms {
   name: string;
   messages: Record<string, Field[]>;
+  signals?: string[];
 }
 
 interface Reply {
@@ -23,40 +24,52 @@ function reveal(element: Element | null): void {
   element?.scrollIntoView({ block: 'nearest' });
 }
 
-export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
+interface Props {
+  to: string;
+  asks?: boolean;
+  /** For a signal: the run's path in the API, and the type to offer first. */
+  signal?: { path: string; type: string };
+}
+
+export function ActorMessage({ to, asks, signal }: Props) {
   const kinds = usePath<KindForms[]>('/api/actors/kinds', 60_000).answer.value;
   const [name, setName] = useState(to);
-  const [wanted, setWanted] = useState('');
+  const [wanted, setWanted] = useState(signal?.type ?? '');
   const [typed, setTyped] = useState<Typed>({});
   const [reply, setReply] = useState<Reply | null>(null);
-  const forms = kinds.value?.find(kind => name.startsWith(`${kind.name}/`))?.messages ?? {};
-  const types = Object.keys(forms);
+  const ofKind = kinds.value?.find(kind => name.startsWith(`${kind.name}/`));
+  const forms = ofKind?.messages ?? {};
+  const types = (signal && ofKind?.signals) ?? Object.keys(forms);
   const type = types.includes(wanted) ? wanted : (types[0] ?? '');
   const fields = forms[type];
   return (
     <Sheet
-      title={asks ? 'Ask an actor' : 'Send an actor a message'}
+      title={signal ? `Signal ${shortened(to)}` : asks ? 'Ask an actor' : 'Send an actor a message'}
       verb={`${asks ? 'Ask' : 'Send'} ${type}`}
       isReady={!!fields && !name.endsWith('/')}
       run={async () => {
         setReply(null);
-        const message = { name, type, body: messageOf(fields!, typed) };
-        const came = await ask<Reply>('POST', `/api/actors/${asks ? 'ask' : 'send'}`, message);
+        const body = messageOf(fields!, typed);
+        const came = await (signal
+          ? ask<Reply>('POST', `${signal.path}/signal`, { type, body })
+          : ask<Reply>('POST', `/api/actors/${asks ? 'ask' : 'send'}`, { name, type, body }));
         if (!asks) return `${type} was sent to ${shortened(name)}`;
         setReply(came);
         return null;
       }}
     >
       <div class="pair">
-        <label class="field">
-          <span>Actor</span>
-          <input
-            value={name}
-            autocomplete="off"
-            spellcheck={false}
-            onInput={event => setName(event.currentTarget.value)}
-          />
-        </label>
+        {!signal && (
+          <label class="field">
+            <span>Actor</span>
+            <input
+              value={name}
+              autocomplete="off"
+              spellcheck={false}
+              onInput={event => setName(event.currentTarget.value)}
+            />
+          </label>
+        )}
         <label class="field">
           <span>Message</span>
           <select
@@ -81,6 +94,8 @@ export function ActorMessage({ to, asks }: { to: string; asks?: boolean }) {
               typed={typed}
               set={(path, text) => setTyped(before => ({ ...before, [path]: text }))}
             />
+          ) : signal ? (
+            <p class="hint">This workflow accepts no signals.</p>
           ) : (
             <p class="hint">The name of an actor begins with its kind: {all.map(kind => `${kind.name}/`).join(', ')}</p>
           )

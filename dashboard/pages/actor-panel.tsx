@@ -5,6 +5,7 @@ import { useRef } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { link, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
+import type { DurableActor } from '../live/durable';
 import { bodyOf, type Message } from '../live/message';
 import { usePath, usePoll } from '../live/polled';
 import type { Failure } from '../live/protocol';
@@ -18,15 +19,6 @@ import { ForgetActors, mayForget } from './actor-forget';
 import { ActorMessage } from './actor-message';
 import { giveOrder } from './supervision-orders';
 import { StartTrace } from './trace-start';
-
-export interface DurableActor {
-  name: string;
-  awake: boolean;
-  waiting: number;
-  last_turn_at: number | null;
-  failures: number;
-  state_bytes: number | null;
-}
 
 interface Timer {
   name: string;
@@ -52,11 +44,17 @@ export const actorPath = (name: string): string => `/actors/${name}`;
 export const maySend = (): boolean => may('write', '/', 'amq.default');
 
 /** The spaces let a long line break between its fields. */
-const lineOf = (body: unknown): string => JSON.stringify(body, null, 1).replace(/\n */g, ' ');
+export const lineOf = (body: unknown): string => JSON.stringify(body, null, 1).replace(/\n */g, ' ');
 
 const eventsAtOnce = 20;
 
-export function ActorPanel({ name, failure }: { name: string; failure: Failure | undefined }) {
+interface Props {
+  name: string;
+  failure: Failure | undefined;
+  isRun: boolean;
+}
+
+export function ActorPanel({ name, failure, isRun }: Props) {
   const mayRead = isAdministrator.value || may('read', '/', name);
   const before = useRef(0);
   const poll = usePoll(
@@ -99,6 +97,7 @@ export function ActorPanel({ name, failure }: { name: string; failure: Failure |
           </p>
         </div>
       )}
+      {isRun && <a href={link('workflows', ...name.split('/'))}>See the steps of this run</a>}
       <Orders name={name} mayRead={mayRead} isAwake={!!poll.answer.value.value?.awake} />
       {mayRead ? (
         <Answer of={poll.answer.value}>

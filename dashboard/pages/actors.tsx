@@ -1,23 +1,29 @@
 // What does this actor know?
 
+import '../style/workflows.css';
 import { address, setQuery } from '../app/router';
+import { chosenNode } from '../app/scope';
 import { isNarrow } from '../app/settings';
+import { afterIn, type DurableActor, type ListedActor, useActors, useFailures } from '../live/durable';
 import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
 import type { Failure } from '../live/protocol';
 import { hello } from '../live/socket';
-import { useWatched, watchRows } from '../live/stores';
 import { Open } from '../parts/act';
 import { figureColumn } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
+import { HistoryCharts, Sparkline } from '../parts/history';
+import { onNode, withNode } from '../parts/node';
 import { Shape } from '../parts/shapes';
 import { openSheet } from '../parts/sheet';
 import { Command, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { bytes, count, counted, shortened } from '../parts/words';
 import { ForgetActors, mayForget } from './actor-forget';
+import { Gaps, Paging } from './actor-list';
 import { ActorMessage } from './actor-message';
-import { ActorPanel, actorPath, type DurableActor, maySend } from './actor-panel';
+import { ActorPanel, actorPath, maySend } from './actor-panel';
+import { Shards } from './actor-shards';
 
 interface Kind {
   name: string;
@@ -25,9 +31,11 @@ interface Kind {
   waiting: number;
   turns: number;
   failures: number;
+  workflow: boolean;
+  indexes?: string[];
+  /** In a cluster, these have the same figures for each node that leads some of its shards. */
+  nodes?: { node: string }[];
 }
-
-const most = 500;
 
 function State({ actor, failure }: { actor: DurableActor; failure: Failure | undefined }) {
   const [kind, word] = failure
@@ -57,50 +65,50 @@ const figures: Column<DurableActor>[] = [
   figureColumn('Stored', 'state_bytes', 64, bytes),
 ];
 
+/** A kind's figures for the chosen node, or for all. */
+function inChosenNode(kind: Kind): Kind[] {
+  if (!chosenNode.value || !kind.nodes) return [kind];
+  return kind.nodes.filter(one => one.node === chosenNode.value).map(one => ({ ...kind, ...one }));
+}
+
 export function Actors() {
   const { query } = address.value;
   const sort = query.get('sort') ?? '-waiting';
   const chosen = query.get('actor');
   const prefix = filterOf();
-  const after = query.get('after')?.startsWith(prefix) ? query.get('after')! : '';
+  const after = afterIn(prefix);
+  const allKinds = usePath<Kind[]>('/api/actors/kinds', 2000).answer.value.value ?? [];
+  const kinds = allKinds.flatMap(inChosenNode);
+  const kindOf = (name: string) => allKinds.find(one => name.startsWith(`${one.name}/`));
+  const kind = kindOf(prefix);
+  const parts = hello.value?.clustered ? ['actors', 'shards', 'history'] : ['actors', 'history'];
+  const part = (kind && parts.find(one => one === query.get('see'))) || 'actors';
+  const index = kind?.indexes?.find(one => one === query.get('index')) ?? kind?.indexes?.[0];
+  const value = (index && query.get('value')) || '';
   // The node puts those in front that have most of it, wherever their names stand.
   const first = (!after && /^-(waiting|failures|last_turn_at)$/.exec(sort)?.[1]) || '';
-  const found = usePath<{ actors: DurableActor[]; next: string | null }>(
-    `/api/actors/durable?${new URLSearchParams({ prefix, after, first, count: `${most}` })}`,
-    2000,
-  ).answer.value;
+  const found = useActors(part === 'actors' ? prefix : null, value ? { index: index!, value } : { first });
   const list = useWhole({ ...found, value: found.value?.actors }, { sort, name: '', textOf: row => row.name });
-  const ofCluster = usePath<Kind[]>(hello.value?.clustered ? '/api/actors/kinds' : null, 2000).answer.value.value;
-  const own = [
-    ...(useWatched(() => watchRows<Kind>({ what: 'kinds' }), 'kinds').picture.value?.value.rows.values() ?? []),
-  ];
-  const kinds = ofCluster ?? own;
-  const failures = useWatched(() => watchRows<Failure>({ what: 'failures' }), 'failures').picture.value?.value.rows;
-  const stateOf = (row: DurableActor) => <State actor={row} failure={failures?.get(actorPath(row.name))} />;
-  const panel = chosen && <ActorPanel key={chosen} name={chosen} failure={failures?.get(actorPath(chosen))} />;
+  const failureOf = useFailures();
+  const stateOf = (row: DurableActor) => <State actor={row} failure={failureOf(actorPath(row.name))} />;
+  const panel = chosen && (
+    <ActorPanel key={chosen} name={chosen} failure={failureOf(actorPath(chosen))} isRun={!!kindOf(chosen)?.workflow} />
+  );
   if (panel && isNarrow.value) return panel;
-  const next = found.value?.next;
   const shown = found.value?.actors.length ?? 0;
+  // Forgetting takes all actors with the prefix, so it is offered only where the list does too.
+  const isWholePrefix = prefix.includes('/') && !value && !chosenNode.value;
   return (
     <>
       <div class="bar">
         <h1>Durable actors</h1>
         <Filter label="Name prefix" />
         <span class="muted">
-          {shown > 0 && (next || after ? `${count(shown)} are shown` : counted(shown, 'actor'))}
+          {shown > 0 && (found.value?.next || after ? `${count(shown)} are shown` : counted(shown, 'actor'))}
         </span>
         <span class="end">
-          {after && (
-            <button type="button" onClick={() => setQuery({ after: null })}>
-              First page
-            </button>
-          )}
-          {next && (
-            <button type="button" onClick={() => setQuery({ after: next }, 'push')}>
-              Next {count(most)}
-            </button>
-          )}
-          {shown > 0 && prefix.includes('/') && mayForget(prefix) && (
+          <Paging of={found.value} />
+          {shown > 0 && isWholePrefix && mayForget(prefix) && (
             <Open kind="no" run={() => openSheet(<ForgetActors name={prefix} isPrefix />)}>
               Forget these…
             </Open>
@@ -113,32 +121,94 @@ export function Actors() {
         </span>
       </div>
       <Kinds all={kinds} prefix={prefix} />
-      <div class={chosen ? 'beside' : 'whole'}>
-        <div class="whole">
-          <Table
-            label="Durable actors"
-            columns={[
-              { title: 'Name', sort: 'name', width: 'minmax(110px, 2fr)', cell: row => shortened(row.name, 80) },
-              { title: 'State', width: 'minmax(76px, 1fr)', cell: stateOf },
-              ...figures,
-            ]}
-            list={list}
-            keyOf={row => row.name}
-            open={row => setQuery({ actor: row.name }, chosen ? 'replace' : 'push')}
-            isChosen={row => row.name === chosen}
-            sort={sort}
-            onSort={to => setQuery({ sort: to })}
-            phone={row => ({
-              title: shortened(row.name, 34),
-              figure: row.waiting > 0 && `${count(row.waiting)} waiting`,
-              detail: stateOf(row),
-            })}
-            empty={<NoActor prefix={prefix} kind={kinds[0]} />}
-          />
+      {kind && (
+        <div class="bar">
+          <div class="parts" role="tablist">
+            {parts.map(one => (
+              <button
+                key={one}
+                type="button"
+                role="tab"
+                aria-selected={one === part}
+                onClick={() => setQuery({ see: one })}
+              >
+                {one}
+              </button>
+            ))}
+          </div>
+          {index && part === 'actors' && (
+            <Search key={kind.name + value} indexes={kind.indexes!} index={index} value={value} />
+          )}
         </div>
-        {panel}
-      </div>
+      )}
+      <Gaps of={found.value} />
+      {part === 'shards' && <Shards kind={kind!.name} />}
+      {part === 'history' && <HistoryCharts of="kind" name={kind!.name} />}
+      {part === 'actors' && (
+        <div class={chosen ? 'beside' : 'whole'}>
+          <div class="whole">
+            <Table
+              label="Durable actors"
+              columns={[
+                { title: 'Name', sort: 'name', width: 'minmax(110px, 2fr)', cell: row => shortened(row.name, 80) },
+                { title: 'State', width: 'minmax(76px, 1fr)', cell: stateOf },
+                ...withNode<ListedActor>(figures),
+              ]}
+              list={list}
+              keyOf={row => row.name}
+              open={row => setQuery({ actor: row.name }, chosen ? 'replace' : 'push')}
+              isChosen={row => row.name === chosen}
+              sort={sort}
+              onSort={to => setQuery({ sort: to })}
+              phone={row => ({
+                title: shortened(row.name, 34),
+                figure: row.waiting > 0 && `${count(row.waiting)} waiting`,
+                detail: (
+                  <>
+                    {stateOf(row)}
+                    {onNode(row.node)}
+                  </>
+                ),
+              })}
+              empty={
+                value ? (
+                  <Empty title={`No actor’s ${shortened(index!)} is “${shortened(value)}”`} />
+                ) : (
+                  <NoActor prefix={prefix} kind={allKinds[0]} />
+                )
+              }
+            />
+          </div>
+          {panel}
+        </div>
+      )}
     </>
+  );
+}
+
+function Search({ indexes, index, value }: { indexes: string[]; index: string; value: string }) {
+  return (
+    <form
+      class="end search"
+      onSubmit={event => {
+        event.preventDefault();
+        const fields = new FormData(event.currentTarget);
+        setQuery({ index: `${fields.get('index')}`, value: `${fields.get('value')}`, after: null }, 'push');
+      }}
+    >
+      <select
+        name="index"
+        aria-label="Index"
+        value={index}
+        onChange={event => setQuery({ index: event.currentTarget.value, value: null })}
+      >
+        {indexes.map(one => (
+          <option key={one}>{one}</option>
+        ))}
+      </select>
+      <input name="value" aria-label="Value in the index" placeholder="exact value" defaultValue={value} />
+      <button type="submit">Find</button>
+    </form>
   );
 }
 
@@ -150,7 +220,9 @@ function Kinds({ all, prefix }: { all: Kind[]; prefix: string }) {
           key={kind.name}
           type="button"
           aria-pressed={prefix.startsWith(`${kind.name}/`)}
-          onClick={() => setQuery({ name: prefix === `${kind.name}/` ? null : `${kind.name}/`, after: null })}
+          onClick={() =>
+            setQuery({ name: prefix === `${kind.name}/` ? null : `${kind.name}/`, after: null, value: null })
+          }
         >
           <b>{shortened(kind.name, 24)}</b>
           <span class="hint">
@@ -160,6 +232,7 @@ function Kinds({ all, prefix }: { all: Kind[]; prefix: string }) {
             {counted(kind.turns, 'turn')}
             {kind.failures > 0 && `, ${count(kind.failures)} failed`}
           </span>
+          <Sparkline of="kind" name={kind.name} />
         </button>
       ))}
     </div>
@@ -167,13 +240,7 @@ function Kinds({ all, prefix }: { all: Kind[]; prefix: string }) {
 }
 
 function NoActor({ prefix, kind }: { prefix: string; kind: Kind | undefined }) {
-  if (kind && hello.value?.clustered && !prefix.includes('/')) {
-    return (
-      <Empty title="Choose a kind">
-        <p>Without one, this lists only the actors that run on {hello.value.node}.</p>
-      </Empty>
-    );
-  }
+  if (kind && chosenNode.value) return <Empty title={`No such actor runs on ${shortened(chosenNode.value)}`} />;
   return prefix ? (
     <Empty title={`No actor’s name begins with “${shortened(prefix)}”`}>
       <button type="button" onClick={() => setQuery({ name: null, after: null })}>

@@ -1,0 +1,166 @@
+// The runs of each workflow, by state.
+
+import '../style/workflows.css';
+import { address, go, link, names, setQuery } from '../app/router';
+import { type Count, inScope, type RunSummary, useActors } from '../live/durable';
+import { useWhole } from '../live/lists';
+import { type Polled, usePath } from '../live/polled';
+import { Filter, filterOf } from '../parts/filter';
+import { Sparkline } from '../parts/history';
+import { withNode } from '../parts/node';
+import { Answer, Empty, When } from '../parts/states';
+import { Table } from '../parts/table';
+import { printable, shortened } from '../parts/words';
+import { atLeast, Gaps, Paging } from './actor-list';
+import { elapsed, RunState, WorkflowRun } from './workflow-run';
+
+interface Workflow {
+  name: string;
+  runs: Record<string, Count>;
+  stopped: { name: string; node: string; reason: string; since: number }[];
+}
+
+type Row = RunSummary & { name: string; node: string };
+
+const states = ['running', 'stopped', 'compensating', 'failed', 'cancelled', 'completed'];
+
+export function Workflows() {
+  const [, kind, id] = names.value;
+  return kind && id ? <WorkflowRun key={address.value.path} kind={kind} id={id} /> : <Kinds wanted={kind} />;
+}
+
+function Kinds({ wanted }: { wanted: string | undefined }) {
+  const answer = usePath<{ workflows: Workflow[] }>(inScope('/api/workflows'), 2000).answer.value;
+  const all = answer.value?.workflows;
+  const chosen = all?.find(one => !wanted || one.name === wanted);
+  return (
+    <>
+      <div class="bar">
+        <h1>Workflows</h1>
+        {chosen && <Filter label="Run id prefix" />}
+      </div>
+      <div class="kinds">
+        {all?.map(({ name, runs }) => (
+          <button
+            key={name}
+            type="button"
+            aria-pressed={name === chosen?.name}
+            onClick={() => go(link('workflows', name))}
+          >
+            <b>{shortened(name, 24)}</b>
+            <span class="hint">
+              {atLeast(runs.running!)} running, {atLeast(runs.failed!)} failed
+              {runs.stopped!.count > 0 && (
+                <>
+                  , <b class="fault">{atLeast(runs.stopped!)} stopped</b>
+                </>
+              )}
+            </span>
+            <Sparkline of="kind" name={name} />
+          </button>
+        ))}
+      </div>
+      <Answer of={answer}>
+        {() =>
+          chosen ? (
+            <Runs workflow={chosen} summary={answer} />
+          ) : (
+            <Empty title={wanted ? `There is no workflow “${shortened(wanted)}”` : 'No workflow yet'}>
+              <p>Workflows run in programs that link libposthorn and add a workflow_kind.</p>
+            </Empty>
+          )
+        }
+      </Answer>
+    </>
+  );
+}
+
+function Runs({ workflow, summary }: { workflow: Workflow; summary: Polled<unknown> }) {
+  const { query } = address.value;
+  const state = states.find(one => one === query.get('state'));
+  const sort = query.get('sort') ?? '';
+  const prefix = `${workflow.name}/${filterOf()}`;
+  // The index of states has a stopped run as running, or not at all.
+  const isStopped = state === 'stopped';
+  const page = useActors(isStopped ? null : prefix, state ? { index: 'state', value: state } : {});
+  const stopped = workflow.stopped.map(one => ({ ...one, state: 'stopped', started_at: null, failure: one.reason }));
+  const listed = page.value?.actors.flatMap(({ name, node, run }) => {
+    const stop = stopped.find(one => one.name === name);
+    return run ? { name, node, ...run, failure: stop?.failure ?? run.failure } : (stop ?? []);
+  });
+  const list = useWhole<Row>(
+    isStopped
+      ? { at: summary.at, error: null, value: stopped.filter(one => one.name.startsWith(prefix)) }
+      : { ...page, value: listed },
+    { sort, name: prefix, textOf: row => row.name },
+  );
+  const hrefOf = (row: Row) => link('workflows', ...row.name.split('/'));
+  const took = (row: Row) => row.started_at && elapsed(row.started_at, row.ended_at);
+  return (
+    <>
+      <div class="bar">
+        <div class="parts states" role="tablist">
+          {[undefined, ...states].map(one => (
+            <button
+              key={one}
+              type="button"
+              role="tab"
+              aria-selected={one === state}
+              onClick={() => setQuery({ state: one ?? null, after: null })}
+            >
+              {one ?? 'all'}{' '}
+              {one && <b class={one === 'stopped' && stopped[0] ? 'fault' : ''}>{atLeast(workflow.runs[one]!)}</b>}
+            </button>
+          ))}
+        </div>
+        <span class="end">
+          {isStopped && workflow.runs.stopped!.count > stopped.length && `The first ${stopped.length} are shown`}
+          <Paging of={page.value} />
+        </span>
+      </div>
+      <Gaps of={page.value} />
+      <Table
+        label="Runs"
+        columns={[
+          {
+            title: 'Run',
+            sort: 'name',
+            width: 'minmax(120px, 1.5fr)',
+            cell: row => <a href={hrefOf(row)}>{shortened(row.name)}</a>,
+          },
+          { title: 'State', sort: 'state', width: '110px', cell: row => <RunState state={row.state} /> },
+          ...withNode<Row>([
+            {
+              title: 'Started',
+              sort: 'started_at',
+              width: '116px',
+              isNumber: true,
+              cell: row => row.started_at && <When at={row.started_at} />,
+            },
+            { title: 'Duration', width: '84px', isNumber: true, cell: took },
+            {
+              title: 'Steps',
+              sort: 'step_count',
+              width: '44px',
+              isNumber: true,
+              from: 640,
+              cell: row => row.step_count,
+            },
+            { title: 'Reason', width: 'minmax(0, 4fr)', cell: row => printable(row.failure ?? '') },
+          ]),
+        ]}
+        list={list}
+        keyOf={row => row.name}
+        hrefOf={hrefOf}
+        sort={sort}
+        onSort={to => setQuery({ sort: to })}
+        phone={row => ({
+          title: shortened(row.name, 34),
+          figure: <RunState state={row.state} />,
+          detail: printable(row.failure ?? '') || took(row),
+        })}
+        empty={<Empty title={`No ${state ?? ''} runs${filterOf() && ' with this prefix'}`} />}
+      />
+    </>
+  );
+}
