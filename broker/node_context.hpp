@@ -9,6 +9,7 @@
 #include "base/log_rate_limiter.hpp"
 #include "broker/durable/trace_context.hpp"
 #include "broker/fault_plan.hpp"
+#include "broker/flow_meter.hpp"
 #include "broker/journal.hpp"
 #include "broker/log_severity.hpp"
 #include "broker/message_tracer.hpp"
@@ -203,6 +204,7 @@ struct node_context {
 
   // Every publish reads its flags, so it stands apart from the counters that are written all the time.
   message_tracer tracer{system};
+  flow_meter flows;
 
   // The broker stops: no actor that ends now comes back before the next start.
   std::atomic<bool> stopping{false};

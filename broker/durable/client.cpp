@@ -118,6 +118,12 @@ struct client::state : std::enable_shared_from_this<client::state> {
     context.mark_fan_out(message, targets.size());
     if (context.tracer.is_watching()) [[unlikely]]
       context.tracer.on_published(where->vhost(), *message, targets, "the program");
+    if (context.flows.is_on()) [[unlikely]] {
+      flow_batch sent;
+      sent.add_route(context.flows, where->vhost(), {flow_role::publisher, flow_end::program}, exchange,
+                     targets);
+      sent.commit();
+    }
     if (!histories.empty()) {
       remember passed;
       for (const auto passed_by : histories) passed.passed.push_back({std::string{passed_by}, message});

@@ -101,8 +101,17 @@ private:
     parts_.node->log(node_context::severity::warning, "a consumer was cancelled: " + why);
   }
 
+  void count_delivery() const {
+    const auto vhost = parts_.node->actors_vhost.lock();
+    if (!vhost) return;
+    const flow_end queue{flow_role::queue, parts_.queue->origin->name};
+    parts_.node->flows.count({{{vhost->name(), queue, {flow_role::consumer, flow_end::program}}, 1}});
+  }
+
   void take(delivery d) {
     parts_.node->tracer.on_delivered(d, parts_.queue->origin->name, "the program", true);
+    if (parts_.node->flows.is_on()) [[unlikely]]
+      count_delivery();
     // The callback may move the held message elsewhere, so this reference keeps it for the signal handler.
     const auto message = d.message;
     const crash_log::handling handling{crashes_->file_for_signals(), described_,

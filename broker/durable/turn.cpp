@@ -151,6 +151,10 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
       p_.node.actors->route(p_.where, *message, {.chance = p_.node.next_chance(), .histories = &histories});
   p_.node.mark_fan_out(message, targets.size());
   p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
+  if (p_.node.flows.is_on()) [[unlikely]] {
+    const flow_end self{flow_role::actor, p_.kind.name};
+    p_.sent.flows.add_route(p_.node.flows, p_.where.vhost(), self, message->exchange(), targets);
+  }
   if (p_.is_unstored) {
     for (const auto& port : targets) p_.sent.pass(*port, message);
     return;

@@ -145,6 +145,10 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   node_.mark_fan_out(*copy, targets.size());
   node_.tracer.on_dead_letter(port_.origin->name, dead, **copy);
   next.note_passage(vhost, histories, *copy);
+  if (node_.flows.is_on()) [[unlikely]] {
+    const auto self = flow_end::of_mailbox(port_.origin->name, !port_.path.empty());
+    next.flows.add_route(node_.flows, where->vhost(), self, (*copy)->exchange(), targets);
+  }
   bool all_added = true;
   for (const auto& target : targets)
     all_added = add_letter(next, port_.origin->journal, *target, *copy, all_or_none, now) && all_added;

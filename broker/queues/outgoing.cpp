@@ -118,6 +118,7 @@ void outgoing::append(outgoing&& later) {
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);
+  flows.append(std::move(later.flows));
   if (!answers_to) answers_to = std::move(later.answers_to);
   if (histories.expired()) histories = std::move(later.histories);
 }
@@ -130,6 +131,7 @@ void outgoing::note_passage(const std::shared_ptr<vhost_port>& vhost,
 }
 
 void outgoing::hand_over() {
+  flows.commit();
   for (auto& p : parcels) p.to->post(std::move(p.messages));
   parcels.clear();
   for (const auto& answer : std::exchange(answers, {})) answers_to->answer(answer->routing_key(), answer);

@@ -7,6 +7,7 @@
 // Ownership   a plain value of the actor that sends; shared with the committer, and not changed, while it is written.
 #pragma once
 
+#include "broker/flow_meter.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "persist/tables/actor_records.hpp"
 
@@ -47,6 +48,7 @@ struct outgoing {
   // Answers to clients that wait for them without a queue, and who takes these.
   std::vector<envelope_ptr> answers;
   std::shared_ptr<const direct_answers> answers_to;
+  flow_batch flows;  // is counted when the messages are handed over
 
   [[nodiscard]] bool empty() const noexcept {
     return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&

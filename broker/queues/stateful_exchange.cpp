@@ -302,6 +302,10 @@ private:
   void send_on(envelope_ptr message, const destinations& to, bool is_due, std::int64_t now) {
     if (!to.histories.empty()) outgoing_.note_passage(origin_.vhost.lock(), to.histories, message);
     node_.mark_fan_out(message, to.ports.size());
+    if (node_.flows.is_on() && to.where) [[unlikely]] {
+      const flow_end self{flow_role::exchange, origin_.name};
+      outgoing_.flows.add_route(node_.flows, to.where->vhost(), self, "", to.ports);
+    }
     const auto& from = origin_.journal;
     for (const auto& port : to.ports) {
       const bool is_limited = rejects_overflow(*port);

@@ -33,6 +33,7 @@
 #include "gateway/amqp091/requests.hpp"
 #include "gateway/amqp091/server_context.hpp"
 #include "gateway/amqp091/wire.hpp"
+#include "gateway/core/client_flow.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/client_report.hpp"
 #include "gateway/core/queue_traffic.hpp"
@@ -234,6 +235,8 @@ private:
   void tell(std::string_view event, const channel& c, const channel_holder& consumer) const;
   // The queue remembers who left, and why.
   void tell_departure(const channel& c, const channel_holder& consumer, std::string_view why) const;
+  // The client's counters for the flow meter. Call this only while the meter is on.
+  client_flow& flow();
 
   // --- the firehose: session_trace.cpp ---
   [[nodiscard]] bool is_traced() const noexcept { return vhost_->is_traced.load(std::memory_order_relaxed); }
@@ -271,6 +274,7 @@ private:
   const std::string& peer_;
   buffer& out_;
   message_tracer& tracer_ = server_.node.context().tracer;
+  flow_meter& flows_ = server_.node.context().flows;
   quota_registry& quotas_ = *server_.node.context().quotas;
 
   // the virtual host
@@ -296,7 +300,8 @@ private:
     // Those to one exchange, one after another.
     std::shared_ptr<exchange_stats> exchange;
     std::uint64_t exchange_in = 0, exchange_out = 0, exchange_unwanted = 0;
-  } uncounted_;  // publishes of this chunk of input, which the figures do not have yet
+  } uncounted_;                        // publishes of this chunk of input, which the figures do not have yet
+  std::unique_ptr<client_flow> flow_;  // null until the flow meter is on for the first time
 
   // while publishes have to wait
   bool in_line_ = false;                         // among those who wait for room in the node

@@ -284,6 +284,10 @@ void session::on_fetched(channel& c, const request& r, const fetched& answer) {
   c.count(holder.no_ack ? node_total::get_no_ack : node_total::get);
   if (d.redelivered) c.count(node_total::redeliver);
   if (is_traced()) trace_delivery(c, d, holder.queue->name);
+  if (flows_.is_on()) {
+    flow().on_delivered(holder.queue);
+    flow().commit();
+  }
   tracer_.on_delivered(d, holder.queue->name, peer_, !holder.no_ack);
   const auto tag = queue_traffic::enter_delivery(c, r.holder, d);
   std::optional<std::string> changed;
@@ -344,6 +348,7 @@ void session::send_deliveries(const std::vector<delivery>& all) {
   const queue_traffic::holder_position* to = nullptr;
   consumer_id last{};
   const bool traced = is_traced();
+  auto* const metered = flows_.is_on() ? &flow() : nullptr;
   std::optional<std::string> changed;
   for (const auto& d : all) {
     if (d.to != last) {
@@ -365,6 +370,8 @@ void session::send_deliveries(const std::vector<delivery>& all) {
       c.count(node_total::redeliver);
     if (traced) [[unlikely]]
       trace_delivery(c, d, holder.queue->name);
+    if (metered != nullptr) [[unlikely]]
+      metered->on_delivered(holder.queue);
     tracer_.on_delivered(d, holder.queue->name, peer_, !holder.no_ack);
     const auto& m = *d.message;
     const auto properties = shown(holder, d, changed);
@@ -373,6 +380,8 @@ void session::send_deliveries(const std::vector<delivery>& all) {
                    m.body(), terms_.frame_max, out_);
     traffic_.owe_credit(holder, m.footprint());
   }
+  if (metered != nullptr) [[unlikely]]
+    metered->commit();
   fault_site("amqp.delivered", peer_);
 }
 

@@ -255,6 +255,8 @@ void session::forward(channel& c, const envelope_ptr& message, const std::vector
                       bool mandatory, bool has_lease) {
   if (tracer_.is_watching()) [[unlikely]]
     tracer_.on_published(vhost_->name(), *message, queues, peer_, replies.known);
+  if (flows_.is_on()) [[unlikely]]
+    flow().on_published(message->exchange(), queues);
   traffic_.publish(c, message, queues);
   if (c.confirming && c.timed.number == 0) c.timed = {c.published.last(), actor_status::now()};
   if (uncounted_.exchange != figures) {
@@ -383,6 +385,8 @@ void session::count_for_exchange() {
 
 void session::count_publishes() {
   count_for_exchange();
+  if (flow_) [[unlikely]]
+    flow_->commit();
   if (quotas_.is_in_use()) [[unlikely]]
     quotas_.count(*vhost_->account, uncounted_.copies, uncounted_.size_sum);
   auto& figures = server_.node.context().figures;

@@ -144,6 +144,13 @@ void session::tell_departure(const channel& c, const channel_holder& consumer, s
       departed_consumer{std::move(who), std::string{why.substr(0, text_max)}, server_.node.context().now()});
 }
 
+client_flow& session::flow() {
+  if (!flow_)
+    flow_ =
+        std::make_unique<client_flow>(flows_, vhost_->name(), flow_name_of(terms_.properties, terms_.user));
+  return *flow_;
+}
+
 void session::describe(client_report& to, std::int64_t passed) const {
   to.user = terms_.user;
   to.vhost = vhost_->name();

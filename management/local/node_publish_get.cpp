@@ -205,6 +205,12 @@ void publish_on(broker* running, http::publish_order order,
     for (const auto name : histories) passed.passed.push_back({std::string{name}, message});
     vhost->post(std::move(passed));
   }
+  if (node.flows.is_on()) {
+    flow_batch sent;
+    sent.add_route(node.flows, order.vhost, {flow_role::publisher, order.user + " over HTTP"}, order.exchange,
+                   queues);
+    sent.commit();
+  }
   node.figures.add(node_event::received);
   node.figures.add(node_event::routed, queues.size());
   exchange->figures->add(node.now(), 1, queues.size(), queues.empty() ? 1 : 0);

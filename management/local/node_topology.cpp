@@ -58,6 +58,11 @@ std::int64_t node_topology::now() const {
   return running == nullptr ? 0 : running->context().now();
 }
 
+std::shared_ptr<http::flow_sample> node_topology::sample_flow(const std::vector<client_report>& clients) {
+  broker* const running = broker_;
+  return running == nullptr ? nullptr : flow_.sample(*running, clients);
+}
+
 void node_topology::change(http::topology_order order, answer_function answer) {
   using enum refusal::kind;
   broker* const running = broker_;

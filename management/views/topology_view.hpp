@@ -13,8 +13,15 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
+
+namespace posthorn {
+struct client_report;
+}
 
 namespace posthorn::http {
+
+struct flow_sample;
 
 struct queue_purge {
   std::string queue;
@@ -40,6 +47,14 @@ public:
   [[nodiscard]] virtual std::int64_t now() const = 0;
   // Replies when the change is applied and durable, or with the reason why it was rejected.
   virtual void change(topology_order order, std::function<void(std::optional<refusal>)> answer) = 0;
+
+  // Returns this node's part of the flow map if it was sampled a moment ago, or else null.
+  [[nodiscard]] virtual std::shared_ptr<flow_sample> recent_flow() { return nullptr; }
+  // Samples it, and keeps the flow meter on. `clients` are this node's. Returns null while the node starts.
+  [[nodiscard]] virtual std::shared_ptr<flow_sample> sample_flow(
+      const std::vector<client_report>& /*clients*/) {
+    return nullptr;
+  }
 };
 
 }  // namespace posthorn::http

@@ -1,0 +1,185 @@
+#include "management/local/node_flow.hpp"
+
+#include "broker/actor_registry.hpp"
+#include "broker/broker.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/queues/working_port.hpp"
+#include "gateway/core/client_flow.hpp"
+#include "gateway/core/client_report.hpp"
+#include "management/views/flow_graph.hpp"
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <optional>
+#include <utility>
+
+namespace posthorn {
+namespace {
+
+std::int64_t flow_clock() {
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+}
+
+bool is_flow_fresh(const http::flow_sample* sample, std::int64_t age) {
+  return sample != nullptr && age < (sample->is_starting ? 500 : sample->refresh_ms * 3 / 4);
+}
+
+std::uint64_t messages_in(const queue_port& port) {
+  constexpr auto order = std::memory_order_relaxed;
+  if (port.stream) return port.stream->lag_max.load(order);
+  return port.ready.load(order) + port.held.load(order) + port.delayed.load(order) +
+         port.dead_waiting.load(order);
+}
+
+// Returns false for a proxy, whose figures are reported by the node that runs the mailbox.
+bool runs_here(const queue_port& port) { return !port.is_proxy() && (!port.is_replicated() || port.lead); }
+
+}  // namespace
+
+class node_flow::builder {
+public:
+  explicit builder(http::flow_graph& graph) : graph_{graph} {}
+
+  std::size_t place_of(flow_role role, const std::string& vhost, const std::string& name) {
+    const auto [place, is_new] =
+        places_[vhost][static_cast<std::size_t>(role)].try_emplace(name, graph_.boxes.size());
+    if (is_new) graph_.boxes.push_back({{role, vhost, name}});
+    return place->second;
+  }
+  // The reference is valid until the next box is added.
+  http::flow_box& box(flow_role role, const std::string& vhost, const std::string& name) {
+    const auto place = place_of(role, vhost, name);
+    return graph_.boxes[place];
+  }
+  void link(const std::string& vhost, const flow_end& from, const flow_end& to, double rate) {
+    graph_.links.push_back({place_of(from.role, vhost, from.name), place_of(to.role, vhost, to.name), rate});
+  }
+
+  // Call this before anything else is added, because it draws the bindings of the queues that are known by then.
+  void add_topology(const topology& where, std::int64_t now) {
+    const auto& vhost = where.vhost();
+    where.for_each_queue([this, &vhost, now](const queue_ptr& queue) {
+      if (queue->of_actor || !queue->port) return;
+      const working_port port{*queue};
+      if (runs_here(*port)) add_mailbox(box(flow_role::queue, vhost, queue->name), *port, now);
+    });
+    where.for_each_exchange([this, &vhost, now](const exchange_state& exchange) {
+      const auto& name = exchange.definition.name;
+      if (exchange.bindings.size() == 0 && !exchange.own_mailbox) return;
+      const auto place = place_of(flow_role::exchange, vhost, name);
+      graph_.boxes[place].count = 1;
+      if (exchange.delays && exchange.own_mailbox && exchange.own_mailbox->port) {
+        const working_port port{*exchange.own_mailbox};
+        if (runs_here(*port)) add_mailbox(graph_.boxes[place], *port, now);
+      }
+      const auto& queues = places_[vhost][static_cast<std::size_t>(flow_role::queue)];
+      exchange.bindings.for_each([this, &queues, place](const std::string&, const binding_ptr& binding) {
+        const auto queue = queues.find(binding->destination);
+        if (binding->kind == destination_kind::queue && queue != queues.end())
+          graph_.links.push_back({place, queue->second, 0});
+      });
+    });
+  }
+
+  // A consumer is on the map even if it gets nothing; a publisher only while the meter has a rate for it.
+  void add_client(const client_report& client) {
+    const auto name = amqp091::flow_name_of(client.properties, client.user);
+    bool publishes = false, consumes = false;
+    for (const auto& channel : client.channels) {
+      publishes = publishes || channel.passed[static_cast<std::size_t>(node_total::publish)] != 0;
+      consumes = consumes || !channel.consumers.empty();
+      for (const auto& consumer : channel.consumers)
+        link(client.vhost, {flow_role::queue, consumer.queue}, {flow_role::consumer, name}, 0);
+    }
+    if (consumes) ++box(flow_role::consumer, client.vhost, name).count;
+    if (publishes && places_[client.vhost][static_cast<std::size_t>(flow_role::publisher)].contains(name))
+      ++box(flow_role::publisher, client.vhost, name).count;
+  }
+
+private:
+  static void add_mailbox(http::flow_box& to, const queue_port& port, std::int64_t now) {
+    to.count = 1;
+    to.waiting = messages_in(port);
+    to.consumers = port.consumers.load(std::memory_order_relaxed);
+    to.is_stream = port.stream != nullptr;
+    const auto* const stats = port.known_figures();
+    if (stats == nullptr || port.stream) return;
+    const auto rates = stats->rates(now);
+    to.growth = rates[queue_event_count] + rates[queue_event_count + 1];
+  }
+
+  using places = boost::unordered_flat_map<std::string, std::size_t>;
+  http::flow_graph& graph_;
+  std::map<std::string, std::array<places, http::flow_role_names.size()>>
+      places_;  // by virtual host and role
+};
+
+std::shared_ptr<http::flow_sample> node_flow::recent() {
+  const std::lock_guard guard{mutex_};
+  return is_flow_fresh(last_.get(), flow_clock() - sampled_at_) ? last_ : nullptr;
+}
+
+std::shared_ptr<http::flow_sample> node_flow::sample(broker& running,
+                                                     const std::vector<client_report>& clients) {
+  const std::lock_guard guard{mutex_};
+  const auto now = flow_clock();
+  if (is_flow_fresh(last_.get(), now - sampled_at_)) return last_;
+  auto& node = running.context();
+  auto out = std::make_shared<http::flow_sample>();
+  builder to{out->graph};
+  for (const auto& vhost : running.vhosts()) to.add_topology(*vhost->snapshot(), node.now());
+  const auto reading = node.flows.read();
+  for (const auto& [edge, rate] : reading.rates) to.link(edge.vhost, edge.from, edge.to, rate);
+  for (const auto& client : clients) to.add_client(client);
+  if (reading.is_starting) trends_.clear();
+  const auto awake = add_kinds(running, to, now - sampled_at_);
+  out->is_starting = reading.is_starting;
+  out->is_incomplete = reading.is_incomplete;
+  // The work for a sample grows with these numbers, so a large node is sampled less often.
+  const auto size = out->graph.boxes.size() + out->graph.links.size() + clients.size() + awake / 4;
+  out->refresh_ms = std::clamp<std::int64_t>(static_cast<std::int64_t>(size / 2), 2000, 10'000);
+  sampled_at_ = now;
+  return last_ = std::move(out);
+}
+
+std::size_t node_flow::add_kinds(broker& running, builder& to, std::int64_t passed) {
+  const auto& node = running.context();
+  const auto vhost = node.actors_vhost.lock();
+  if (!vhost) return 0;
+  std::map<std::string, kind_trend, std::less<>> kinds;
+  node.actors->each_kind([&kinds, &to, &vhost](const actor_kind& kind, const kind_stats& stats) {
+    kinds[kind.name].failures = stats.failure_count();
+    to.box(flow_role::actor, vhost->name(), kind.name).is_activity = kind.activity.run || kind.worker_queue;
+  });
+  std::size_t awake = 0;
+  node.actors->each_awake([&kinds, &awake](std::string_view name, const queue_port& port) {
+    ++awake;
+    const auto waiting = messages_in(port);
+    const auto kind = waiting == 0 ? kinds.end() : kinds.find(name.substr(0, name.find('/')));
+    if (kind != kinds.end()) kind->second.waiting += waiting;
+  });
+  const auto seconds = static_cast<double>(std::max<std::int64_t>(passed, 1)) / 1000;
+  const auto weight = std::exp(-seconds / 4);
+  const auto average = [seconds, weight](double rate, std::uint64_t from, std::uint64_t until) {
+    return rate * weight + (static_cast<double>(until) - static_cast<double>(from)) / seconds * (1 - weight);
+  };
+  for (auto& [name, kind] : kinds) {
+    if (const auto before = trends_.find(name); before != trends_.end()) {
+      kind.growth = average(before->second.growth, before->second.waiting, kind.waiting);
+      kind.failure_rate = average(before->second.failure_rate, before->second.failures, kind.failures);
+    }
+    auto& box = to.box(flow_role::actor, vhost->name(), name);
+    box.count = 1;
+    box.waiting = kind.waiting;
+    box.growth = kind.growth;
+    box.failures = kind.failure_rate;
+  }
+  trends_ = std::move(kinds);
+  return awake;
+}
+
+}  // namespace posthorn
