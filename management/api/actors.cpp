@@ -9,6 +9,8 @@
 // Without `path` it is the whole tree, without `depth` all levels (0: the actor alone), without `children_max` no more than
 // 1,000 children of any one supervisor; `children` always says how many there are.
 //
+// In a cluster, `node=NAME` selects the node whose tree is meant (management/api/placement.cpp).
+//
 // A path that is no path, or a wrong query, is 400; a path that nothing has is 404; what cannot be done just now is 409.
 // An actor's path has escapes of its own: /vhosts/%2F is path=/vhosts/%252F in a URL.
 #include "base/readable_text.hpp"
@@ -147,8 +149,8 @@ struct question {
   event_range events{};
 };
 
-result<question> question_of(actor_call call, std::string_view query) {
-  const auto parameters = parse_query(query);
+result<question> question_of(actor_call call, const http::call& asked) {
+  const auto parameters = parse_query(asked.request.query);
   if (!parameters) return parameters.error();
   question out;
   std::vector<std::string_view> seen;
@@ -167,6 +169,9 @@ result<question> question_of(actor_call call, std::string_view query) {
       return refused("unknown parameter " + as_utf8(name) + ": expected count, from or to");
     } else if (name == "path") {
       out.path = value;
+    } else if (name == "node") {
+      if (value != asked.node.broker.node_name())
+        return error{errc::unreachable, "there is no node " + in_quotes(value)};
     } else if (call == actor_call::list && name == "depth") {
       const auto depth = whole_number(name, value, 0, 1000);
       if (!depth) return depth.error();
@@ -189,7 +194,7 @@ result<question> question_of(actor_call call, std::string_view query) {
 
 // Does something to the actor that the query names.
 response order(const call& asked, result<void> (actor_tree_view::*what)(std::string_view)) {
-  const auto wanted = question_of(actor_call::order, asked.request.query);
+  const auto wanted = question_of(actor_call::order, asked);
   if (!wanted) return error_of(wanted.error());
   const auto outcome = (asked.node.actors.*what)(*wanted->path);
   return outcome ? done() : error_of(outcome.error());
@@ -198,7 +203,7 @@ response order(const call& asked, result<void> (actor_tree_view::*what)(std::str
 }  // namespace
 
 response list_actors(const call& asked) {
-  const auto wanted = question_of(actor_call::list, asked.request.query);
+  const auto wanted = question_of(actor_call::list, asked);
   if (!wanted) return error_of(wanted.error());
   const auto found = asked.node.actors.list_actors(wanted->path.value_or("/"), wanted->depth,
                                                    wanted->children_max, actors_max);
@@ -210,7 +215,7 @@ response list_actors(const call& asked) {
 }
 
 response show_actor(const call& asked) {
-  const auto wanted = question_of(actor_call::show, asked.request.query);
+  const auto wanted = question_of(actor_call::show, asked);
   if (!wanted) return error_of(wanted.error());
   const auto found = asked.node.actors.show_actor(*wanted->path);
   return found ? json_response(actor_as_json(*found)) : error_of(found.error());
@@ -219,7 +224,7 @@ response show_actor(const call& asked) {
 namespace {
 
 response events_response(const call& asked, bool with_node) {
-  auto wanted = question_of(actor_call::events, asked.request.query);
+  auto wanted = question_of(actor_call::events, asked);
   if (!wanted) return error_of(wanted.error());
   wanted->events.with_node = with_node;
   const auto found = asked.node.actors.list_actor_events(wanted->events);

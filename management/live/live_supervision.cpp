@@ -3,6 +3,7 @@
 #include "base/json_text.hpp"
 #include "management/api/actor_json.hpp"
 #include "management/live/live_json.hpp"
+#include "management/views/cluster_view.hpp"
 #include "management/views/message_view.hpp"
 #include "net/http/query.hpp"
 
@@ -38,6 +39,7 @@ std::optional<mailbox_name> mailbox_named_by(const std::string& path) {
 
 void live_supervision::begin(std::int64_t now, const std::set<std::string>& changed, bool some_missed) {
   now_ = now;
+  relay_.begin(now);
   std::erase_if(trees_, [&](const auto& known) { return is_due(known.second.wanted_at, tree_kept); });
   if (trees_.empty()) return;
   auto touched = changed;
@@ -53,15 +55,31 @@ void live_supervision::begin(std::int64_t now, const std::set<std::string>& chan
 }
 
 live_outcome live_supervision::snapshot_of(const live_subscription& want) {
-  if (want.what == live_subject::tree) return tree(want);
-  return want.what == live_subject::failures ? failures() : actor(want);
+  if (want.node == "*")
+    return live_fault{want.id, 400, "each node has its own tree: subscribe to each by name"};
+  if (want.node.empty() || want.node == node_.broker.node_name()) return own_snapshot_of(want);
+  return relay_.snapshot_of(want);
 }
 
-result<live_tree*> live_supervision::tree_of(const std::string& path, live_figure figure, std::size_t cells) {
-  const auto key = std::to_string(static_cast<int>(figure)) + ' ' + std::to_string(cells) + ' ' + path;
+live_outcome live_supervision::own_snapshot_of(const live_subscription& want) {
+  if (want.what == live_subject::tree) return tree(want);
+  if (want.what == live_subject::failures) return failures();
+  const bool is_consumer = !want.node.empty() && want.path.starts_with(live_consumers::group_path);
+  return is_consumer && node_.clients != nullptr ? consumer(want) : actor(want);
+}
+
+result<live_supervision::followed_tree*> live_supervision::tree_of(const std::string& path,
+                                                                   live_figure figure, std::size_t cells,
+                                                                   bool is_of_cluster) {
+  const bool hides_outboxes = is_of_cluster && if_member(node_.cluster) != nullptr;
+  const auto key = std::to_string(static_cast<int>(figure)) + ' ' + std::to_string(cells) +
+                   (hides_outboxes ? '-' : '+') + path;
   auto found = trees_.find(key);
   if (found == trees_.end()) {
-    found = trees_.emplace(key, followed_tree{live_tree{live_, node_.actors, path, figure, cells}}).first;
+    found =
+        trees_
+            .emplace(key, followed_tree{live_tree{live_, node_.actors, path, figure, cells, hides_outboxes}})
+            .first;
     unable_version_ = live_.unable_version();
     const auto all = live_.list_unable();
     unable_ = {all.begin(), all.end()};
@@ -75,24 +93,44 @@ result<live_tree*> live_supervision::tree_of(const std::string& path, live_figur
       return looked.error();
     }
   }
-  return &known.tree;
+  return &known;
 }
 
 live_outcome live_supervision::tree(const live_subscription& want) {
-  const auto its = tree_of(want.path, want.figure, want.cells);
+  const auto its = tree_of(want.path, want.figure, want.cells, !want.node.empty());
   if (!its) return live_fault{want.id, 404, its.error().text};
-  return (*its)->picture();
+  auto& known = **its;
+  const auto parent = known.tree.number_of(std::string{live_consumers::parent_path});
+  if (want.node.empty() || !parent || node_.clients == nullptr) return known.tree.picture();
+  consumers_.refresh(*node_.clients, now_);
+  const std::pair versions{known.tree.changes(), consumers_.version()};
+  if (std::exchange(known.shown_versions, versions) == versions) return known.with_consumers;
+  auto out = std::make_shared<live_snapshot>(*known.tree.picture());
+  out->version = ++last_version_;
+  consumers_.add_to(*out, *parent, want.figure, known.tree.in_cell());
+  known.with_consumers = std::move(out);
+  return known.with_consumers;
+}
+
+live_outcome live_supervision::consumer(const live_subscription& want) {
+  if (!consumers_.refresh(*node_.clients, now_)) return made{};
+  const auto row = consumers_.find(want);
+  if (!row) return live_fault{want.id, 404, row.error().text};
+  auto out = std::make_shared<live_snapshot>();
+  out->is_object = true;
+  out->rows.push_back({"", json_text(*row)});
+  return made{std::move(out)};
 }
 
 live_outcome live_supervision::failures() {
-  const auto all = tree_of("/", live_figure::waiting, live_subscription{}.cells);
+  const auto all = tree_of("/", live_figure::waiting, live_subscription{}.cells, true);
   if (!all) return live_fault{0, 503, all.error().text};
-  const auto changes = (*all)->changes();
+  const auto changes = (*all)->tree.changes();
   if (failures_ && failures_->version == changes) return failures_;
   auto out = std::make_shared<live_snapshot>();
   out->version = changes;
   std::map<std::string, std::int64_t> since;
-  const auto paths = (*all)->down();
+  const auto paths = (*all)->tree.down();
   for (const auto& path : paths) {
     if (out->rows.size() >= failures_max) break;
     const auto found = live_.find_failure(path);

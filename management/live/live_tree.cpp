@@ -71,8 +71,13 @@ std::vector<std::uint8_t> merged_cells(const std::vector<std::uint8_t>& octets, 
 }
 
 live_tree::live_tree(const live_view& node, const actor_tree_view& actors, std::string path,
-                     live_figure figure, std::size_t cells_max)
-    : node_{node}, actors_{actors}, path_{std::move(path)}, figure_{figure}, cells_max_{cells_max} {}
+                     live_figure figure, std::size_t cells_max, bool hides_outboxes)
+    : node_{node},
+      actors_{actors},
+      path_{std::move(path)},
+      figure_{figure},
+      cells_max_{cells_max},
+      hides_outboxes_{hides_outboxes} {}
 
 std::uint64_t live_tree::figure_of(const live_child& child, group& in, double seconds) const {
   if (figure_ == live_figure::waiting) return child.waiting;
@@ -93,19 +98,26 @@ result<void> live_tree::look_at_group(group& one, std::int64_t now, const std::s
   one.down.clear();
   one.groups.clear();
   std::vector<std::uint8_t> octets;
+  std::size_t hidden = 0;
   const auto seen = node_.look(path, few, [&](const live_child& child) {
     if (child.slot >= octets.size()) octets.resize(child.slot + 1, cell_nobody);
+    const bool is_down = child.state == cell_failed || child.state == cell_backing_off;
+    if (hides_outboxes_ && child.is_outbox && !is_down) {
+      ++hidden;
+      return;
+    }
     octets[child.slot] = cell_of(child, figure_of(child, one, seconds), false, now);
     one.waiting += child.waiting;
     one.handled += child.handled;
     if (child.is_supervisor)
       one.groups.push_back(child);
-    else if (!child.name.empty())
+    else if (!child.name.empty() && one.named.size() < few)
       one.named.emplace(child.slot, child.name);
-    if (child.state == cell_failed || child.state == cell_backing_off) one.down.insert(child.name);
+    if (is_down) one.down.insert(child.name);
   });
   if (!seen) return seen.error();
   one.what = *seen;
+  one.what.children -= std::min(hidden, one.what.children);
   if (one.what.children > few) one.named.clear();  // those that have failed
   one.octets = std::move(octets);
   // Those that run, and cannot get on. They are few, and stand next to each other.
@@ -184,10 +196,12 @@ void live_tree::look_at(const std::set<std::string>& changed, std::int64_t now,
     for (auto at = changed.lower_bound(prefix); at != changed.end() && at->starts_with(prefix); ++at) {
       const auto name = at->substr(prefix.size());
       const auto failure = name.find('/') == std::string::npos ? node_.find_failure(*at) : std::nullopt;
-      if (!failure || failure->slot >= one.octets.size()) {
+      if (!failure) {
         if (one.down.erase(name) != 0) note_change(now);
         continue;
       }
+      // An actor may fail on its first message, before a scan has seen it.
+      if (failure->slot >= one.octets.size()) one.octets.resize(failure->slot + 1, cell_nobody);
       one.down.insert(name);
       const auto state = failure->state == "failed" ? cell_failed : cell_backing_off;
       auto& octet = one.octets[failure->slot];
@@ -238,20 +252,30 @@ std::string live_tree::row_of(const group& one, std::size_t& singles) const {
   return json_text(out);
 }
 
+std::optional<std::uint32_t> live_tree::number_of(const std::string& path) const {
+  const auto found = groups_.find(path);
+  return found == groups_.end() ? std::nullopt : std::optional{found->second.number};
+}
+
+std::size_t live_tree::in_cell() const {
+  std::size_t slots = 0;
+  for (const auto& path : order_) slots += groups_.at(path).octets.size();
+  return std::max<std::size_t>(1, (slots + cells_max_ - 1) / cells_max_);
+}
+
 std::shared_ptr<const live_snapshot> live_tree::picture() {
   if (picture_) return picture_;
   auto out = std::make_shared<live_snapshot>();
   out->version = changes_;
   out->is_ordered = true;
-  std::size_t slots = 0, singles = 0;
-  for (const auto& path : order_) slots += groups_.at(path).octets.size();
-  const auto in_cell = std::max<std::size_t>(1, (slots + cells_max_ - 1) / cells_max_);
+  std::size_t singles = 0;
+  const auto share = in_cell();
   for (const auto& path : order_) {
     const auto& one = groups_.at(path);
     out->rows.push_back({std::to_string(one.number), row_of(one, singles)});
-    out->groups.push_back({one.number, merged_cells(one.octets, in_cell)});
+    out->groups.push_back({one.number, merged_cells(one.octets, share)});
   }
-  out->around = "\"in_cell\":" + std::to_string(in_cell);
+  out->around = "\"in_cell\":" + std::to_string(share);
   picture_ = std::move(out);
   return picture_;
 }

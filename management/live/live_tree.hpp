@@ -50,8 +50,9 @@ public:
   // child takes a microsecond.
   static constexpr std::size_t calm_slots_per_ms = 4;
 
+  // With `hides_outboxes`, an outbox is omitted unless it is down, so that a queue appears only on its own node.
   live_tree(const live_view& node, const actor_tree_view& actors, std::string path, live_figure figure,
-            std::size_t cells_max);
+            std::size_t cells_max, bool hides_outboxes = false);
 
   // Scans the whole tree. Fails if there is no supervisor at this path.
   result<void> look(std::int64_t now, const std::set<std::string>& unable);
@@ -63,6 +64,10 @@ public:
   [[nodiscard]] std::vector<std::string> down() const;
   // A counter that changes whenever the tree does.
   [[nodiscard]] std::uint64_t changes() const noexcept { return changes_; }
+  // Returns the number of the supervisor at this path, or nullopt if it is not in the tree.
+  [[nodiscard]] std::optional<std::uint32_t> number_of(const std::string& path) const;
+  // Returns the number of adjacent children that one cell represents.
+  [[nodiscard]] std::size_t in_cell() const;
 
 private:
   struct group {
@@ -93,6 +98,7 @@ private:
   const std::string path_;
   const live_figure figure_;
   const std::size_t cells_max_;
+  const bool hides_outboxes_;
 
   std::unordered_map<std::string, group> groups_;  // by path
   std::vector<std::string> order_;                 // their paths, parents before children

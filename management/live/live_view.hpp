@@ -40,6 +40,7 @@ struct live_child {
   std::uint64_t handled = 0;   // messages since the start
   // The name in the child's path. It is set for supervisors, for actors that are down, and in small groups.
   std::string name{};
+  bool is_outbox = false;  // it sends to the queue with its name, which is on another node
 };
 
 struct live_group {
@@ -72,7 +73,7 @@ public:
   [[nodiscard]] virtual std::int64_t started_at() const = 0;
   [[nodiscard]] virtual live_health health() const = 0;
   // Returns the supervisor at `path`, and visits its children by slot. If there are up to `named_max`
-  // children, all of them have names.
+  // children, not counting outboxes, all of them have names.
   [[nodiscard]] virtual result<live_group> look(
       std::string_view path, std::size_t named_max,
       const std::function<void(const live_child&)>& visit) const = 0;

@@ -6,7 +6,9 @@
 #include "broker/actor_registry.hpp"
 #include "broker/node_totals.hpp"
 #include "broker/problems.hpp"
+#include "broker/queues/vhost.hpp"
 #include "management/local/node_status.hpp"
+#include "net/http/query.hpp"
 
 #include <algorithm>
 #include <array>
@@ -22,6 +24,20 @@ constexpr std::array unable_kinds{problem_kind::unable, problem_kind::handler_st
 
 std::uint32_t reason_id_of(const std::string& reason) {
   return static_cast<std::uint32_t>(std::hash<std::string>{}(kernel_of(reason)));
+}
+
+// Returns null unless this is the supervisor of a virtual host's queues on a member of a cluster.
+std::shared_ptr<const topology> topology_with_outboxes(broker& running, std::string_view path) {
+  if (running.context().others == nullptr || !path.ends_with("/queues")) return nullptr;
+  const auto parts = http::path_segments(path);
+  if (!parts || parts->size() != 3 || parts->front() != "vhosts") return nullptr;
+  const auto vhost = running.find_vhost((*parts)[1]);
+  return vhost ? vhost->snapshot() : nullptr;
+}
+
+bool is_queue_of_other_node(const node_context& node, const topology& where, const std::string& name) {
+  const auto* const queue = where.find_queue(http::percent_decoded(name).value_or(name));
+  return queue != nullptr && (*queue)->group == group_id{} && !node.is_home((*queue)->id);
 }
 
 }  // namespace
@@ -60,17 +76,20 @@ result<http::live_group> node_live::look(std::string_view path, std::size_t name
   broker* const running = broker_;
   if (running == nullptr) return not_yet();
   http::live_child shown;  // one for all
-  const auto seen = running->tree().glance(path, named_max, [&](const child_glance& child) {
-    shown.slot = child.slot;
-    shown.state = static_cast<std::uint8_t>(child.state);
-    shown.is_supervisor = child.is_supervisor;
-    shown.restarts = child.restarts;
-    shown.failed_at = child.failed_at;
-    shown.waiting = child.waiting;
-    shown.handled = child.handled;
-    shown.name = child.name;
-    visit(shown);
-  });
+  const auto queues = topology_with_outboxes(*running, path);
+  const auto seen =
+      running->tree().glance(path, queues ? SIZE_MAX : named_max, [&](const child_glance& child) {
+        shown.slot = child.slot;
+        shown.state = static_cast<std::uint8_t>(child.state);
+        shown.is_supervisor = child.is_supervisor;
+        shown.restarts = child.restarts;
+        shown.failed_at = child.failed_at;
+        shown.waiting = child.waiting;
+        shown.handled = child.handled;
+        shown.name = child.name;
+        shown.is_outbox = queues && is_queue_of_other_node(running->context(), *queues, child.name);
+        visit(shown);
+      });
   if (!seen) return seen.error();
   http::live_group out;
   out.path = seen->path;

@@ -123,6 +123,12 @@ TEST_CASE("an actor that has just failed is seen without a look at all others", 
   CHECK(tree.picture()->version != before);
   CHECK(tree.picture()->groups[1].octets[7] == (3 | 0x40));
   CHECK(tree.down() == std::vector<std::string>{"/queues/q7"});
+  // No scan has seen this one yet.
+  node.failures["/queues/new"] = {.path = "/queues/new", .slot = 10'001, .state = "backing_off"};
+  tree.look_at({"/queues/new"}, 200, {});
+  CHECK(node.looks == looks);
+  CHECK(tree.picture()->groups[1].octets.at(10'001) == (3 | 0x40));
+  CHECK(tree.down().size() == 2);
 }
 
 TEST_CASE("an actor that runs and cannot get on counts as one that is tried again", "[live]") {
@@ -134,6 +140,21 @@ TEST_CASE("an actor that runs and cannot get on counts as one that is tried agai
   REQUIRE(tree.look(0, {"/b", "/b/c"}).has_value());
   CHECK(tree.picture()->groups[0].octets == octets{2, 3});
   CHECK(tree.down() == std::vector<std::string>{"/b"});
+}
+
+TEST_CASE("a tree can omit the outboxes that are not down", "[live]") {
+  forest node;
+  auto& all = node.groups["/"];
+  all = {child(0, "own"), child(1, "other"), child(2, "broken", 6)};
+  all[1].is_outbox = all[2].is_outbox = true;
+  no_actors actors;
+  for (const bool hides : {false, true}) {
+    live_tree tree{node, actors, "/", live_figure::waiting, 1000, hides};
+    REQUIRE(tree.look(0, {}).has_value());
+    CHECK(tree.picture()->groups[0].octets == (hides ? octets{2, 0x80, 6} : octets{2, 2, 6}));
+    CHECK(tree.picture()->rows[0].text.find(hides ? R"("children":2)" : R"("children":3)") !=
+          std::string::npos);
+  }
 }
 
 TEST_CASE("more children than cells share them", "[live]") {
