@@ -3,6 +3,8 @@
 //   POST   /api/queues/V/Q/send-back | move | park | empty | delete    200 when it is over, 202 while it goes on; `?plan`
 //   GET    /api/moves, /api/moves/ID;  POST /api/moves/ID/pause | resume | stop
 //   GET    /api/bin;  POST /api/bin/ID/undo;  DELETE /api/bin, /api/bin/ID
+#include "management/api/moves.hpp"
+
 #include "management/api/background_request.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
@@ -51,10 +53,17 @@ json::object to_json(const move_plan& plan) {
   json::array targets;
   for (const auto& [queue, count] : plan.targets)
     targets.push_back(json::object{{"queue", text_of(queue)}, {"count", count}});
+  json::array groups;
+  for (const auto& [queue, count] : plan.target_queues)
+    groups.push_back(json::object{{"queue", text_of(queue)}, {"count", count}});
+  for (const auto& [kind, its] : plan.target_kinds)
+    groups.push_back(
+        json::object{{"kind", text_of(kind)}, {"actors", its.actors.size()}, {"count", its.count}});
   json::object out;
   out["count"] = plan.count;
   out["bytes"] = plan.size;
   out["targets"] = std::move(targets);
+  out["grouped_targets"] = std::move(groups);
   out["to_others"] = plan.to_others;
   out["moved_before"] = plan.moved_before;
   out["kept"] = plan.kept;
@@ -62,31 +71,6 @@ json::object to_json(const move_plan& plan) {
   out["complete"] = plan.is_complete;
   if (!plan.why.empty()) out["why"] = text_of(plan.why);
   return out;
-}
-
-// Whoever sends messages on needs what a publisher needs.
-std::optional<response> refusal_to_send_on(const call& asked, move_order& order) {
-  const bool sends = order.kind != move_kind::empty && order.kind != move_kind::remove;
-  if (!sends || asked.who->may_administer()) return std::nullopt;
-  const vhost_access may{asked.access->users().permissions(order.user, order.which.vhost)};
-  auto no = may.publish(order.exchange);
-  if (!no && order.kind == move_kind::park) no = may.declare_queue(parking_queue);
-  order.may_use_key = [may, exchange = order.exchange](std::string_view key) {
-    return !may.publish_topic(exchange, key);
-  };
-  return no ? std::optional{error_response(401, no->text)} : std::nullopt;
-}
-
-void run_move(const call& asked, const responder& answer, move_request wanted) {
-  answer_by_errand(asked, answer, [wanted = std::move(wanted)](repair_view& repairs) {
-    if (wanted.wants_plan) {
-      const auto plan = repairs.plan(wanted.order);
-      return plan ? json_response(to_json(*plan)) : error_response(plan.error());
-    }
-    const auto move = repairs.start(wanted.order, wanted.wait);
-    if (!move) return error_response(move.error());
-    return json_response(to_json(*move), move->state <= move_state::paused ? 202 : 200);
-  });
 }
 
 void order_move(const call& asked, const responder& answer, move_kind kind) {
@@ -132,6 +116,30 @@ response steer_move(const call& asked, move_state wanted) {
 }
 
 }  // namespace
+
+std::optional<response> refusal_to_send_on(const call& asked, move_order& order) {
+  const bool sends = order.kind != move_kind::empty && order.kind != move_kind::remove;
+  if (!sends || asked.who->may_administer()) return std::nullopt;
+  const vhost_access may{asked.access->users().permissions(order.user, order.which.vhost)};
+  auto no = may.publish(order.exchange);
+  if (!no && order.kind == move_kind::park) no = may.declare_queue(parking_queue);
+  order.may_use_key = [may, exchange = order.exchange](std::string_view key) {
+    return !may.publish_topic(exchange, key);
+  };
+  return no ? std::optional{error_response(401, no->text)} : std::nullopt;
+}
+
+void run_move(const call& asked, const responder& answer, move_request wanted) {
+  answer_by_errand(asked, answer, [wanted = std::move(wanted)](repair_view& repairs) {
+    if (wanted.wants_plan) {
+      const auto plan = repairs.plan(wanted.order);
+      return plan ? json_response(to_json(*plan)) : error_response(plan.error());
+    }
+    const auto move = repairs.start(wanted.order, wanted.wait);
+    if (!move) return error_response(move.error());
+    return json_response(to_json(*move), move->state <= move_state::paused ? 202 : 200);
+  });
+}
 
 void send_back(const call& asked, const responder& answer) {
   order_move(asked, answer, move_kind::send_back);

@@ -65,6 +65,11 @@ result<http::death_census> node_repairs::count_deaths(const http::message_choice
 }
 
 result<http::move_plan> node_repairs::plan(const http::move_order& order) {
+  if (!order.actors.empty()) {
+    const auto vhost = vhost_handle::open(*broker_, errands_, order.which.vhost);
+    if (!vhost) return vhost.error();
+    return plan_move_of_actors(*vhost, order);
+  }
   const auto queue = open(order.which);
   return queue ? plan_move(*queue, order) : queue.error();
 }
@@ -104,9 +109,11 @@ result<void> node_repairs::add(const std::shared_ptr<move_progress>& move) {
 // No supervisor stands above an errand, so a bug ends the move here, and its operator hears of it.
 result<void> node_repairs::carry_out(const http::move_order& order, move_progress& progress) const {
   try {
-    if (order.kind == http::move_kind::undo) {
+    if (order.kind == http::move_kind::undo || !order.actors.empty()) {
       const auto vhost = vhost_handle::open(*broker_, errands_, order.which.vhost);
-      return vhost ? undo_entry(*vhost, {order.entry}, progress) : vhost.error();
+      if (!vhost) return vhost.error();
+      return order.actors.empty() ? undo_entry(*vhost, {order.entry}, progress)
+                                  : carry_out_move_of_actors(*vhost, order, progress);
     }
     const auto queue = open(order.which);
     return queue ? carry_out_move(*queue, order, progress) : queue.error();

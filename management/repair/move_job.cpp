@@ -154,7 +154,7 @@ public:
         chooser_{source, order, id_} {}
 
   result<void> run() {
-    progress_.note([this](auto& status) { status.total = source_.waiting_count(); });
+    progress_.note([this](auto& status) { status.total += source_.waiting_count(); });
     if (order_.kind == move_kind::remove) return remove_queue();
     if (empties_whole(order_)) return take(take_all_messages{entry_for(trash_reason::emptied)});
     if (order_.kind == move_kind::park &&
@@ -199,7 +199,7 @@ private:
   void note_sent(std::uint64_t count, std::uint64_t size, bool is_binned) {
     sent_ += count;
     progress_.note([&](http::move_status& status) {
-      status.sent = sent_;
+      status.sent += count;
       status.size += size;
       status.can_undo = status.can_undo || is_binned;
     });
@@ -379,32 +379,48 @@ private:
   std::map<mailbox_id, std::uint64_t> coming_;
 };
 
+void add_to_groups(http::move_plan& plan, const std::string& target, bool is_actor) {
+  const auto has_room = [](const auto& groups, const std::string& name) {
+    return groups.size() < http::move_plan::targets_max || groups.contains(name);
+  };
+  if (!is_actor) {
+    if (has_room(plan.target_queues, target)) ++plan.target_queues[target];
+    return;
+  }
+  const auto kind = target.substr(0, target.find('/'));
+  if (!has_room(plan.target_kinds, kind)) return;
+  auto& group = plan.target_kinds[kind];
+  ++group.count;
+  if (group.actors.size() < http::move_plan::target_kind::actors_max)
+    group.actors.insert(std::hash<std::string>{}(target));
+}
+
 void add_to_plan(http::move_plan& plan, const seen_message& seen, const move_chooser::way& way) {
   ++plan.count;
   plan.size += seen.message->body().size();
   if (move_mark_of(*seen.message)) ++plan.moved_before;
-  const auto count = [&](const std::string& target) {
+  const auto count = [&](const std::string& target, bool is_actor) {
+    add_to_groups(plan, target, is_actor);
     const bool is_listed =
         plan.targets.size() < http::move_plan::targets_max || plan.targets.contains(target);
     ++(is_listed ? plan.targets[target] : plan.to_others);
   };
-  for (const auto& queue : way.queues) count(queue->name);
-  if (way.copy && way.queues.empty()) count(std::string{way.copy->routing_key()});
+  for (const auto& queue : way.queues) count(queue->name, queue->of_actor);
+  if (way.copy && way.queues.empty())
+    count(std::string{way.copy->routing_key()}, way.copy->routing_key() != parking_queue);
 }
 
-}  // namespace
-
-result<http::move_plan> plan_move(const queue_handle& source, const http::move_order& order) {
-  if (const auto allowed = check_move(source, order); !allowed) return allowed.error();
-  http::move_plan plan;
+// Adds what the move would take from this source, and stops reading at `until`.
+result<void> extend_plan(http::move_plan& plan, const queue_handle& source, const http::move_order& order,
+                         std::chrono::steady_clock::time_point until) {
+  if (auto allowed = check_move(source, order); !allowed) return allowed;
   if (empties_whole(order)) {
     plan.count = source.waiting_count();
     plan.size = source.port->ready_size;
     plan.up_to = source.last_place().value;
-    return plan;
+    return {};
   }
   const move_chooser chooser{source, order, {}};
-  const auto until = std::chrono::steady_clock::now() + plan_time;
   const auto read =
       source.read({{order.which.from}, {order.which.up_to}}, queue_handle::page_size, [&](auto page) {
         for (const auto& seen : page) {
@@ -421,7 +437,44 @@ result<http::move_plan> plan_move(const queue_handle& source, const http::move_o
         return plan.is_complete;
       });
   if (!read) return read.error();
+  return {};
+}
+
+}  // namespace
+
+result<http::move_plan> plan_move(const queue_handle& source, const http::move_order& order) {
+  http::move_plan plan;
+  const auto planned = extend_plan(plan, source, order, std::chrono::steady_clock::now() + plan_time);
+  if (!planned) return planned.error();
   return plan;
+}
+
+http::move_plan plan_move_of_actors(const vhost_handle& vhost, const http::move_order& order) {
+  http::move_plan plan;
+  const auto until = std::chrono::steady_clock::now() + plan_time;
+  for (const auto& name : order.actors) {
+    if (std::chrono::steady_clock::now() >= until) {
+      plan.is_complete = false;
+      break;
+    }
+    const auto source = queue_handle::open(vhost, name);
+    const auto planned = source ? extend_plan(plan, *source, order, until) : source.error();
+    if (!planned && plan.why.empty()) plan.why = planned.error().text;
+  }
+  plan.up_to = 0;  // each actor has its own positions
+  return plan;
+}
+
+result<void> carry_out_move_of_actors(const vhost_handle& vhost, const http::move_order& order,
+                                      move_progress& progress) {
+  result<void> outcome;
+  for (const auto& name : order.actors) {
+    if (!progress.may_go_on()) break;
+    const auto source = queue_handle::open(vhost, name);
+    auto moved = source ? carry_out_move(*source, order, progress) : source.error();
+    if (!moved && outcome) outcome = std::move(moved);
+  }
+  return outcome;
 }
 
 result<void> carry_out_move(const queue_handle& source, const http::move_order& order,

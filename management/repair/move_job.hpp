@@ -16,4 +16,9 @@ namespace posthorn {
 [[nodiscard]] result<void> carry_out_move(const queue_handle& source, const http::move_order& order,
                                           move_progress& progress);
 
+// The same for all of `order.actors`. An error with one actor does not stop the move; the first is reported.
+[[nodiscard]] http::move_plan plan_move_of_actors(const vhost_handle& vhost, const http::move_order& order);
+[[nodiscard]] result<void> carry_out_move_of_actors(const vhost_handle& vhost, const http::move_order& order,
+                                                    move_progress& progress);
+
 }  // namespace posthorn

@@ -20,6 +20,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -58,10 +59,18 @@ struct move_order {
   std::uint64_t entry = 0;  // the trash entry that `undo` restores
   // Returns whether the user may publish with this routing key. If it is null, every key is allowed.
   std::function<bool(std::string_view)> may_use_key{};
+  // If not empty, the move covers these durable actors, one after the other, and `which.queue` is the first.
+  std::vector<std::string> actors{};
 };
 
 struct move_plan {
   static constexpr std::size_t targets_max = 100;
+  struct target_kind {
+    static constexpr std::size_t actors_max = 100'000;
+
+    std::uint64_t count = 0;                 // messages
+    std::unordered_set<std::size_t> actors;  // the hashes of their names, up to `actors_max`
+  };
 
   std::uint64_t count = 0, size = 0;  // messages that would be moved, and bytes of their bodies
   std::uint64_t moved_before = 0;     // how many of them an operator has moved before
@@ -69,8 +78,11 @@ struct move_plan {
   std::string why;                    // why the first of those would stay
   std::map<std::string, std::uint64_t> targets;
   std::uint64_t to_others = 0;  // copies for the queues beyond `targets_max`
-  std::uint64_t up_to = 0;      // the last position that was scanned
-  bool is_complete = true;      // false: the queue is too long to be read in time
+  // The same targets, with durable actors grouped by kind. Each map has up to `targets_max` entries.
+  std::map<std::string, std::uint64_t> target_queues;
+  std::map<std::string, target_kind> target_kinds;
+  std::uint64_t up_to = 0;  // the last position that was scanned
+  bool is_complete = true;  // false: the queue is too long to be read in time
 };
 
 enum class move_state : std::uint8_t { running, paused, stopped, done, failed };
