@@ -15,6 +15,7 @@
 #include "broker/former_member.hpp"
 #include "broker/health_history.hpp"
 #include "broker/journal/committer.hpp"
+#include "broker/load_history.hpp"
 #include "broker/node_events.hpp"
 #include "broker/node_totals.hpp"
 #include "broker/otlp/otlp_collector.hpp"
@@ -97,6 +98,7 @@ struct broker::runtime {
   }
   // The system waits for the last actor, and actors use the context: so the system goes first.
   ~runtime() {
+    load.reset();
     unread.stop();
     root.reset();
     vhosts.reset();
@@ -114,6 +116,7 @@ struct broker::runtime {
   node_context context;
   node_totals numbers{context};
   health_history history;
+  std::unique_ptr<load_history> load;  // made before the first actor
   queue_problems piles;
   quota_registry quotas;
   unread_queues unread{context};
@@ -151,6 +154,7 @@ broker::~broker() {
 caf::actor_system& broker::system() noexcept { return *runtime_->system; }
 node_context& broker::context() const noexcept { return runtime_->context; }
 const health_history& broker::history() const noexcept { return runtime_->history; }
+load_history& broker::load() const noexcept { return *runtime_->load; }
 queue_problems& broker::piles() const noexcept { return runtime_->piles; }
 std::size_t broker::unread_queue_count() const noexcept { return runtime_->unread.count(); }
 const node_totals& broker::numbers() const noexcept { return runtime_->numbers; }
@@ -175,9 +179,11 @@ result<std::unique_ptr<broker>> broker::start(broker_settings settings) {
     }
   }
   if (auto ready = made->prepare(*recovered); !ready) return ready.error();
+  made->runtime_->load = std::make_unique<load_history>(*made);
   if (auto started = made->start_tree(std::move(*recovered)); !started) return started.error();
   keep_start(made->context(), made->data_directory());
   made->runtime_->unread.start();
+  if (made->settings_.simulated == nullptr) made->load().start();
   return made;
 }
 
@@ -359,6 +365,7 @@ result<void> broker::start_tree(recovered_store recovered) {
 
 void broker::stop(std::string_view how) {
   if (!runtime_) return;
+  if (runtime_->load) runtime_->load->stop();
   if (settings_.others) settings_.others->stop();
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
   logins_->stop();
@@ -390,6 +397,7 @@ void broker::stop(std::string_view how) {
 
 void broker::abandon() {
   if (!runtime_) return;
+  if (runtime_->load) runtime_->load->stop();
   drop_unfinished_effects();
   auto& registry = runtime_->context.actors;
   std::vector<std::shared_ptr<queue_port>> ports;

@@ -29,6 +29,7 @@ namespace posthorn {
 
 class event_bus;
 class health_history;
+class load_history;
 class node_totals;
 class password_checker;
 class queue_problems;
@@ -127,6 +128,8 @@ public:
   [[nodiscard]] std::vector<problem> actor_problems() const;
   // The node notes its figures here, for 24 hours.
   [[nodiscard]] const health_history& history() const noexcept;
+  // The rates, depth and latency of the node, its queues and its kinds, for 24 hours.
+  [[nodiscard]] load_history& load() const noexcept;
 
   // How many queues are still to be read from the store.
   [[nodiscard]] std::size_t unread_queue_count() const noexcept;

@@ -2,6 +2,7 @@
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/connection_failures.hpp"
+#include "broker/load_history.hpp"
 #include "broker/metrics_text.hpp"
 #include "broker/otlp/span_exporter.hpp"
 #include "broker/queues/queue.hpp"
@@ -236,6 +237,7 @@ std::string broker::metrics() const {
   add_kinds(shared(), out);
   add_led_shards(*shared().actors, out);
   shared().quotas->add_metrics(out);
+  load().add_metrics(out);
   if (const auto* exporter = shared().exporter) exporter->add_metrics(out);
   const auto s = store_->space(false);
   lines.gauge("posthorn_store_file_bytes", "Size of the store's file.", s.file_size);

@@ -20,6 +20,8 @@ std::array<double, health_history::names.size()> health_totals(const broker& nod
   const auto& commits = *node.context().counters.commit_seconds;
   double syncs = 0;
   for (const auto& bucket : commits.buckets()) syncs += static_cast<double>(bucket.count.value());
+  const auto retained =
+      node.context().figures.queues[static_cast<std::size_t>(queue_type::stream)].ready.load();
   return {at(node_total::publish),
           at(node_total::confirm),
           at(node_total::deliver) + at(node_total::deliver_no_ack) + at(node_total::get) +
@@ -32,7 +34,8 @@ std::array<double, health_history::names.size()> health_totals(const broker& nod
           at(node_total::connection_created) - at(node_total::connection_closed),
           at(node_total::channel_created) - at(node_total::channel_closed),
           static_cast<double>(own_memory()),
-          static_cast<double>(node.space().disk_free)};
+          static_cast<double>(node.space().disk_free),
+          std::max(0.0, at(node_total::ready) - static_cast<double>(retained))};
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Samples twelve metrics of the node every 10 s, and keeps them in memory for 24 hours, so that the overview
+// Samples thirteen metrics of the node every 10 s, and keeps them in memory for 24 hours, so that the overview
 // can show their history.
 //
 // Threads   `watch` from one thread at a time; `since` from any.
@@ -20,11 +20,11 @@ class health_history {
 public:
   static constexpr std::int64_t interval_ms = 10'000;
   static constexpr std::size_t notes_max = 8640;
-  // Rates and the sync latency are averages since the previous sample.
-  static constexpr std::array<std::string_view, 12> names{
-      "published_per_s", "confirmed_per_s", "delivered_per_s", "acknowledged_per_s",
-      "syncs_per_s",     "sync_us",         "ready",           "unacknowledged",
-      "connections",     "channels",        "memory_bytes",    "disk_free_bytes"};
+  // Rates and the sync latency are averages since the previous sample. `waiting` is `ready` without the messages that streams retain.
+  static constexpr std::array<std::string_view, 13> names{
+      "published_per_s", "confirmed_per_s", "delivered_per_s", "acknowledged_per_s", "syncs_per_s",
+      "sync_us",         "ready",           "unacknowledged",  "connections",        "channels",
+      "memory_bytes",    "disk_free_bytes", "waiting"};
 
   struct note {
     std::int64_t at = 0;  // milliseconds since 1970

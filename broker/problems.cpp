@@ -40,6 +40,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::nobody_takes: return "nobody_takes";
     case problem_kind::stuck: return "stuck";
     case problem_kind::filling: return "filling";
+    case problem_kind::growing: return "growing";
     case problem_kind::outbox: return "outbox";
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
@@ -95,6 +96,7 @@ std::string remedy_of(const problem& which) {
     case problem_kind::nobody_takes: return "start a consumer for this queue";
     case problem_kind::stuck: return "posthorn list_consumers" + vhost;
     case problem_kind::filling: return "start more consumers, or raise the limit";
+    case problem_kind::growing: return "start more consumers, make them faster, or publish less";
     case problem_kind::outbox:
       return "consume from a full queue, or start the nodes that `posthorn cluster status` shows as down";
     case problem_kind::certificate:

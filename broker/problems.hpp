@@ -38,6 +38,7 @@ enum class problem_kind : std::uint8_t {
   nobody_takes,      // messages wait for a minute without a consumer
   stuck,             // consumers are at their prefetch limit, and none has acked or rejected for a minute
   filling,           // a queue is full within an hour at its present rate
+  growing,           // the backlog of a queue has grown for a minute, because its consumers are too slow
   outbox,            // messages wait in an outbox, because their receiver is full or unreachable
   dead_letters,      // dead letters of queues or durable actors wait for inspection
   certificate,       // the node's certificate expires within 14 days
@@ -45,13 +46,13 @@ enum class problem_kind : std::uint8_t {
   workflow_stopped,  // the code of a workflow has thrown, or does not match the history of a run
 };
 inline constexpr std::array all_problem_kinds{
-    problem_kind::journal,        problem_kind::memory,          problem_kind::disk,
-    problem_kind::quota,          problem_kind::damaged,         problem_kind::replica_damaged,
-    problem_kind::given_up,       problem_kind::unable,          problem_kind::restarts_low,
-    problem_kind::handler_stuck,  problem_kind::failing,         problem_kind::unknown_type,
-    problem_kind::nobody_takes,   problem_kind::stuck,           problem_kind::filling,
-    problem_kind::outbox,         problem_kind::dead_letters,    problem_kind::certificate,
-    problem_kind::poison_message, problem_kind::workflow_stopped};
+    problem_kind::journal,       problem_kind::memory,         problem_kind::disk,
+    problem_kind::quota,         problem_kind::damaged,        problem_kind::replica_damaged,
+    problem_kind::given_up,      problem_kind::unable,         problem_kind::restarts_low,
+    problem_kind::handler_stuck, problem_kind::failing,        problem_kind::unknown_type,
+    problem_kind::nobody_takes,  problem_kind::stuck,          problem_kind::filling,
+    problem_kind::growing,       problem_kind::outbox,         problem_kind::dead_letters,
+    problem_kind::certificate,   problem_kind::poison_message, problem_kind::workflow_stopped};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

@@ -120,6 +120,17 @@ std::unordered_set<std::string> dead_letter_targets(const topology& within) {
   return out;
 }
 
+// Returns the time since which the backlog has grown, or 0. The verdict of a queue that has fallen idle is out of date.
+std::int64_t growing_since(const queue_port& port, std::int64_t now) {
+  const auto& stats = *port.known_figures();
+  const auto* const meter = stats.meter();
+  if (meter == nullptr || now - meter->watched_at.load() >= backlog_growth::window) return 0;
+  const auto depth = static_cast<std::int64_t>(port.ready.load() + port.held.load());
+  return depth - meter->depth_before_growth.load() >= backlog_growth::messages_min
+             ? meter->growing_since.load()
+             : 0;
+}
+
 using piled_queues = std::map<problem_kind, std::vector<piled_queue>>;
 
 void find_piled(const topology& within, const std::set<const queue_port*>& told, std::int64_t now,
@@ -131,23 +142,31 @@ void find_piled(const topology& within, const std::set<const queue_port*>& told,
     if (working->is_proxy()) return;
     const auto& port = *working;
     const auto ready = port.ready.load(std::memory_order_relaxed);
-    if (ready == 0 || port.stream || port.known_figures() == nullptr || told.contains(&port_of(*queue)))
+    const auto held = port.held.load(std::memory_order_relaxed);
+    if (ready + held == 0 || port.stream || port.known_figures() == nullptr ||
+        told.contains(&port_of(*queue)))
       return;
     const auto add = [&](problem_kind what, std::int64_t since) {
       out[what].push_back({&within, queue.get(), ready, since});
     };
+    // Consumers without a prefetch limit take the whole backlog, so it may be unacked instead of ready.
+    const auto add_if_growing = [&] {
+      const auto since = port.consumers.load(std::memory_order_relaxed) == 0 ? 0 : growing_since(port, now);
+      if (since != 0) out[problem_kind::growing].push_back({&within, queue.get(), ready + held, since});
+    };
+    if (ready == 0) return add_if_growing();
     const auto rules = port.rules();
     const auto head_since = port.head_since.load(std::memory_order_relaxed);
     const auto taken_at = port.known_figures()->taken_at();
     const auto is_long_ago = [&](std::int64_t at) {
       return at != 0 && now - at >= queue_problems::wait_max.count();
     };
-    if (now - head_since >= busy_moment && limit_ahead(port, *rules, ready, now))
-      add(problem_kind::filling, 0);
+    const bool is_filling = now - head_since >= busy_moment && limit_ahead(port, *rules, ready, now);
+    if (is_filling) add(problem_kind::filling, 0);
     if (port.consumers.load(std::memory_order_relaxed) != 0) {
       // Messages wait beside consumers only if those have no room.
-      if (port.held.load(std::memory_order_relaxed) != 0 && is_long_ago(taken_at))
-        add(problem_kind::stuck, taken_at);
+      if (held != 0 && is_long_ago(taken_at)) return add(problem_kind::stuck, taken_at);
+      if (!is_filling) add_if_growing();
       return;
     }
     // Such a queue is a delay: its messages are meant to wait until they expire.
@@ -171,6 +190,16 @@ std::string reason_of_piled(const node_context& node, problem_kind what, const p
     return waiting + " behind " + std::to_string(port.held.load()) + " unacknowledged at " +
            counted_things(port.consumers.load(), "consumer") + ", with no acknowledgement for " +
            rough_time((now - one.since) / 1000);
+  }
+  if (what == problem_kind::growing) {
+    const auto* const stats = port.known_figures();
+    const auto* const meter = stats == nullptr ? nullptr : stats->meter();
+    if (meter == nullptr) return waiting;  // this node has just lost the leadership
+    const auto consumers = port.consumers.load();
+    return "the backlog has grown from " + std::to_string(meter->depth_before_growth.load()) + " to " +
+           counted_things(one.ready, "message") + " in " + rough_time((now - one.since) / 1000) +
+           ": messages arrive faster than " + counted_things(consumers, "consumer") +
+           (consumers == 1 ? " handles them" : " handle them");
   }
   if (what == problem_kind::nobody_takes) {
     auto last = port.last_consumer.load();
@@ -213,10 +242,11 @@ void name_the_fullest(const node_context& node, problem_kind what, std::vector<p
 
 std::vector<problem> queue_problems::find(const node_context& node,
                                           const std::vector<std::shared_ptr<vhost_port>>& vhosts) {
-  const auto ready_in = [&](queue_type type) {
-    return node.figures.queues[static_cast<std::size_t>(type)].ready.load();
+  const auto has_backlog = [&](queue_type type) {
+    const auto& all = node.figures.queues[static_cast<std::size_t>(type)];
+    return all.ready.load() != 0 || all.held.load() >= backlog_growth::messages_min;
   };
-  if (ready_in(queue_type::classic) == 0 && ready_in(queue_type::quorum) == 0) return {};
+  if (!has_backlog(queue_type::classic) && !has_backlog(queue_type::quorum)) return {};
   const std::lock_guard guard{mutex_};
   const auto now = node.now();
   if (now < good_until_) return found_;

@@ -2,6 +2,7 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/durable/held_replies.hpp"
+#include "broker/durable/kind_share.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/reminders.hpp"
 #include "broker/durable/turn_runner.hpp"
@@ -69,7 +70,9 @@ private:
 
   void take_effects(std::int64_t now) override {
     const auto before = turns_.count();
+    share_.watch(fx().deliveries, arrivals_, now);
     if (turns_.take(fx(), next_, now)) last_used_ = now;
+    share_.on_turns(turns_.count() - before, turns_.has_failed(), box_);
     if (turns_.count() != before) last_turn_in_ = batches_taken_ + 1;
     if (const auto done = turns_.count() - before; done != 0) {
       port_.figures().add(queue_event::delivered, done);
@@ -78,6 +81,7 @@ private:
     if (turns_.has_failed()) noted_.give_all_back(box_);
     dispatch(now);  // dead letters, and messages for the next turns
     hold_back_noted();
+    share_.watch(fx().deliveries, arrivals_, now);
     turns_.keep(fx());
     for (auto& d : fx().dead_letters) {
       if (!dead_letters_.send(d, *rules_, next_, fx(), now)) continue;
@@ -87,7 +91,9 @@ private:
   }
 
   void end_run(std::int64_t now) override {
-    const bool some_wait = box_.ready_count() + box_.held_count() + box_.delayed_count() != 0;
+    const auto depth = box_.ready_count() + box_.held_count() + box_.delayed_count();
+    share_.report(port_, depth);
+    const bool some_wait = depth != 0;
     const bool has_moved = std::exchange(turns_seen_, turns_.count()) != turns_.count();
     if (!some_wait) {
       port_.stands_since.store(0, std::memory_order_relaxed);
@@ -116,7 +122,10 @@ private:
     replies_.release(origin_.journal, written);
   }
 
-  void hand_over() override { turns_.keep(fx()); }
+  void hand_over() override {
+    share_.watch(fx().deliveries, arrivals_, node_.now());
+    turns_.keep(fx());
+  }
 
   outgoing take_outgoing(journal_batch&) override {
     turns_.on_batch_taken();
@@ -254,6 +263,7 @@ private:
     timers_under_way_.reset();
     end_problems();
     replies_ = {};
+    share_.report(port_, 0);
     mailbox_actor::handle(message);
   }
   void end_problems() {
@@ -263,6 +273,7 @@ private:
   }
 
   turn_runner turns_;
+  kind_share share_{turns_.handler().figures(), port_};
   reminder_port::timer_list timers_under_way_;
   std::uint64_t turns_seen_ = 0;
   held_replies replies_;

@@ -4,6 +4,7 @@
 // Threads     any.
 #pragma once
 
+#include "broker/load_meters.hpp"
 #include "mailbox/queue/dead_letter.hpp"
 
 #include <caf/actor_system.hpp>
@@ -11,8 +12,10 @@
 #include <caf/telemetry/histogram.hpp>
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 namespace posthorn {
@@ -27,6 +30,13 @@ public:
   void on_turn(std::chrono::nanoseconds took, bool has_failed) const noexcept {
     seconds_->observe(std::chrono::duration<double>(took).count());
     if (has_failed) failures_->inc();
+    if (group_turns_) group_turns_->fetch_add(1, std::memory_order_relaxed);
+  }
+  // This copy also counts its turns in the counter of its actor's Raft group, which is created if it is null.
+  using turn_counter = std::shared_ptr<std::atomic<std::uint64_t>>;
+  void count_turns_in(turn_counter& counter) {
+    if (!counter) counter = std::make_shared<std::atomic<std::uint64_t>>(0);
+    group_turns_ = counter;
   }
   void on_query(bool has_failed) const noexcept { queries_[has_failed ? 1 : 0]->inc(); }
   void on_forgotten() const noexcept { forgotten_->inc(); }
@@ -36,6 +46,9 @@ public:
   void on_run(run_event what) const noexcept { runs_[static_cast<std::size_t>(what)]->inc(); }
   // Counts a dead-lettered message.
   void on_death(death_reason why) const noexcept { deaths_[static_cast<std::size_t>(why)]->inc(); }
+
+  // All copies of these stats share it.
+  [[nodiscard]] kind_meter& meter() const noexcept { return *meter_; }
 
   [[nodiscard]] std::uint64_t turn_count() const noexcept {
     std::int64_t count = 0;
@@ -47,7 +60,9 @@ public:
   }
 
 private:
+  std::shared_ptr<kind_meter> meter_ = std::make_shared<kind_meter>();
   caf::telemetry::dbl_histogram* seconds_;
+  turn_counter group_turns_;  // null unless the actor is replicated
   caf::telemetry::int_counter* failures_;
   caf::telemetry::int_counter* forgotten_;
   caf::telemetry::int_counter* dropped_replies_;

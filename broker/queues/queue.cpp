@@ -97,7 +97,7 @@ private:
 
   void take_effects(std::int64_t now) override {
     limits_.give_room_back();
-    if (!fx().deliveries.empty()) watch(fx().deliveries.front());
+    if (!fx().deliveries.empty()) watch(fx().deliveries.front(), now);
     export_deliveries();
     if (!fx().timeouts.empty()) [[unlikely]]
       late_ = std::exchange(fx().timeouts, {});
@@ -165,12 +165,22 @@ private:
   }
 
   // The response time is that of one message at a time, so that it costs a look for a batch.
-  void watch(const delivery& d) {
-    if (watched_.by != consumer_id{} || !box_.holds(d.to, d.at)) return;
-    if (records_ && peers_.is_answered_by_proxy(d.to)) return;
+  void watch(const delivery& d, std::int64_t now) {
+    if (watched_.by != consumer_id{}) return;
+    if (!box_.holds(d.to, d.at) || (records_ && peers_.is_answered_by_proxy(d.to)))
+      return sample_wait(d, now);
     const auto came = arrivals_.time_of(d.at);
     watched_ = {d.to, d.at, actor_status::now(),
                 came == 0 ? 0 : std::max<std::int64_t>(0, node_.now() - came)};
+  }
+  // The latency of a message that is fetched, or needs no acknowledgement, ends with its delivery. At most one
+  // is sampled per millisecond.
+  void sample_wait(const delivery& d, std::int64_t now) {
+    if (std::exchange(wait_sampled_at_, now) == now) return;
+    if (const auto came = arrivals_.time_of(d.at); came != 0) note_latency((now - came) * 1'000'000);
+  }
+  void note_latency(std::int64_t nanoseconds) {
+    if (auto* const meter = port_.figures().meter()) meter->latency.note(nanoseconds);
   }
   void look_for_watched(const held_answer& answer) {
     const bool is_there = std::any_of(
@@ -179,8 +189,11 @@ private:
     if (!is_there) return;
     const auto took = actor_status::now() - watched_.since;
     if (!comes_back(answer.how)) port_.response.note(took);
-    if (answer.how == outcome::acknowledged)
-      node_.figures.until_acknowledged.note(took + watched_.waited * 1'000'000);
+    if (answer.how == outcome::acknowledged) {
+      const auto latency = took + watched_.waited * 1'000'000;
+      node_.figures.until_acknowledged.note(latency);
+      note_latency(latency);
+    }
     watched_ = {};
   }
 
@@ -204,6 +217,7 @@ private:
       answer.message = std::move(fx().deliveries.back());
       fx().deliveries.pop_back();
       if (node_.exporter != nullptr) export_delivery(origin_, *answer.message, arrivals_);
+      sample_wait(*answer.message, last_used_);
       node_.counters.delivered->inc();
       port_.figures().add(request.acknowledges ? queue_event::fetched : queue_event::fetched_no_ack);
       if (answer.message->redelivered) port_.figures().add(queue_event::redelivered);
@@ -522,6 +536,7 @@ private:
     std::int64_t waited = 0;  // before it was handed out, in milliseconds
   };
   watched_delivery watched_;
+  std::int64_t wait_sampled_at_ = 0;
   struct ended_connection {
     caf::down_msg down;
     std::uint64_t behind = 0;  // it counts when the actor has handled so many messages

@@ -63,7 +63,8 @@ void queue_port::make_figures() {
   auto& all = origin->node.figures;
   const bool takes_answers = type == queue_type::actor && !durable;
   own_figures_ =
-      std::make_unique<queue_stats>(takes_answers ? all.answers : all.queues[static_cast<std::size_t>(type)]);
+      std::make_unique<queue_stats>(takes_answers ? all.answers : all.queues[static_cast<std::size_t>(type)],
+                                    /*has_meter=*/type != queue_type::actor && !is_proxy());
   shown_figures_.store(own_figures_.get());
 }
 

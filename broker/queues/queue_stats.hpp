@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/recent_change.hpp"
+#include "broker/load_meters.hpp"
 #include "broker/node_stats.hpp"
 
 #include <array>
@@ -21,14 +22,21 @@ public:
   using change = recent_change<queue_event_count + 2>;
 
   // `all` holds the totals for all queues of this type, which are updated as well.
-  explicit queue_stats(type_figures& all) : all_{all} {}
+  explicit queue_stats(type_figures& all, bool has_meter = false)
+      : all_{all}, meter_{has_meter ? std::make_unique<queue_meter>() : nullptr} {}
 
   void add(queue_event what, std::uint64_t count = 1) noexcept {
     recent_[static_cast<std::size_t>(what)] += static_cast<std::int64_t>(count);
   }
   void publish(std::int64_t now, std::uint64_t ready, std::uint64_t held, std::uint64_t consumers) noexcept {
-    if (change_.is_due(now)) [[unlikely]]
-      change_.mark(now, numbers());
+    if (change_.is_due(now)) [[unlikely]] {
+      const auto before = numbers();
+      change_.mark(now, before);
+      if (meter_) {
+        meter_->watch_growth(now, static_cast<std::int64_t>(ready + held),
+                             before[static_cast<std::size_t>(queue_event::published)]);
+      }
+    }
     for (std::size_t i = 0; i < queue_event_count; ++i) {
       if (recent_[i] == 0) continue;
       all_.events[i].fetch_add(recent_[i], std::memory_order_relaxed);
@@ -56,6 +64,11 @@ public:
     is_mirror_.store(true, std::memory_order_release);
   }
 
+  // Null for a proxy, and for the mailbox of a durable actor, which counts for its kind.
+  [[nodiscard]] queue_meter* meter() const noexcept { return meter_.get(); }
+  [[nodiscard]] std::int64_t count(queue_event what) const noexcept {
+    return totals_[static_cast<std::size_t>(what)].load(std::memory_order_relaxed);
+  }
   [[nodiscard]] change::numbers numbers() const noexcept {
     change::numbers out{};
     for (std::size_t i = 0; i < out.size(); ++i) out[i] = totals_[i].load(std::memory_order_relaxed);
@@ -82,6 +95,7 @@ private:
   }
 
   type_figures& all_;
+  const std::unique_ptr<queue_meter> meter_;
   std::array<std::int64_t, queue_event_count> recent_{};  // only the actor uses this and the next field
   std::int64_t consumers_ = 0;
   std::array<std::atomic<std::int64_t>, queue_event_count + 2> totals_{};
