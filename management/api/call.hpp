@@ -32,6 +32,7 @@ namespace posthorn::http {
 class cluster_view;
 class dashboard_pages;
 class durable_view;
+class history_view;
 class live_server;
 class membership_view;
 class stream_view;
@@ -56,6 +57,7 @@ struct node_parts {
   const stream_view* streams = nullptr;    // null: there are no streams to be seen
   cluster_view* cluster = nullptr;         // null: the node is alone
   membership_view* membership = nullptr;   // null: the node cannot join or leave a cluster
+  const history_view* history = nullptr;   // null: no history is recorded
   std::uint32_t frame_max = 131072;  // The largest frame that AMQP clients can negotiate; 0 if unlimited.
 
   // AMQP sends the properties of a message in one frame, with 20 bytes around them.

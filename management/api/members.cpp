@@ -4,6 +4,7 @@
 
 #include "access/group_record.hpp"
 #include "base/readable_text.hpp"
+#include "management/api/group_queues.hpp"
 #include "management/api/groups.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
@@ -23,6 +24,9 @@ namespace posthorn::http {
 namespace {
 
 namespace json = boost::json;
+
+// The number of queues that the summary of a group names.
+constexpr std::size_t queues_named_max = 3;
 
 template <class Visit>
 void each_declared_queue(const call& asked, const Visit& visit) {
@@ -221,10 +225,12 @@ response show_cluster(const call& asked) {
   take_leaders_word(now);
   std::map<node_number, std::uint64_t> queues;
   std::map<group_id, std::uint64_t> replicated;
+  std::map<group_id, first_queues> named;
   std::uint64_t unreplicated = 0;
-  each_declared_queue(asked, [&](const std::string&, const queue_definition& queue) {
+  each_declared_queue(asked, [&](const std::string& vhost, const queue_definition& queue) {
     if (queue.group != group_id{}) {
       ++replicated[queue.group];
+      named.try_emplace(queue.group, queues_named_max).first->second.add(vhost, queue.name);
     } else {
       ++queues[cluster == nullptr ? node_number{} : home_of(queue.id)];
       if (queue.durable && !queue.owner) ++unreplicated;
@@ -250,6 +256,8 @@ response show_cluster(const call& asked) {
   for (const auto& group : now.groups) {
     auto shown = group_as_json(group, now, replicated[group.id]);
     shown["chosen"] = list_of(chosen[group.id]);
+    shown["first_queues"] = named.try_emplace(group.id, queues_named_max).first->second.as_json();
+    shown["kinds"] = list_of(asked.access->kinds_of(group.id));
     groups.push_back(std::move(shown));
   }
   return json_response(out);

@@ -10,6 +10,7 @@
 #include "management/local/node_clients.hpp"
 #include "management/local/node_cluster.hpp"
 #include "management/local/node_durable.hpp"
+#include "management/local/node_history.hpp"
 #include "management/local/node_live.hpp"
 #include "management/local/node_messages.hpp"
 #include "management/local/node_publish_get.hpp"
@@ -39,10 +40,12 @@ struct http_door::impl {
     clients.attach(amqp, peers.get());
     mail.attach(running);
     trace.attach(running);
+    history.attach(running);
     durable.attach(running);
     live.attach(running);
     if (amqp != nullptr) shown.frame_max = amqp->frame_max();
     shown.trace = &trace;
+    shown.history = &history;
     shown.durable = &durable;
     shown.streams = &streams;
     shown.cluster = peers ? peers.get() : &alone;
@@ -81,6 +84,7 @@ struct http_door::impl {
   node_cluster alone;                         // lets such a node be drained
   bool is_inner = false;
   node_status status;
+  node_history history;
   node_administration administration;
   node_messages messages;
   node_topology topology;
@@ -136,6 +140,9 @@ std::unique_ptr<http_door> http_door::for_other_nodes(broker& node, cluster::clu
   others->attach(node, part);
   auto made = std::make_unique<impl>(node, nullptr, others);
   made->is_inner = true;
+  made->live_server =
+      std::make_unique<http::live_server>(made->io, made->shown, made->live, made->pages.version());
+  made->shown.live = made->live_server.get();
   made->open(nullptr);
   made->start_thread();
   return std::unique_ptr<http_door>{new http_door{std::move(made)}};
