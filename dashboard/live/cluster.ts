@@ -49,11 +49,19 @@ export interface Replica {
   lag: number | null;
 }
 
+export interface QueueName {
+  vhost: string;
+  name: string;
+}
+
 export interface Group {
   id: number;
   leader: string | null;
   term: number;
   queues: number;
+  /** The first three by name. */
+  first_queues?: QueueName[];
+  kinds?: string[];
   replicas: Replica[];
   /** An operator has put its replicas on these nodes. Empty: the cluster places them. */
   chosen: string[];
@@ -136,7 +144,7 @@ export function verdictOf(
   if (!majority) {
     return {
       kind: 'bad',
-      title: `No majority: ${nodes.length - down.length} of ${nodes.length} nodes reachable`,
+      title: `No majority: ${nodes.length - down.length} of ${counted(nodes.length, 'node')} reachable`,
       detail: `${queues}Nothing can be declared, bound or deleted: bring back ${counted(-spare, 'voting node')}.`,
     };
   }

@@ -23,6 +23,8 @@ import { Shape } from '../parts/shapes';
 import { openSheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
 import { bytes, count, duration, micros, shortened } from '../parts/words';
+import { Contents } from './cluster-contents';
+import { LoadCharts, LoadFigures } from './cluster-load';
 import { Drain, drainPath, Forget, LeadElsewhere, Rebalance } from './cluster-sheets';
 import { Standbys } from './cluster-standbys';
 
@@ -31,21 +33,24 @@ export function Cluster() {
   return (
     <>
       <h1 class="unseen">Cluster</h1>
-      <Answer of={answer.value}>{now => (now.clustered ? <Members all={now} /> : <Alone />)}</Answer>
+      <Answer of={answer.value}>{now => (now.clustered ? <Members all={now} /> : <Alone nodes={now.nodes} />)}</Answer>
     </>
   );
 }
 
-function Alone() {
+function Alone({ nodes }: { nodes: Member[] }) {
   return (
-    <Empty title="This node is standalone">
-      <p>In a cluster, clients connect to any node and use the queues of all. To try three on your machine:</p>
-      <Command text="posthorn cluster start-local 3" />
-      <p>Started with these options, this node forms a cluster and keeps its data:</p>
-      <Command text="--cluster HOST:25672 --cluster-secret-file FILE" />
-      <p>A new node gets the same secret, its own address, and this one to join:</p>
-      <Command text="--cluster-nodes HOST:25672" />
-    </Empty>
+    <>
+      <LoadCharts nodes={nodes.map(one => one.name)} />
+      <Empty title="This node is standalone">
+        <p>In a cluster, clients connect to any node and use the queues of all. To try three on your machine:</p>
+        <Command text="posthorn cluster start-local 3" />
+        <p>Started with these options, this node forms a cluster and keeps its data:</p>
+        <Command text="--cluster HOST:25672 --cluster-secret-file FILE" />
+        <p>A new node gets the same secret, its own address, and this one to join:</p>
+        <Command text="--cluster-nodes HOST:25672" />
+      </Empty>
+    </>
   );
 }
 
@@ -68,6 +73,7 @@ function Members({ all }: { all: ClusterState }) {
           <Card key={one.number} member={one} cluster={cluster} />
         ))}
       </ul>
+      <LoadCharts nodes={cluster.nodes.map(one => one.name)} />
       {standbys.length > 0 && <Standbys standbys={standbys} cluster={cluster} />}
       {cluster.groups.length > 0 && <Groups cluster={cluster} />}
       <p class="hint">
@@ -115,6 +121,7 @@ function Card({ member, cluster }: { member: Member; cluster: ClusterState }) {
           </>
         )}
       </p>
+      {member.running && <LoadFigures node={member.name} />}
       <Strip
         figures={{
           [member.queues === 1 ? 'queue' : 'queues']: count(member.queues),
@@ -224,7 +231,7 @@ function Groups({ cluster }: { cluster: ClusterState }) {
           <tr>
             <th>Group</th>
             <th>Leader</th>
-            <th class="number">Queues</th>
+            <th class="contains">Contains</th>
             {!isNarrow.value && <th class="number">Term</th>}
             <th class="replicas">Replicas</th>
             {mayAct && !isNarrow.value && (
@@ -255,7 +262,9 @@ function GroupRow({ group, cluster }: { group: Group; cluster: ClusterState }) {
     <tr>
       <td>{group.id}</td>
       <td>{group.leader === null ? <NoLeader /> : shortened(group.leader, 30)}</td>
-      <td class="number">{count(group.queues)}</td>
+      <td>
+        <Contents group={group} />
+      </td>
       {!isNarrow.value && <td class="number">{count(group.term)}</td>}
       <td>
         <ul>

@@ -8,7 +8,9 @@ import { usePath } from '../live/polled';
 import { type Consumer, type QueueDetail, uncounted } from '../live/queue';
 import { settingsOf } from '../live/settings-of';
 import { Open } from '../parts/act';
+import { figure } from '../parts/figures';
 import { filterOf } from '../parts/filter';
+import { HistoryCharts } from '../parts/history';
 import { onNode } from '../parts/node';
 import { openSheet } from '../parts/sheet';
 import { Answer, Empty } from '../parts/states';
@@ -96,6 +98,8 @@ function Shown({ queue }: { queue: QueueDetail }) {
         <Actions queue={queue} />
       </div>
       <Figures queue={queue} />
+      {/* The mailbox of a durable actor counts in the history of its kind. */}
+      {queue.type !== 'actor' && <HistoryCharts of="queue" vhost={vhost} name={name} />}
       <div class="parts" role="tablist">
         {parts.map(one => (
           <button
@@ -105,8 +109,7 @@ function Shown({ queue }: { queue: QueueDetail }) {
             aria-selected={one === part}
             onClick={() => setQuery({ see: one === 'messages' ? null : one, name: null, from: null })}
           >
-            {one === 'consumers' && queue.consumers > 0 ? `${count(queue.consumers)} ` : ''}
-            {one}
+            {one === 'consumers' && queue.consumers > 0 ? counted(queue.consumers, 'consumer') : one}
           </button>
         ))}
       </div>
@@ -179,7 +182,7 @@ function Figures({ queue }: { queue: QueueDetail }) {
     ['awaiting dead-lettering', queue.messages_dead_waiting],
   ];
   const figures: [string, string][] = [
-    [stream ? 'messages' : 'ready', uncounted(queue) ?? count(queue.messages_ready)],
+    [stream ? 'retained' : 'ready', uncounted(queue) ?? count(queue.messages_ready)],
     ...(stream
       ? ([
           ['first offset', count(stream.first_offset)],
@@ -245,14 +248,18 @@ function Consumers({ queue }: { queue: QueueDetail }) {
                 <tr key={`${one.channel_details.name} ${one.consumer_tag}`}>
                   <td>
                     <a href={link('connections', one.channel_details.connection_name)}>
-                      {one.channel_details.peer_host}:{one.channel_details.peer_port}
+                      {shortened(
+                        one.channel_details.user_provided_name ||
+                          `${one.channel_details.peer_host}:${one.channel_details.peer_port}`,
+                        40,
+                      )}
                     </a>
                     {!one.active && <span class="tag">inactive</span>}
                     {one.exclusive && <span class="tag">exclusive</span>}
                   </td>
                   <td>{shortened(one.channel_details.user, 30)}</td>
                   <td class="mono muted">{shortened(one.consumer_tag, 40)}</td>
-                  <td class="number">{one.messages_unacknowledged > 0 && count(one.messages_unacknowledged)}</td>
+                  <td class="number">{figure(one.messages_unacknowledged)}</td>
                   <td class="number">{one.prefetch_count === 0 ? 'no limit' : count(one.prefetch_count)}</td>
                   <td>{one.ack_required ? 'yes' : 'no'}</td>
                 </tr>

@@ -89,7 +89,7 @@ export class Chart {
             label: line.label,
             stroke: colour(line.colour),
             width: 1.5,
-            points: { show: false },
+            points: { show: false, size: 4, fill: colour(line.colour), filter: lonePoints },
             ...(line.isFilled ? { fill: `${colour(line.colour)}22` } : {}),
           })),
         ],
@@ -114,6 +114,12 @@ export class Chart {
     this.observer.disconnect();
     this.plot.destroy();
   }
+}
+
+/** A value between two gaps makes no line, so it is drawn as a dot. */
+function lonePoints(plot: uPlot, line: number): number[] {
+  const values = plot.data[line]!;
+  return [...values.keys()].filter(at => values[at] != null && values[at - 1] == null && values[at + 1] == null);
 }
 
 /** The axis ends at a round number above all values, and does not jump with each of them. */

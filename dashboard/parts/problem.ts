@@ -135,12 +135,16 @@ function tellOfNode(problem: Problem): ToldProblem {
       };
     case 'unknown_type':
       return { ...seen, title: `Messages are waiting for a program that handles their type`, detail };
-    case 'workflow_stopped':
+    case 'workflow_stopped': {
+      const [, kind = '', ...id] = namesIn(path);
       return {
         ...seen,
+        href: many ? `${link('workflows', kind)}?state=stopped` : link('workflows', kind, id.join('/')),
+        look: many ? 'See the runs' : 'See the run',
         title: many ? `${alike(problem)} have stopped` : `The run ${actorName(path)} has stopped`,
         detail,
       };
+    }
     case 'journal':
       return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
     case 'restarts_low':
@@ -155,6 +159,12 @@ function tellOfNode(problem: Problem): ToldProblem {
       return { ...inQueue, title: `The consumers of ${queue}${others} are not acknowledging` };
     case 'filling':
       return { ...inQueue, title: `${queue}${others} ${many ? 'are' : 'is'} filling up` };
+    case 'growing':
+      return {
+        ...inQueue,
+        title: `${queue}${others} ${many ? 'are' : 'is'} growing behind slow consumers`,
+        detail: `${detail}. To catch up, ${problem.remedy}.`,
+      };
     case 'outbox':
       return {
         ...seen,
@@ -192,7 +202,7 @@ export function summary(problems: Problem[]): string {
     problems.filter(one => codes.includes(one.code)).reduce((all, one) => all + (one.count ?? 1), 0);
   const ended = sum('given_up', 'unable');
   const trying = sum('failing', 'handler_stuck', 'restarts_low');
-  const piled = Math.max(sum('nobody_takes', 'stuck'), sum('filling'));
+  const piled = Math.max(sum('nobody_takes', 'stuck', 'growing'), sum('filling'));
   const down = sum('node_down');
   const parts = [
     sum('no_majority') > 0 && 'no majority',

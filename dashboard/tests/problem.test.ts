@@ -43,6 +43,14 @@ test('a problem of a queue leads into its virtual host, whatever its name is', (
   assert.equal(told.href, '/queues/shop/a%2Fb');
 });
 
+test('a growing queue leads to its page, and says what to do', () => {
+  const growing = { ...aProblem('growing', 'mail'), vhost: '/', remedy: 'start more consumers' };
+  assert.equal(tell(growing).title, 'mail is growing behind slow consumers');
+  assert.equal(tell(growing).detail, 'why. To catch up, start more consumers.');
+  assert.equal(tell(growing).href, '/queues/%2F/mail');
+  assert.equal(summary([growing]), 'Backlog in 1 queue');
+});
+
 test('a problem that this page does not know yet is told in the node’s words', () => {
   assert.equal(tell(aProblem('new_code', '/', 1, 'it ends in 9 days')).title, 'it ends in 9 days');
   assert.equal(headline([aProblem('certificate', '/', 1, 'it ends in 9 days')]).text, 'it ends in 9 days');

@@ -65,7 +65,7 @@ test('a replicated queue shows its leader and replicas, and the page Cluster its
 
   await visit(page, '/cluster');
   await mq3.stop();
-  await page.getByRole('row', { name: /mq[12] 1 \d+ mq1 mq2 mq3 is down/ }).waitFor();
+  await page.getByRole('row', { name: /mq[12] orders \d+ mq1 mq2 mq3 is down/ }).waitFor();
   await checkFitness(page);
 
   await mq2.stop();
@@ -93,7 +93,7 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
   const sheet = page.getByRole('dialog');
   await card.getByText('zone west').waitFor();
   await page
-    .getByRole('row', { name: new RegExp(`^${group} mq1 1 `) })
+    .getByRole('row', { name: new RegExp(`^${group} mq1 orders `) })
     .getByRole('button', { name: 'Change leader…' })
     .click();
   assert.equal(await sheet.getByRole('radio').count(), 2);
