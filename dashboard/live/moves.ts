@@ -19,11 +19,16 @@ export interface Move {
   fate?: { what: 'taken' | 'waits' | 'held' | 'fails' | 'died' | 'unknown'; queue: string; reason: string };
 }
 
+/** A queue, or the durable actors of a kind. */
+export type Target = { count: number } & ({ queue: string } | { kind: string; actors: number });
+
 export interface MovePlan {
   count: number;
   bytes: number;
   targets: { queue: string; count: number }[];
   to_others: number;
+  /** A node of an older release omits this. */
+  grouped_targets?: Target[];
   moved_before: number;
   kept: number;
   why?: string;
@@ -61,6 +66,23 @@ export function toldMove(move: Move): string {
   if (move.state === 'failed') return `${done}, then it failed: ${why}`;
   const rest = move.kept > 0 ? `; ${count(move.kept)} skipped: ${why}` : why && `; ${why}`;
   return `${move.state === 'stopped' ? 'Stopped: ' : ''}${done}${rest}`;
+}
+
+/** Names the four largest targets, and counts the messages for all others. */
+export function targetsOf(plan: MovePlan): {
+  largest: { name: string; count: number; isMany: boolean }[];
+  others: number;
+} {
+  const sum = (all: Target[]) => all.reduce((total, one) => total + one.count, 0);
+  const shown = [...(plan.grouped_targets ?? plan.targets)].sort((a, b) => b.count - a.count).slice(0, 4);
+  const nameOf = (one: Target) =>
+    'kind' in one
+      ? counted(one.actors, `${shortened(one.kind)} actor`)
+      : shortened(one.queue) || 'The delayed exchange';
+  return {
+    largest: shown.map(one => ({ name: nameOf(one), count: one.count, isMany: 'kind' in one && one.actors > 1 })),
+    others: sum(plan.targets) + plan.to_others - sum(shown),
+  };
 }
 
 export function toldFate(move: Move): string {

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks';
 import { apiPath, ask, reasonOf } from '../app/api';
 import { type PlannedMove, useMovePlan } from '../live/move-plan';
-import { type Change, difference, fieldsOf, type Move, toldFate } from '../live/moves';
+import { type Change, difference, fieldsOf, type Move, targetsOf, toldFate } from '../live/moves';
 import { refresh, usePath } from '../live/polled';
 import { startMove, untilOver } from '../parts/moves';
 import { Sheet } from '../parts/sheet';
@@ -255,13 +255,12 @@ function Changes({ changes, onChange }: { changes: Change[]; onChange(changes: C
 
 function PlanInWords({ planned: { plan, fault } }: { planned: PlannedMove }) {
   if (!plan) return fault ? <p class="fault">{fault}</p> : <p class="muted">Counting…</p>;
-  const largest = [...plan.targets].sort((a, b) => b.count - a.count);
-  const others = largest.slice(4).reduce((sum, one) => sum + one.count, plan.to_others);
+  const { largest, others } = targetsOf(plan);
   return (
     <>
-      {largest.slice(0, 4).map(one => (
-        <p key={one.queue}>
-          <b>{shortened(one.queue) || 'The delayed exchange'}</b> gets {counted(one.count, 'message')}
+      {largest.map(one => (
+        <p key={one.name}>
+          <b>{one.name}</b> {one.isMany ? 'get' : 'gets'} {counted(one.count, 'message')}
         </p>
       ))}
       {others > 0 && <p>Others get {counted(others, 'message')}</p>}

@@ -44,7 +44,13 @@ function Largest() {
 
 interface Consumer {
   queue: { name: string };
-  channel_details: { connection_name: string; user: string; peer_host: string; peer_port: number };
+  channel_details: {
+    connection_name: string;
+    user_provided_name?: string;
+    user: string;
+    peer_host: string;
+    peer_port: number;
+  };
 }
 
 function Silent({ vhost, queue }: { vhost: string; queue: string }) {
@@ -59,7 +65,7 @@ function Silent({ vhost, queue }: { vhost: string; queue: string }) {
       {[...clients].slice(0, 5).map(([name, one]) => (
         <a key={name} href={link('connections', name) + (mayClose ? '?do=close' : '')}>
           {mayClose && 'Close '}
-          {shortened(one.user, 30)} from {one.peer_host}:{one.peer_port}
+          {shortened(one.user_provided_name || one.user, 30)} from {one.peer_host}:{one.peer_port}
           {mayClose && '…'}
         </a>
       ))}

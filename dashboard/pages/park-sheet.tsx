@@ -10,29 +10,30 @@ import { Sheet } from '../parts/sheet';
 import { dropLine, showLine } from '../parts/toasts';
 import { counted, shortened } from '../parts/words';
 
-const failing = { filter: 'failures>0' };
-const pathOf = (actor: string) => apiPath('queues', '/', actor, 'park');
+/** The response has one part for each node that runs some of the actors. */
+type Part<T> = T & { error?: string };
+
+function askToPark<T>(names: string[], query: string, signal?: AbortSignal): Promise<Part<T>[]> {
+  return ask('POST', `/api/actors/park${query}`, { names, filter: 'failures>0' }, signal ? { signal } : {});
+}
+
 const sentBy = (moves: Move[]) =>
   counted(
     moves.reduce((sum, one) => sum + one.sent, 0),
     'message',
   );
 
-/** The node runs eight moves at a time, and others may want some. */
-async function fourAtATime<T, R>(all: T[], each: (one: T) => Promise<R>): Promise<R[]> {
-  const answers: R[] = [];
-  for (let at = 0; at < all.length; at += 4) answers.push(...(await Promise.all(all.slice(at, at + 4).map(each))));
-  return answers;
-}
-
 async function park(actors: string[]): Promise<string> {
-  const moves = await fourAtATime(actors, actor => ask<Move>('POST', pathOf(actor), failing).then(untilOver));
+  const parts = await askToPark<Move>(actors, '');
+  const moves = await Promise.all(parts.filter(part => !part.error).map(move => untilOver(move)));
   const id = moves[0]?.id ?? 0;
   const sendBack = (move: Move) =>
     ask<Move>('POST', apiPath('queues', '/', 'parked', 'send-back'), { filter: `move:${move.id}`, erase: true });
   const undo = async () => {
     dropLine(id);
-    return `${sentBy(await fourAtATime(moves, move => sendBack(move).then(untilOver)))} sent back`;
+    const undone: Move[] = [];
+    for (const move of moves) if (move.sent > 0) undone.push(await untilOver(await sendBack(move)));
+    return `${sentBy(undone)} sent back`;
   };
   const acts = (
     <>
@@ -42,7 +43,7 @@ async function park(actors: string[]): Promise<string> {
       <Act run={undo}>Undo</Act>
     </>
   );
-  const why = moves.find(move => move.why)?.why;
+  const why = parts.find(part => part.error)?.error ?? moves.find(move => move.why)?.why;
   showLine({
     id,
     text: `${sentBy(moves)} parked${why ? `; not all: ${shortened(why, 200)}` : ''}`,
@@ -54,10 +55,10 @@ async function park(actors: string[]): Promise<string> {
 
 /** `actors` are names such as "order/7". */
 export function ParkSheet({ actors }: { actors: string[] }) {
-  const plan = (signal: AbortSignal) =>
-    fourAtATime(actors, actor => ask<MovePlan>('POST', `${pathOf(actor)}?plan`, failing, { signal }));
+  const plan = (signal: AbortSignal) => askToPark<Partial<MovePlan>>(actors, '?plan', signal);
   const { value: plans, error } = usePoll(plan, actors.join('\n'), 10_000).answer.value;
-  const count = plans?.reduce((sum, one) => sum + one.count, 0);
+  const count = plans?.reduce((sum, one) => sum + (one.count ?? 0), 0);
+  const fault = error?.reason ?? plans?.map(part => part.error ?? part.why).find(Boolean);
   const who = actors.length === 1 ? shortened(actors[0] ?? '') : counted(actors.length, 'actor');
   return (
     <Sheet
@@ -72,7 +73,7 @@ export function ParkSheet({ actors }: { actors: string[] }) {
         can fix them and send them back.
       </p>
       {count === 0 && <p class="muted">No messages are failing there any more.</p>}
-      {error && <p class="fault">{error.reason}</p>}
+      {fault && <p class="fault">{shortened(fault, 200)}</p>}
     </Sheet>
   );
 }

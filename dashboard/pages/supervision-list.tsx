@@ -2,14 +2,23 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ask } from '../app/api';
-import { address, setQuery } from '../app/router';
+import { address, go, setQuery } from '../app/router';
 import type { Actor, ChildState } from '../live/protocol';
 import { kindOf, Shape } from '../parts/shapes';
 import { Empty } from '../parts/states';
 import { count, micros, rate } from '../parts/words';
 import { type Filter, isEmpty, matchesActor } from '../picture/filter';
 import type { Followed } from '../picture/follow';
-import { childrenOf, isNamed, lastName, readable, type Supervisor } from '../picture/tree';
+import {
+  childrenOf,
+  hasConsumers,
+  isNamed,
+  kindText,
+  ownName,
+  pathOn,
+  queryOf,
+  type Supervisor,
+} from '../picture/tree';
 import type { Trouble } from '../picture/troubles';
 import { choose } from './supervision-address';
 
@@ -86,9 +95,11 @@ export function List({ top, followed, filter, chosen, troubles }: Props) {
     else choose(line.path);
   };
   const load = async (group: Supervisor) => {
-    const query = new URLSearchParams({ path: group.path, depth: '1', children_max: String(moreMax) });
+    if (hasConsumers(group)) return go('/connections');
+    const query = `${queryOf(group.path)}&depth=1&children_max=${moreMax}`;
     const actors = await ask<Actor[]>('GET', `/api/actors?${query}`).catch(() => []);
-    setAsked(before => new Map(before).set(group.path, actors.slice(1)));
+    const children = actors.slice(1).map(actor => ({ ...actor, path: pathOn(group.node, actor.path) }));
+    setAsked(before => new Map(before).set(group.path, children));
   };
 
   function onKeyDown(event: KeyboardEvent) {
@@ -201,7 +212,6 @@ function linesOf(top: Supervisor, source: Source): Line[] {
   const { followed, filter, closed, asked, troubles } = source;
   const all = isEmpty(filter);
   const reasons = followed.failures;
-  const lines: Line[] = [];
 
   const lineOf = (actor: Actor, depth: number, speed = 0): Line | null => {
     const failure = reasons.get(actor.path);
@@ -210,9 +220,9 @@ function linesOf(top: Supervisor, source: Source): Line[] {
       key: actor.path,
       path: actor.path,
       depth,
-      name: readable(lastName(actor.path)),
+      name: ownName(actor.path),
       state: actor.state,
-      kind: actor.kind.replaceAll('_', ' '),
+      kind: kindText(actor),
       ...(failure ? { reason: failure.reason } : {}),
       waiting: actor.mailbox_depth,
       rate: speed,
@@ -262,7 +272,7 @@ function linesOf(top: Supervisor, source: Source): Line[] {
     return [...found, ...broken, ...(others ?? []), ...more];
   };
 
-  const groupLines = (group: Supervisor, depth: number): Line[] => {
+  const groupLines = (group: Supervisor, depth: number, name = group.name): Line[] => {
     const inside = childrenLines(group, depth + 1);
     const failure = reasons.get(group.path);
     const isMeant = all || inside.some(one => !one.more) || !!failure;
@@ -272,7 +282,7 @@ function linesOf(top: Supervisor, source: Source): Line[] {
       key: group.path,
       path: group.path,
       depth,
-      name: group.name,
+      name,
       state: group.facts.state,
       kind: `${group.facts.children === 0 ? 'empty' : count(group.facts.children)}, ${group.facts.strategy.replaceAll('_', ' ')}`,
       ...(failure ? { reason: failure.reason } : {}),
@@ -281,6 +291,8 @@ function linesOf(top: Supervisor, source: Source): Line[] {
     return [line, ...(isOpen ? inside : [])];
   };
 
-  lines.push(...childrenLines(top, 0));
-  return lines;
+  if (top.parts[0] === top) return childrenLines(top, 0);
+  return top.parts.flatMap(part =>
+    groupLines(part, 0, followed.tree.isLive(part.node) ? part.node : `${part.node} (last known)`),
+  );
 }

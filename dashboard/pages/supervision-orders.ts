@@ -3,6 +3,7 @@
 import { apiPath, ask } from '../app/api';
 import type { Actor } from '../live/protocol';
 import { counted } from '../parts/words';
+import { localPath, queryOf } from '../picture/tree';
 import { nameOf } from '../picture/troubles';
 
 export type Order = 'restart' | 'kill';
@@ -10,7 +11,7 @@ export type Order = 'restart' | 'kill';
 const settleMs = 10_000;
 const askEveryMs = 60;
 
-const show = (path: string): Promise<Actor> => ask<Actor>('GET', `/api/actors/show?${new URLSearchParams({ path })}`);
+const show = (path: string): Promise<Actor> => ask<Actor>('GET', `/api/actors/show?${queryOf(path)}`);
 const later = (ms: number) => new Promise(resolve => setTimeout(resolve, ms));
 
 /** Why an order cannot be given now; null: it can. */
@@ -25,7 +26,7 @@ export function whyOff(order: Order, actor: Actor): string | null {
 
 /** How many consumers a queue has; null: it is no queue. */
 export async function consumersOf(path: string): Promise<number | null> {
-  const queue = /^\/vhosts\/([^/]+)\/queues\/([^/]+)$/.exec(path);
+  const queue = /^\/vhosts\/([^/]+)\/queues\/([^/]+)$/.exec(localPath(path));
   if (!queue) return null;
   const names = queue.slice(1).map(name => decodeURIComponent(name as string));
   return ask<{ consumers: number }>('GET', apiPath('queues', ...names)).then(
@@ -41,7 +42,7 @@ export async function giveOrder(
   readConsumers: () => Promise<number | null>,
 ): Promise<string> {
   const [before, consumers] = await Promise.all([show(path), readConsumers()]);
-  await ask('POST', `/api/actors/${order}?${new URLSearchParams({ path })}`);
+  await ask('POST', `/api/actors/${order}?${queryOf(path)}`);
   const deadline = Date.now() + settleMs;
   let now: Actor | null = before;
   while (Date.now() < deadline) {

@@ -3,6 +3,7 @@
 import { useMemo } from 'preact/hooks';
 import { apiPath } from '../app/api';
 import { useKey } from '../app/keys';
+import { link } from '../app/link';
 import { useOrder } from '../app/orders';
 import { isAdministrator, may } from '../app/session';
 import { isNarrow } from '../app/settings';
@@ -16,9 +17,18 @@ import { kindOf, Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Loading, When } from '../parts/states';
 import { bytes, count, counted, duration, micros, printable } from '../parts/words';
-import type { Followed } from '../picture/follow';
-import { lastName, parentOf, type Supervisor, severityOf } from '../picture/tree';
-import { nameOf, type Reason } from '../picture/troubles';
+import { actorWant, type Followed } from '../picture/follow';
+import {
+  type Consumer,
+  lastName,
+  localPath,
+  nodeOf,
+  parentOf,
+  type Supervisor,
+  severityOf,
+  type TreeActor,
+} from '../picture/tree';
+import { nameOf, placesOf, type Reason } from '../picture/troubles';
 import { EditAndSend } from './message-details';
 import { ParkSheet } from './park-sheet';
 import { choose } from './supervision-address';
@@ -34,28 +44,34 @@ interface Props {
 }
 
 export function Panel({ path, followed, reasons, past }: Props) {
-  const watched = useWatched(() => watchOne<Actor>({ what: 'actor', path }), path);
+  const watched = useWatched(() => watchOne<TreeActor>(actorWant(path)), path);
   const actor = watched.picture.value?.value;
   const error = watched.error.value;
-  const failure = past.failures.value ? past.failures.value.get(path) : followed.failures.get(path);
+  const local = localPath(path);
+  const isLive = followed.tree.isLive(nodeOf(path));
+  const failure = (past.failures.value ?? (isLive ? followed.failures : undefined))?.get(path);
   const reason = reasons.find(one => one.paths.includes(path) && !one.key.startsWith('restarts'));
   const isPast = past.at.value !== null;
   const severity = failure
     ? failure.state === 'failed'
       ? 'bad'
       : 'trying'
-    : actor && !isPast && severityOf(actor.state);
+    : actor && !isPast && !error && severityOf(actor.state);
   return (
     <aside class="actor" aria-label={`Actor ${path}`}>
       <header>
         <h2>
           {severity ? <Shape kind={severity} /> : actor && <Shape kind={kindOf(actor.state)} />}
-          <span class="name">{path === '/' ? 'The node' : nameOf(path)}</span>
+          <span class="name">
+            {local === '/' ? 'The node' : `${actor?.consumer ? 'Consumer of ' : ''}${nameOf(path)}`}
+          </span>
         </h2>
         <button type="button" class="quiet" aria-label="Close" onClick={() => choose(null)}>
           {isNarrow.value ? 'Back' : '×'}
         </button>
-        <p class="path mono name">{printable(path)}</p>
+        <p class="path mono name">
+          {printable(local)} <b>{placesOf([path])}</b>
+        </p>
       </header>
       {severity && <Why path={path} actor={actor} failure={failure} reason={reason} severity={severity} />}
       {error && reason && !severity && <p class="why bad name">{printable(reason.text)}</p>}
@@ -63,9 +79,10 @@ export function Panel({ path, followed, reasons, past }: Props) {
       {error && (
         <p class="muted">{error.status === 404 ? 'It no longer exists: it stopped or was deleted.' : error.reason}</p>
       )}
-      {actor && !error && (
+      {actor?.consumer && !error && <ConsumerFacts actor={actor} consumer={actor.consumer} />}
+      {actor && !actor.consumer && !error && (
         <>
-          {!isPast && isAdministrator.value && <Orders actor={actor} followed={followed} />}
+          {!isPast && isAdministrator.value && <Orders path={path} actor={actor} followed={followed} />}
           {isPast && <p class="hint">The details below are current: the node records only starts and stops.</p>}
           <Message
             actor={actor}
@@ -74,7 +91,7 @@ export function Panel({ path, followed, reasons, past }: Props) {
             alike={reason?.paths ?? [path]}
           />
           <Restarts actor={actor} parent={followed.tree.byPath.get(parentOf(path))} />
-          <State path={path} />
+          <State path={local} />
           <Work actor={actor} isFailing={!!severity} />
         </>
       )}
@@ -117,7 +134,8 @@ function Why({ path, actor, failure, reason, severity }: WhyProps) {
               <li key={one}>
                 <button type="button" class="link" onClick={() => choose(one)}>
                   {nameOf(one)}
-                </button>
+                </button>{' '}
+                <span class="muted">{placesOf([one])}</span>
               </li>
             ))}
             {others.length > 50 && <li class="muted">and {count(others.length - 50)} more</li>}
@@ -181,7 +199,7 @@ function Message({ actor, isFailing, mayMend, alike }: MessageProps) {
     2000,
   );
   const message = first.answer.value.value?.[0];
-  const actors = alike.flatMap(path => (path.startsWith('/actors/') && mailboxOf(path)?.[1]) || []);
+  const actors = alike.map(localPath).flatMap(path => (path.startsWith('/actors/') && mailboxOf(path)?.[1]) || []);
   const isMendable = isFailing && mayMend && actor.path.startsWith('/actors/') && !!message;
   const park = () => openSheet(<ParkSheet actors={actors} />);
   useOrder({ park: isMendable && park });
@@ -244,7 +262,7 @@ function Restarts({ actor, parent }: { actor: Actor; parent: Supervisor | undefi
             ? 'At 0, one more failure stops the node, which then restarts from its store.'
             : isAlone
               ? 'At 0, one more failure stops this group permanently. Others are not affected.'
-              : `At 0, one more failure stops this group and escalates to ${parent?.path === '/' ? 'the root' : parent?.name}.`}
+              : `At 0, one more failure stops this group and escalates to ${!parent?.parent ? 'the root' : parent?.name}.`}
       </p>
     </section>
   );
@@ -313,9 +331,26 @@ function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
     ['restarts', actor.restarts > 0 ? count(actor.restarts) : null],
     ['last failure', actor.last_failure ? <When at={actor.last_failure.at} /> : null],
   ];
+  return <Facts title="Activity" facts={facts} />;
+}
+
+function ConsumerFacts({ actor, consumer }: { actor: Actor; consumer: Consumer }) {
+  const { vhost, queue } = consumer;
+  const facts: [string, unknown][] = [
+    ['is', actor.state === 'running' ? 'active' : 'waiting for the active consumer to leave'],
+    ['queue', <a href={link('queues', vhost, queue)}>{printable(queue)}</a>],
+    ['connection', <a href={link('connections', consumer.connection)}>{printable(consumer.client)}</a>],
+    ['tag', printable(consumer.tag)],
+    ['unacknowledged', count(actor.mailbox_depth ?? 0)],
+    ['prefetch', consumer.prefetch ? count(consumer.prefetch) : 'unlimited'],
+  ];
+  return <Facts title="Consumer" facts={facts} />;
+}
+
+function Facts({ title, facts }: { title: string; facts: [string, unknown][] }) {
   return (
     <section>
-      <h3>Activity</h3>
+      <h3>{title}</h3>
       <dl>
         {facts
           .filter(([, value]) => value !== null)
@@ -331,18 +366,19 @@ function Work({ actor, isFailing }: { actor: Actor; isFailing: boolean }) {
 }
 
 /** Restart and kill. What could hurt more than the actor itself asks first. */
-function Orders({ actor, followed }: { actor: Actor; followed: Followed }) {
-  const parent = followed.tree.byPath.get(parentOf(actor.path));
+function Orders({ path, actor, followed }: { path: string; actor: Actor; followed: Followed }) {
+  const parent = followed.tree.byPath.get(parentOf(path));
+  const who = `${nameOf(path)} ${placesOf([path])}`.trimEnd();
   const left = actor.strategy === null ? actor.restarts_left : parent?.facts.restarts_left;
   const questions = useMemo(
     () => ({ restart: questionOf('restart', actor, left), kill: questionOf('kill', actor, left) }),
     [actor.path, actor.strategy, left],
   );
-  const give = (order: Order) => giveOrder(order, actor.path, () => consumersOf(actor.path));
+  const give = (order: Order) => giveOrder(order, path, () => consumersOf(path));
   const ask = (order: Order, question: string) =>
     openSheet(
       <Sheet
-        title={`${order === 'kill' ? 'Kill' : 'Restart'} ${nameOf(actor.path)}?`}
+        title={`${order === 'kill' ? 'Kill' : 'Restart'} ${who}?`}
         verb={`${order === 'kill' ? 'Kill' : 'Restart'} ${nameOf(actor.path)}`}
         isDangerous
         run={() => give(order)}

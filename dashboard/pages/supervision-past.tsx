@@ -8,7 +8,9 @@ import { address, setQuery } from '../app/router';
 import { isUtc, theme } from '../app/settings';
 import { useEvents } from '../live/events';
 import type { Actor, Failure } from '../live/protocol';
+import { hello } from '../live/socket';
 import { time } from '../parts/words';
+import { inCluster } from '../picture/follow';
 import { coloursOf } from '../picture/painter';
 import {
   barHeight,
@@ -21,6 +23,7 @@ import {
   type Span,
   ticksOf,
 } from '../picture/past';
+import { queryOf } from '../picture/tree';
 import { nameOf } from '../picture/troubles';
 
 const spans: [string, string, number][] = [
@@ -44,8 +47,16 @@ export function usePast(): PastView {
   const query = address.value.query.get('time');
   const at = useSignal<number | null>(null);
   at.value = query ? Number(query) || null : null;
-  const events = useEvents('/api/actors/events', refreshMs);
-  const happenings = events.answer.value.value ?? [];
+  const events = useEvents('/api/events', refreshMs);
+  const known = events.answer.value.value;
+  const happenings = useMemo(
+    () =>
+      (known ?? []).flatMap(one => {
+        if (one.path.startsWith('/')) return { ...one, path: inCluster(one.path, one.node) };
+        return one.kind === 'node_down' ? one : [];
+      }),
+    [known, hello.value],
+  );
   const slots = useSignal<ReadonlyMap<string, number>>(new Map());
   const down = useMemo(() => (at.value === null ? null : downAt(happenings, at.value)), [at.value, happenings]);
 
@@ -53,7 +64,7 @@ export function usePast(): PastView {
   useEffect(() => {
     const unknown = [...(down?.keys() ?? [])].filter(path => !slots.value.has(path)).slice(0, 50);
     for (const path of unknown) {
-      void ask<Actor & { slot?: number }>('GET', `/api/actors/show?${new URLSearchParams({ path })}`).then(
+      void ask<Actor & { slot?: number }>('GET', `/api/actors/show?${queryOf(path)}`).then(
         actor => {
           slots.value = new Map(slots.value).set(path, actor.slot ?? -1);
         },

@@ -6,15 +6,27 @@ import { useKey } from '../app/keys';
 import { setQuery } from '../app/router';
 import { isNarrow, theme } from '../app/settings';
 import { Shape } from '../parts/shapes';
-import { count, printable } from '../parts/words';
+import { count, counted, printable } from '../parts/words';
 import { type Filter, matchesActor, matchesOctet } from '../picture/filter';
 import type { Followed } from '../picture/follow';
 import { type Area, areaOf, type Layout, layOut, neighbourOf, type Spot, spotAt, type Way } from '../picture/layout';
 import { type Mark, markAt, marksOf } from '../picture/marks';
 import { coloursOf, Painter, type Ring, ringMs, type Scene } from '../picture/painter';
-import { lastName, octet, parentOf, readable, type Supervisor } from '../picture/tree';
-import { gist, nameOf, restartsAreLow, type Trouble } from '../picture/troubles';
+import {
+  hasConsumers,
+  kindText,
+  lastName,
+  localPath,
+  octet,
+  parentOf,
+  readable,
+  type Supervisor,
+  type TreeActor,
+  totalOf,
+} from '../picture/tree';
+import { gist, nameOf, placesOf, restartsAreLow, type Trouble } from '../picture/troubles';
 import { choose, levelOf } from './supervision-address';
+import { LaneHeads, laneHeadHeight, Outages } from './supervision-lanes';
 
 interface Props {
   top: Supervisor;
@@ -110,8 +122,8 @@ export function Picture(props: Props) {
     for (const one of fresh.slice(0, 50)) {
       // Where one failure concerns all, all of them are ringed.
       const family = one.group.facts.strategy === 'one_for_all';
-      const box = family ? now.layout?.boxes.find(each => each.group === one.group) : null;
-      const area = box ?? areaOf(now.layout as Layout, one.group, one.slot, followed.tree.inCell);
+      const box = family ? now.layout?.boxes.find(each => each.group.parts.includes(one.group)) : null;
+      const area = box ?? areaOf(now.layout as Layout, one.group, one.slot);
       if (area && !calmMotion.matches) now.rings.push({ area, severity: one.severity, beganAt });
     }
     const until = Date.now() + labelMs;
@@ -135,7 +147,9 @@ export function Picture(props: Props) {
   const now = held.current;
   const key = `${top.path} ${followed.tree.shape} ${room.width} ${room.height} ${room.density}`;
   if (now && room.width > 0 && (now.key !== key || !now.layout)) {
-    now.layout = layOut(top, room, now.allotted);
+    const lanes = followed.tree.lanes.map(tree => tree.node);
+    const left = room.height - (lanes.length > 1 ? laneHeadHeight : 0);
+    now.layout = layOut(top, { ...room, height: left, lanes }, now.allotted);
     now.key = key;
   }
   const layout = now?.layout ?? null;
@@ -151,12 +165,11 @@ export function Picture(props: Props) {
     const { filter } = props;
     const reasons = followed.failures;
     now.scene = {
-      tree: followed.tree,
       layout,
       density: room.density,
       colours,
       look: `${theme.value} ${JSON.stringify(filter)} ${props.isPast}`,
-      marks: marksOf(layout, troubles, followed.tree.inCell),
+      marks: marksOf(layout, troubles),
       troubles,
       worst: props.worst,
       isPast: props.isPast,
@@ -209,7 +222,8 @@ export function Picture(props: Props) {
     const first = mark?.troubles[0];
     if (first) pick(first.group, first.slot, first.path);
     else if (spot?.kind === 'group') {
-      setQuery({ at: spot.group.path, actor: spot.group.facts.children === 0 ? spot.group.path : null }, 'push');
+      const { path, facts } = spot.group;
+      setQuery({ at: localPath(path), actor: facts.children === 0 ? path : null }, 'push');
     } else if (spot?.kind === 'child') pick(spot.group, spot.slot, null);
   }
 
@@ -238,9 +252,10 @@ export function Picture(props: Props) {
   useKey('ArrowRight', 'to the next one', () => arrow('ArrowRight'));
   useKey('ArrowLeft', 'to the previous one, or the supervisor', () => arrow('ArrowLeft'));
 
-  const sentence = `${count(totalOf(top))} actors in ${top.path}; ${count(troubles.length)} failing in total`;
+  const sentence = `${counted(totalOf(top), 'actor')} in ${top.path}; ${count(troubles.length)} failing in total`;
   return (
     <div class="picture" ref={place}>
+      {layout && <LaneHeads trees={followed.tree.lanes} top={top} layout={layout} />}
       <div style={{ width: `${room.width}px`, height: `${height}px` }}>
         <canvas
           ref={base}
@@ -253,6 +268,7 @@ export function Picture(props: Props) {
           onPointerLeave={() => setHovered(null)}
         />
         <canvas ref={above} aria-hidden="true" />
+        {layout && <Outages trees={followed.tree.lanes} layout={layout} />}
         {layout &&
           labels.map((label, index) => (
             <Tip
@@ -282,9 +298,11 @@ function octetsThat(filter: Filter, group: Supervisor): (octet: number) => boole
 
 /** Names the many in a group. The node tells the kinds of those that it names. */
 function kindIn(group: Supervisor): string {
-  if (/^\/vhosts\/[^/]+\/queues$/.test(group.path)) return 'queue';
-  if (/^\/vhosts\/[^/]+\/exchanges$/.test(group.path)) return 'exchange';
-  if (group.path === '/amqp/connections') return 'connection';
+  const { path } = group.facts;
+  if (/^\/vhosts\/[^/]+\/queues$/.test(path)) return 'queue';
+  if (/^\/vhosts\/[^/]+\/exchanges$/.test(path)) return 'exchange';
+  if (path === '/amqp/connections') return 'connection';
+  if (hasConsumers(group)) return 'consumer';
   return lastName(group.path);
 }
 
@@ -308,15 +326,11 @@ function slotOfPath({ tree, failures, slots }: Followed, path: string): number |
 function areaOfPath(layout: Layout, followed: Followed, path: string): Area | null {
   const { tree } = followed;
   const own = tree.byPath.get(path);
-  if (own) return layout.boxes.find(box => box.group === own) ?? null;
+  if (own) return layout.boxes.find(box => box.group.parts.includes(own)) ?? null;
   const group = tree.byPath.get(parentOf(path));
   if (!group) return null;
   const slot = slotOfPath(followed, path);
-  return slot === undefined ? null : areaOf(layout, group, slot, tree.inCell);
-}
-
-function totalOf(group: Supervisor): number {
-  return group.facts.children + group.groups.reduce((sum, child) => sum + totalOf(child), 0);
+  return slot === undefined ? null : areaOf(layout, group, slot);
 }
 
 const hasNames = (group: Supervisor): boolean => group.singles.size > 0 || group.groups.some(hasNames);
@@ -362,13 +376,13 @@ function Hint(props: {
   const { at, width, followed } = props;
   const [found, setFound] = useState<{ key: string; text: string } | null>(null);
   const cell = at.mark === null && at.spot?.kind === 'child' ? at.spot : null;
-  const key = cell ? `${cell.group.id} ${cell.slot}` : '';
+  const key = cell ? `${cell.group.path} ${cell.slot}` : '';
   // Its name is asked for when the pointer rests.
   useEffect(() => {
     if (!cell || !hintOf(cell, null)) return;
     const timer = setTimeout(async () => {
       const actor = await followed.find(cell.group, cell.slot);
-      if (actor) setFound({ key, text: `${nameOf(actor.path)}, ${waits(actor.mailbox_depth)}` });
+      if (actor) setFound({ key, text: textOf(actor) });
     }, 120);
     return () => clearTimeout(timer);
   }, [key]);
@@ -385,25 +399,33 @@ function Hint(props: {
   );
 }
 
-const waits = (depth: number | null): string => (depth ? `${count(depth)} waiting` : 'mailbox empty');
+const withNode = (path: string, name = nameOf(path)): string => `${name} ${placesOf([path])}`.trimEnd();
+
+function textOf(actor: TreeActor): string {
+  const depth = actor.mailbox_depth ?? 0;
+  const waits = depth ? `${count(depth)} waiting` : 'mailbox empty';
+  return `${withNode(actor.path)}, ${actor.consumer ? `${kindText(actor)}, ${count(depth)} unacknowledged` : waits}`;
+}
 
 const classes = ['mailbox empty', '1 or more', '10 or more', '100 or more', '1,000 or more'];
 
 function hintOf(spot: Spot | null, mark: Mark | null): string | null {
   const first = mark?.troubles[0];
   if (first) {
-    const who = first.path ? nameOf(first.path) : `one of ${readable(lastName(first.group.path))}`;
+    const who = first.path ? withNode(first.path) : `one of ${readable(lastName(first.group.path))}`;
     const others = (mark as Mark).troubles.length - 1;
     return `${who}: ${first.failure?.reason ?? 'it fails'}${others > 0 ? `, and ${count(others)} beside it` : ''}`;
   }
   if (spot?.kind !== 'child' || spot.group.singles.has(spot.slot)) return null;
   const value = spot.group.cells[spot.slot];
   if (value === undefined || value & 128) return null;
-  return `one of ${readable(lastName(spot.group.path))}, ${classes[(value >> 3) & 7]}`;
+  return `one of ${withNode(spot.group.path, spot.group.name)}, ${classes[(value >> 3) & 7]}`;
 }
 
 /** Where one is: the way from the root, and what the supervisor there has left. */
-export function Level({ top, isPast, children }: { top: Supervisor; isPast: boolean; children: ComponentChildren }) {
+export function Level(props: { top: Supervisor; isPast: boolean; children: ComponentChildren }) {
+  const { top, isPast, children } = props;
+  const isJoined = top.parts[0] !== top;
   const way: Supervisor[] = [];
   for (let group: Supervisor | null = top; group; group = group.parent) way.unshift(group);
   const low = restartsAreLow(top);
@@ -412,18 +434,18 @@ export function Level({ top, isPast, children }: { top: Supervisor; isPast: bool
       <nav aria-label="Path from the root">
         {way.map((group, index) => (
           <a key={group.path} href={levelOf(group)} aria-current={group === top ? 'location' : undefined}>
-            {index === 0 ? 'node' : group.name}
+            {index > 0 ? group.name : isJoined ? 'cluster' : group.node || 'node'}
           </a>
         ))}
       </nav>
-      <span>{count(totalOf(top))} actors</span>
+      <span>{counted(totalOf(top), 'actor')}</span>
       {!isPast && low && (
         <span class="low">
-          {count(low.left)} of {count(low.of)} restarts left
+          {count(low.left)} of {counted(low.of, 'restart')} left
         </span>
       )}
       {children}
-      {hasNames(top) && !isPast && (
+      {hasNames(top) && !isPast && !isJoined && (
         <p class="captions" aria-hidden="true">
           <span>waiting</span>
           <span>handled</span>

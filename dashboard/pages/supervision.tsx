@@ -1,4 +1,4 @@
-// What fails, and why? The whole node in one picture, the reasons above it, and the past below it.
+// What fails, and why? The whole cluster in one picture, the reasons above it, and the past below it.
 
 import { computed } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
@@ -7,14 +7,15 @@ import { address, setQuery } from '../app/router';
 import { isNarrow } from '../app/settings';
 import { health } from '../live/health';
 import type { Failure } from '../live/protocol';
+import { hello } from '../live/socket';
 import { hasLeftTheTree } from '../parts/problem';
 import { Shape } from '../parts/shapes';
 import { Failed, Loading } from '../parts/states';
 import { count, duration, printable } from '../parts/words';
 import { isEmpty, parseFilter } from '../picture/filter';
-import { type Figure, Followed } from '../picture/follow';
-import { findIn, type Tree } from '../picture/tree';
-import { type Reason, reasonsOf, troublesOf, worstByGroup } from '../picture/troubles';
+import { type Figure, Followed, inCluster } from '../picture/follow';
+import { findIn, localPath, nodeOf, type Tree } from '../picture/tree';
+import { placesOf, type Reason, reasonsOf, troublesOf, worstByGroup } from '../picture/troubles';
 import { choose } from './supervision-address';
 import { List } from './supervision-list';
 import { Panel } from './supervision-panel';
@@ -33,10 +34,9 @@ const figures: [Figure, string][] = [
 const endedGroups = computed(() =>
   JSON.stringify(
     (health.value?.value.problems ?? [])
-      .filter(one => !one.node)
       .filter(hasLeftTheTree)
-      .map(({ path, reason, since }) => [
-        path,
+      .map(({ path = '', node, reason, since }) => [
+        inCluster(path, node),
         { slot: -1, state: 'failed', reason, count: 1, first_at: since, last_at: since },
       ]),
   ),
@@ -55,12 +55,26 @@ function useFollowed(figure: Figure): Followed {
   return followed;
 }
 
+/** Links from other pages name an actor without its node. Returns null until the node is found. */
+function useChosen(followed: Followed, failures: ReadonlyMap<string, Failure>): string | null {
+  const path = address.value.query.get('actor');
+  const isKnown = !path || !!nodeOf(path) || hello.value?.clustered === false;
+  const isReady = followed.tree.root !== null;
+  useEffect(() => {
+    if (isKnown || !isReady) return;
+    const failing = [...failures.keys()].find(one => localPath(one) === path);
+    void Promise.resolve(failing ?? followed.locate(path)).then(
+      actor => address.peek().query.get('actor') === path && setQuery({ actor }),
+    );
+  }, [path, isKnown, isReady]);
+  return isKnown ? path : null;
+}
+
 export function Supervision() {
   const query = address.value.query;
   const figure = (figures.find(([name]) => name === query.get('figure'))?.[0] ?? 'waiting') as Figure;
   const show = (query.get('show') ?? 'all') as Show;
   const isList = query.get('view') === 'list';
-  const chosen = query.get('actor');
   const followed = useFollowed(figure);
   const past = usePast();
   const version = followed.version.value;
@@ -69,14 +83,21 @@ export function Supervision() {
 
   const isNow = past.at.value === null;
   const ended = endedGroups.value;
+  // The last failures of a node that is down stay in its lane, but no longer count.
   const present = useMemo(
-    () => new Map<string, Failure>([...JSON.parse(ended), ...followed.failures]),
+    () =>
+      new Map<string, Failure>(
+        [...JSON.parse(ended), ...followed.failures].filter(([path]) => tree.isLive(nodeOf(path))),
+      ),
     [ended, followed.failures],
   );
   const failures = past.failures.value ?? present;
+  const chosen = useChosen(followed, failures);
   const facts = useMemo(() => {
-    const troubles = troublesOf(tree, failures, isNow);
-    return { troubles, worst: worstByGroup(troubles), reasons: reasonsOf(tree, failures, top?.path, isNow) };
+    const troubles = troublesOf(tree, isNow ? new Map([...followed.failures, ...present]) : failures, isNow);
+    const counting = troubles.filter(one => !isNow || tree.isLive(one.group.node));
+    const reasons = reasonsOf(tree, failures, top?.path, isNow).filter(one => !isNow || tree.isLive(nodeOf(one.path)));
+    return { troubles, failing: counting.length, worst: worstByGroup(counting), reasons };
   }, [version, failures, top]);
   const filter = useMemo(() => {
     const typed = parseFilter(query.get('find') ?? '');
@@ -93,13 +114,13 @@ export function Supervision() {
   };
   useKey('n', 'the next failure', event => step(event.shiftKey ? -1 : 1));
   useKey('Escape', 'go back', () => {
-    const up = top && top.path !== '/' ? (top.parent?.path ?? '/') : null;
+    const up = top?.parent && localPath(top.parent.path);
     if (chosen) choose(null);
     else if (query.get('find')) setQuery({ find: null });
     else if (up) setQuery({ at: up === '/' ? null : up }, 'push');
   });
 
-  if (followed.error.value && version === 0) {
+  if (followed.error.value && !top) {
     return <Failed title="The supervision tree failed to load" reason={followed.error.value.reason} />;
   }
   if (!top) return <Loading lines={12} />;
@@ -117,8 +138,8 @@ export function Supervision() {
             value={show}
             options={[
               ['all', 'All'],
-              ['broken', `Failing ${some(facts.troubles.length)}`],
-              ['busy', isNow ? `Busy ${some(busyIn(tree))}` : 'Busy'],
+              ['broken', `Failing ${count(facts.failing)}`],
+              ['busy', isNow ? `Busy ${count(busyIn(tree))}` : 'Busy'],
             ]}
             onChoose={value => setQuery({ show: value === 'all' ? null : value })}
           />
@@ -171,8 +192,6 @@ export function Supervision() {
 /** "4 min": a card has no room for the seconds. */
 const roughly = (ms: number): string => duration(ms).split(' ').slice(0, 2).join(' ');
 
-const some = (n: number): string => (n > 0 ? count(n) : '');
-
 function busyIn(tree: Tree): number {
   let busy = 0;
   for (const group of tree.byId.values()) {
@@ -199,6 +218,7 @@ function Reasons({ reasons, chosen }: { reasons: Reason[]; chosen: string | null
           <Shape kind={reason.severity} />
           <strong>{reason.title}</strong>
           <span>{printable(reason.text)}</span>
+          <small>{placesOf(reason.paths)}</small>
           {reason.since > 0 && <time>{roughly(Date.now() - reason.since)}</time>}
         </button>
       ))}

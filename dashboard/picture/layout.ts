@@ -1,13 +1,16 @@
 // Where everything stands: an icicle of supervisors, the root's children first, whose last column is a field of cells. Lengths are
-// pixels of CSS. Nothing here depends on what an actor does, only on who is there, so no number moves anything.
+// pixels of CSS. Nothing here depends on what an actor does, only on who is there, so no number moves anything. In a cluster,
+// the nodes share the boxes, and each has a lane for its rows and cells.
 
-import { childrenOf, eachGroup, isNamed, type Supervisor } from './tree';
+import { childrenOf, eachGroup, isNamed, lastName, type Supervisor } from './tree';
 
 export interface Room {
   width: number;
   height: number;
   /** Pixels of the screen in one of CSS: cells begin and end with one of them. */
   density: number;
+  /** The nodes of a joined tree, from left to right. */
+  lanes?: readonly string[];
 }
 
 export interface Area {
@@ -28,6 +31,13 @@ export interface Box extends Area {
 export interface Row extends Area {
   group: Supervisor;
   slot: number;
+  /** Its name is in a caption to the left of the lanes. */
+  isCaptioned?: boolean;
+}
+
+export interface Lane {
+  x: number;
+  width: number;
 }
 
 /** A grid of cells of one size, by slots, line after line. */
@@ -46,6 +56,10 @@ export interface Layout {
   boxes: Box[];
   rows: Row[];
   fields: Field[];
+  /** The names of actors that every node has, such as `journal`. */
+  captions: (Area & { name: string })[];
+  /** Empty unless the tree is joined. */
+  lanes: Lane[];
   height: number;
   /** Where fields begin. */
   contentX: number;
@@ -64,6 +78,7 @@ const rowMin = 21;
 const rowMax = 28;
 const rowStacked = 44;
 const gap = 2;
+const laneGap = 8;
 const stackedBelow = 620;
 const stackedMax = 6000;
 
@@ -126,10 +141,12 @@ export function layOut(top: Supervisor, room: Room, allotted: Map<string, number
   return layout;
 }
 
+const namesIn = (group: Supervisor): number => Math.max(...group.parts.map(part => part.singles.size));
+
 function byNumberOfNames(modes: Map<Supervisor, Mode>, least: number): Supervisor[] {
   return [...modes.keys()]
-    .filter(group => modes.get(group) === 'rows' && group.facts.strategy === 'dynamic' && group.singles.size >= least)
-    .sort((a, b) => b.singles.size - a.singles.size);
+    .filter(group => modes.get(group) === 'rows' && group.facts.strategy === 'dynamic' && namesIn(group) >= least)
+    .sort((a, b) => namesIn(b) - namesIn(a));
 }
 
 /** The supervisor with the most supervisors directly below it, if they can be folded. */
@@ -151,69 +168,66 @@ function place(
   isStacked: boolean,
   slotsOf: (group: Supervisor) => number,
 ): Layout {
-  const depths = isStacked ? 0 : depthBelow(top, style.modes);
-  const column = Math.min(104, Math.floor((room.width * 0.42) / Math.max(1, depths)));
+  const nodes = room.lanes ?? [];
+  const isJoined = nodes.length > 1;
+  const indent = 10;
+  const depths = isStacked && !isJoined ? 0 : depthBelow(top, style.modes);
+  const forBoxes = room.width * (isJoined ? 0.34 : 0.42);
+  const column = isStacked ? indent : Math.min(104, Math.floor(forBoxes / Math.max(1, depths)));
   const contentX = depths * column;
+  const step = Math.floor((room.width - contentX + laneGap) / nodes.length);
   const layout: Layout = {
     boxes: [],
     rows: [],
     fields: [],
+    captions: [],
+    lanes: isJoined ? nodes.map((_, index) => ({ x: contentX + index * step, width: step - laneGap })) : [],
     height: 0,
     contentX,
     wordsX: contentX,
     pitch: style.pitch,
     isStacked,
   };
-  const indent = 10;
-  const leftAt = (depth: number) => (isStacked ? depth * indent : depth * column);
+  const leftAt = (depth: number) => depth * column;
+  const laneOf = (part: Supervisor, x: number): Lane =>
+    layout.lanes[nodes.indexOf(part.node)] ?? { x, width: room.width - x };
   let y = 0;
 
   const fill = (group: Supervisor, depth: number): void => {
     const mode = style.modes.get(group);
+    const x = leftAt(depth);
     if (mode === 'cells' || mode === 'folded') {
-      if (mode === 'folded' || childrenOf(group) > 0) addField(group, depth, slotsOf(group), mode === 'folded');
+      const parts = group.parts.filter(part => mode === 'folded' || childrenOf(part) > 0);
+      y += Math.max(0, ...parts.map(part => addField(part, isStacked ? x : contentX, mode === 'folded') + gap));
       if (mode !== 'folded') for (const child of group.groups) addGroup(child, depth);
       return;
     }
-    const children: { slot: number; child: Supervisor | null }[] = group.groups.map(child => ({
-      slot: child.slot,
-      child,
-    }));
-    for (const slot of slotsInRows(group)) children.push({ slot, child: null });
-    children.sort((a, b) => a.slot - b.slot);
-    for (const { slot, child } of children) {
-      if (child) addGroup(child, depth);
-      else {
-        const x = leftAt(depth);
-        if (group.singles.has(slot)) {
-          layout.rows.push({ group, slot, x, y, width: room.width - x, height: style.row });
-          layout.wordsX = Math.max(layout.wordsX, x + column);
-        }
-        y += style.row + gap;
+    for (const { child, members, name } of linesIn(group, isJoined)) {
+      if (child) {
+        addGroup(child, depth);
+        continue;
       }
+      const isCaptioned = !!name && !isStacked && contentX - x > 50;
+      if (isCaptioned) layout.captions.push({ name, x, y, width: contentX - x - gap, height: style.row });
+      for (const [part, slot] of members) {
+        layout.rows.push({ group: part, slot, ...laneOf(part, x), y, height: style.row, isCaptioned });
+        if (!isJoined) layout.wordsX = Math.max(layout.wordsX, x + column);
+      }
+      y += style.row + gap;
     }
   };
 
-  const addField = (group: Supervisor, depth: number, slots: number, isFolded: boolean): void => {
-    const x = isStacked ? leftAt(depth) : contentX;
-    const columns = Math.max(1, Math.floor((room.width - x) / style.pitch));
-    const cells = Math.ceil(slots / style.share);
-    const lines = Math.ceil(cells / columns);
-    const width = Math.min(columns, cells) * style.pitch;
-    const height = lines * style.pitch;
-    layout.fields.push({
-      group,
-      x,
-      y,
-      width,
-      height,
-      columns,
-      pitch: style.pitch,
-      share: style.share,
-      slots,
-      isFolded,
-    });
-    y += height + gap;
+  /** Returns the field's height. */
+  const addField = (group: Supervisor, left: number, isFolded: boolean): number => {
+    const { pitch, share } = style;
+    const { x, width: free } = laneOf(group, left);
+    const slots = slotsOf(group);
+    const columns = Math.max(1, Math.floor(free / pitch));
+    const cells = Math.ceil(slots / share);
+    const width = Math.min(columns, cells) * pitch;
+    const height = Math.ceil(cells / columns) * pitch;
+    layout.fields.push({ group, x, y, width, height, columns, pitch, share, slots, isFolded });
+    return height;
   };
 
   const addGroup = (group: Supervisor, depth: number): void => {
@@ -223,14 +237,17 @@ function place(
     const isEmpty = group.facts.children === 0;
     const hasOnlyCells =
       style.modes.get(group) === 'folded' || (style.modes.get(group) === 'cells' && group.groups.length === 0);
+    const isWide = hasOnlyCells || (isJoined && group.groups.length === 0 && group.facts.strategy === 'dynamic');
+    const firstField = layout.fields.length;
     if (isStacked) y += style.row + gap;
     if (!isEmpty) fill(group, depth + 1);
     const least = isStacked ? 0 : style.row + gap;
     y = Math.max(y, first + least);
     const height = y - first - gap;
-    const own = hasOnlyCells && !isEmpty && !isStacked ? layout.fields.at(-1) : undefined;
-    if (own) own.y += Math.round((height - own.height) / 2);
-    const width = isStacked ? room.width - x : (isEmpty || hasOnlyCells ? contentX - x : column) - gap;
+    const own = hasOnlyCells && !isStacked ? layout.fields.slice(firstField) : [];
+    const free = height - Math.max(...own.map(field => field.height));
+    for (const field of own) field.y += Math.round(free / 2);
+    const width = isStacked ? room.width - x : (isEmpty || isWide ? contentX - x : column) - gap;
     const label = isStacked ? { x, y: first, width, height: style.row } : { x, y: first, width, height };
     layout.boxes.push({ group, isEmpty, x, y: first, width, height, label });
     if (!isEmpty && !hasOnlyCells) y += gap;
@@ -241,6 +258,32 @@ function place(
   // Parents stand first, so that their children are drawn upon them.
   layout.boxes.reverse();
   return layout;
+}
+
+interface Line {
+  slot: number;
+  child?: Supervisor;
+  /** The parts that have a row in this line, each with the slot of its child. */
+  members: [Supervisor, number][];
+  /** Set if these children have the same name. */
+  name?: string;
+}
+
+/** In a joined group, the fixed children of the nodes share a line by name, and dynamic ones by their order. */
+function linesIn(group: Supervisor, isJoined: boolean): Line[] {
+  const lines = new Map<string | number, Line>();
+  const byName = isJoined && group.facts.strategy !== 'dynamic';
+  for (const part of group.parts) {
+    slotsInRows(part).forEach((slot, index) => {
+      const path = part.singles.get(slot)?.actor.path;
+      const name = byName ? lastName(path ?? '') : '';
+      const line = lines.get(name || index) ?? { slot, name, members: [] };
+      if (path) line.members.push([part, slot]);
+      lines.set(name || index, line);
+    });
+  }
+  const groups = group.groups.map(child => ({ slot: child.slot, child, members: [] }));
+  return [...groups, ...lines.values()].sort((a, b) => a.slot - b.slot);
 }
 
 /** Children of a dynamic group keep their rows while others go; when most have gone, the rest moves together. */
@@ -271,14 +314,14 @@ export function cellOf(field: Field, slot: number): Area | null {
 }
 
 /** Where an actor is seen: its row, its cell, the corner of its box, or the cell of the supervisor it is folded into. */
-export function areaOf(layout: Layout, group: Supervisor, slot: number, inCell = 1): Area | null {
+export function areaOf(layout: Layout, group: Supervisor, slot: number): Area | null {
   const row = layout.rows.find(r => r.group === group && r.slot === slot);
   if (row) return row;
-  const own = layout.boxes.find(box => box.group.parent === group && box.group.slot === slot);
+  const own = layout.boxes.find(box => box.group.parts.some(part => part.parent === group && part.slot === slot));
   if (own) return { x: own.x + own.width - 19, y: own.y + rowMin / 2 - 7, width: 14, height: 14 };
   const field = layout.fields.find(f => f.group === group);
-  if (field) return cellOf(field, Math.floor(slot / inCell));
-  return group.parent ? areaOf(layout, group.parent, group.slot, inCell) : null;
+  if (field) return cellOf(field, Math.floor(slot / group.inCell));
+  return group.parent ? areaOf(layout, group.parent, group.slot) : null;
 }
 
 export type Spot =
@@ -327,11 +370,13 @@ export function neighbourOf(
     const next = slot + by * (isUpright ? columns : field.share);
     if (!isAtEdge && next >= 0 && next < group.cells.length) return { group, slot: next };
   }
-  if (!isUpright) return null;
-  // Rows, from one supervisor to the next.
+  // Rows, from one supervisor to the next, or from one lane to the next.
   const from = areaOf(layout, group, slot);
   if (!from) return null;
-  const rows = layout.rows.filter(row => (row.y - from.y) * by > 0);
-  rows.sort((a, b) => (a.y - b.y) * by);
+  const axis = isUpright ? 'y' : 'x';
+  const rows = layout.rows.filter(
+    row => (row[axis] - from[axis]) * by > 0 && (isUpright ? row.group.node === group.node : row.y === from.y),
+  );
+  rows.sort((a, b) => (a[axis] - b[axis]) * by);
   return rows[0] ? { group: rows[0].group, slot: rows[0].slot } : null;
 }

@@ -23,13 +23,13 @@ const digitWidth = 6.5;
 export const widthOfCount = (count: number): number =>
   count > 1 ? 3 + digitWidth * (Math.floor(Math.log10(count)) + 1) : 0;
 
-export function marksOf(layout: Layout, troubles: readonly Trouble[], inCell = 1): Mark[] {
+export function marksOf(layout: Layout, troubles: readonly Trouble[]): Mark[] {
   const radius = Math.min(radiusMax, Math.max(radiusMin, layout.pitch / 2 - 1));
-  const rows = new Set(layout.rows.map(row => `${row.group.id} ${row.slot}`));
+  const rows = new Set(layout.rows.map(row => `${row.group.path} ${row.slot}`));
   let marks: Mark[] = [];
   for (const trouble of troubles) {
-    const area = areaOf(layout, trouble.group, trouble.slot, inCell);
-    if (!area || rows.has(`${trouble.group.id} ${trouble.slot}`)) continue;
+    const area = areaOf(layout, trouble.group, trouble.slot);
+    if (!area || rows.has(`${trouble.group.path} ${trouble.slot}`)) continue;
     const { severity } = trouble;
     marks.push({ x: area.x + area.width / 2, y: area.y + area.height / 2, radius, severity, troubles: [trouble] });
   }

@@ -5,7 +5,7 @@ import { count, micros, rate } from '../parts/words';
 import { colourTable, paint, pixelOf, shared, type Tones } from './cells';
 import type { Area, Box, Field, Layout, Row } from './layout';
 import { type Mark, radiusMin, widthOfCount } from './marks';
-import type { Supervisor, Tree } from './tree';
+import { kindText, ownName, readable, type Severity, type Supervisor, worse } from './tree';
 import { restartsAreLow, type Trouble } from './troubles';
 
 const names = [
@@ -41,7 +41,6 @@ const tonesOf = (colours: Colours): Tones => ({
 });
 
 export interface Scene {
-  tree: Tree;
   layout: Layout;
   density: number;
   colours: Colours;
@@ -99,6 +98,13 @@ export class Painter {
     g.clearRect(0, 0, g.canvas.width, g.canvas.height);
     g.textBaseline = 'middle';
     for (const box of layout.boxes) this.drawBox(scene, box);
+    for (const caption of layout.captions) {
+      g.fillStyle = scene.colours.panel;
+      rounded(g, caption, 3);
+      g.fill();
+      const { name, x, y, width, height } = caption;
+      this.write(readable(name), x + 8, y + height / 2, width - 12, `12px ${font}`, scene.colours.text);
+    }
     for (const row of layout.rows) this.drawRow(scene, row);
     for (const field of layout.fields) this.drawField(scene, field);
     for (const mark of scene.marks) this.drawMark(scene, mark);
@@ -108,7 +114,7 @@ export class Painter {
     const { base: g } = this;
     const { colours, layout } = scene;
     const { group, label } = box;
-    const worst = scene.worst.get(group);
+    const worst = group.parts.reduce<Severity>((most, part) => worse(most, scene.worst.get(part) ?? null), null);
     g.fillStyle = colours.raised;
     rounded(g, label, 3);
     g.fill();
@@ -122,10 +128,12 @@ export class Painter {
     }
     const isTall = !layout.isStacked && label.height >= 40;
     const line = layout.isStacked ? label.height / 2 : Math.min(label.height / 2, 13);
-    const isMarked = scene.troubles.some(one => one.group === group.parent && one.slot === group.slot);
+    const isMarked = scene.troubles.some(one =>
+      group.parts.some(part => one.group === part.parent && one.slot === part.slot),
+    );
     const right = label.x + label.width - (isMarked ? 24 : 8);
     const inside = group.facts.children === 0 ? 'empty' : count(group.facts.children);
-    const hasFigure = layout.fields.some(field => field.group === group) || group.facts.children === 0;
+    const hasFigure = layout.fields.some(field => group.parts.includes(field.group)) || group.facts.children === 0;
     let room = right - label.x - 8;
     g.font = `600 12px ${font}`;
     const nameWidth = g.measureText(group.name).width;
@@ -180,17 +188,33 @@ export class Painter {
     rounded(g, row, 3);
     g.fill();
     const middle = row.y + (layout.isStacked ? 15 : row.height / 2);
-    const name = actor.path.slice(actor.path.lastIndexOf('/') + 1);
+    const name = ownName(actor.path);
     if (trouble) drawShape(g, colours, trouble.severity, row.x + 13, middle, radiusMin);
     else drawState(g, colours, isPast ? 'running' : actor.state, row.x + 13, middle);
     const right = row.x + row.width - 10;
     const waiting = !isPast && actor.mailbox_depth ? count(actor.mailbox_depth) : '';
     const speed = !isPast && single.rate >= 0.05 ? `${rate(single.rate)}/s` : '';
     const reason = trouble && (trouble.failure?.reason ?? actor.last_failure?.reason);
-    const kind = actor.kind.replaceAll('_', ' ');
-    if (layout.isStacked) {
+    const kind = kindText(actor);
+    if (layout.lanes.length > 0) {
+      const small = `12px ${font}`;
+      const figureY = layout.isStacked ? row.y + 31 : middle;
+      const isNarrow = row.width < 200;
+      const figuresX = right - (speed && !(isNarrow && waiting) ? 48 : 0);
+      this.write(isNarrow && waiting ? '' : speed, right, figureY, 48, small, colours.muted, 'right');
+      this.write(waiting, figuresX, figureY, 48, small, colours.accent, 'right');
+      const end = layout.isStacked ? right + 6 : figuresX - (waiting ? 44 : 0);
+      let x = row.x + 24;
+      if (!row.isCaptioned) {
+        const text = actor.client ? kind : name;
+        this.write(text, x, middle, end - x, small, colours.text);
+        x += g.measureText(text).width + 8;
+      }
+      const words = reason ?? (row.isCaptioned || actor.consumer || actor.kind === 'outbox' ? kind : '');
+      if (end - x > 50) this.write(words, x, middle, end - x, small, reason ? colours.text : colours.muted);
+    } else if (layout.isStacked) {
       const below = row.y + 31;
-      this.write(decoded(name), row.x + 26, middle, right - row.x - 100, `13px ${font}`, colours.text);
+      this.write(name, row.x + 26, middle, right - row.x - 100, `13px ${font}`, colours.text);
       this.write(
         reason ?? kind,
         row.x + 26,
@@ -204,7 +228,7 @@ export class Painter {
     } else {
       const kindX = layout.wordsX + 8;
       const figures = figureColumns(right);
-      this.write(decoded(name), row.x + 26, middle, kindX - row.x - 34, `12px ${font}`, colours.text);
+      this.write(name, row.x + 26, middle, kindX - row.x - 34, `12px ${font}`, colours.text);
       const mean = !isPast && actor.processing_mean_us ? micros(actor.processing_mean_us) : '';
       this.write(waiting, figures.waiting, middle, 70, `12px ${font}`, colours.accent, 'right');
       this.write(speed, figures.rate, middle, 70, `12px ${font}`, colours.muted, 'right');
@@ -216,7 +240,7 @@ export class Painter {
   }
 
   private drawField(scene: Scene, field: Field): void {
-    const { density, colours, tree } = scene;
+    const { density, colours } = scene;
     const width = Math.round(field.columns * field.pitch * density);
     const height = Math.round(field.height * density);
     if (width < 1 || height < 1) return;
@@ -232,7 +256,7 @@ export class Painter {
       known.shows = shows;
       const pixels = new Uint32Array(image.data.buffer);
       pixels.fill(0);
-      const cells = field.isFolded ? foldedCells(field.group, scene.worst) : withoutGroups(field.group, tree.inCell);
+      const cells = field.isFolded ? foldedCells(field.group, scene.worst) : withoutGroups(field.group);
       const tones = tonesOf(colours);
       const table = scene.isPast ? pastTable(tones) : colourTable(tones, scene.matches?.(field.group));
       paint(pixels, width, field, density, shared(cells.subarray(0, field.slots), field.share), table);
@@ -332,14 +356,6 @@ const pastTable = ({ nobody, figures }: Tones): Uint32Array =>
 /** The right edges of the figures in rows; their captions stand there, too. */
 export const figureColumns = (right: number) => ({ waiting: right - 150, rate: right - 72, mean: right });
 
-const decoded = (name: string): string => {
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    return name;
-  }
-};
-
 function whyEmpty(group: Supervisor): string {
   const last = group.path.slice(group.path.lastIndexOf('/') + 1);
   switch (last) {
@@ -357,8 +373,8 @@ function whyEmpty(group: Supervisor): string {
 }
 
 /** Supervisors stand beside the field of their siblings, not in it. */
-function withoutGroups(group: Supervisor, inCell: number): Uint8Array {
-  if (group.groups.length === 0 || inCell > 1) return group.cells;
+function withoutGroups(group: Supervisor): Uint8Array {
+  if (group.groups.length === 0 || group.inCell > 1) return group.cells;
   const cells = group.cells.slice();
   for (const child of group.groups) if (child.slot >= 0 && child.slot < cells.length) cells[child.slot] = 128;
   return cells;

@@ -1,9 +1,9 @@
 // Failures stand above a line, and restarts below it. The same events say who was down at a moment of the past.
 
-import { parentOf } from './tree';
+import { localPath, nodeOf, parentOf } from './tree';
 import { gist } from './troubles';
 
-/** An event as `/api/actors/events` tells it. Several that are alike within a second may be one, with their `count`. */
+/** An event as `/api/events` tells it. Several that are alike within a second may be one, with their `count`. */
 export interface Happening {
   number: number;
   at: number;
@@ -12,6 +12,7 @@ export interface Happening {
   reason: string;
   restarts: number;
   count?: number;
+  node?: string;
 }
 
 const failures = new Set(['failed', 'start_failed', 'escalated', 'gave_up']);
@@ -63,7 +64,12 @@ export function flagsOf(happenings: readonly Happening[], span: Span, nameOf: (p
   const apart = (span.until - span.from) / 30;
   for (const one of [...happenings].sort((a, b) => a.at - b.at)) {
     if (one.at < span.from || one.at > span.until) continue;
-    if (one.kind === 'gave_up' || one.kind === 'escalated') {
+    if (one.kind === 'node_down') {
+      // Every other node reports it.
+      const text = `${one.path} went down`;
+      const isKnown = flags.some(flag => flag.text === text && one.at - flag.at < apart);
+      if (!isKnown) flags.push({ at: one.at, text, severity: 'bad' });
+    } else if (one.kind === 'gave_up' || one.kind === 'escalated') {
       flags.push({ at: one.at, text: `${nameOf(one.path)} failed permanently`, severity: 'bad' });
     } else if (isFailure(one)) {
       const reason = gist(one.reason).replace(/[\s:,…]+$/, '') || 'failures';
@@ -84,7 +90,7 @@ export function flagsOf(happenings: readonly Happening[], span: Span, nameOf: (p
 
 /** The node itself began anew: nobody who was down before is down still. */
 export const isNodeStart = (one: Happening): boolean =>
-  one.kind === 'started' && one.path === '/journal' && one.restarts === 0;
+  one.kind === 'started' && localPath(one.path) === '/journal' && one.restarts === 0;
 
 /** Nobody waits longer than this for the next try. */
 const backOffMax = 12 * 60_000;
@@ -92,7 +98,7 @@ const backOffMax = 12 * 60_000;
 /** Failures of siblings for one reason are one event, which names the last of them. */
 const causeOf = (one: Happening): string => `${parentOf(one.path)} ${gist(one.reason)}`;
 
-/** Who was down at that moment, or in the midst of failing again and again. By which event. */
+/** Who was down at that moment, or in the midst of failing again and again. By which event. Nodes do not affect each other. */
 export function downAt(happenings: readonly Happening[], at: number): Map<string, Happening> {
   const down = new Map<string, Happening>();
   const late = new Map<string, Happening>();
@@ -105,8 +111,9 @@ export function downAt(happenings: readonly Happening[], at: number): Map<string
       continue;
     }
     if (isNodeStart(one)) {
-      down.clear();
-      late.clear();
+      for (const known of [down, late]) {
+        for (const [key, { path }] of known) if (nodeOf(path) === nodeOf(one.path)) known.delete(key);
+      }
     }
     if (isFailure(one)) {
       down.set(one.path, one);

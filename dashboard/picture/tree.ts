@@ -1,13 +1,27 @@
 // The tree of a node's actors as the picture holds it: supervisors with those of their children that have a name, and an octet
-// for each of the others. The node sends it whole once, then what changed.
+// for each of the others. The node sends it whole once, then what changed. In a cluster, every path begins with the name of its
+// node: `mq2:/journal`.
 
-import type { Actor, CellFrame, ChildState, Frame, Group } from '../live/protocol';
+import type { Actor, CellFrame, ChildState, Frame, Group, WantError } from '../live/protocol';
 import { childStates } from '../live/protocol';
 import { micros, printable, rate } from '../parts/words';
 
+export interface Consumer {
+  tag: string;
+  vhost: string;
+  queue: string;
+  prefetch: number;
+  connection: string;
+  /** The name that the client gave its connection, or its address. */
+  client: string;
+}
+
+/** The tree also shows consumers, although they are not actors. `client` is the name of a connection. */
+export type TreeActor = Actor & { consumer?: Consumer; client?: string | undefined };
+
 /** A child that the node sends with its name and figures. */
 export interface Single {
-  actor: Actor;
+  actor: TreeActor;
   /** Messages handled in a second. */
   rate: number;
   handledBefore: number;
@@ -18,6 +32,12 @@ export interface Supervisor {
   slot: number;
   path: string;
   name: string;
+  /** Empty on a standalone node, and for a joined group. */
+  node: string;
+  /** Itself, or the supervisors of a joined group. Only parts have children by slot. */
+  parts: Supervisor[];
+  /** How many siblings one octet stands for. */
+  inCell: number;
   facts: Group;
   parent: Supervisor | null;
   /** In the order in which they start. */
@@ -48,9 +68,17 @@ export const figureClass = (count: number): number =>
   count < 1 ? 0 : count < 10 ? 1 : count < 100 ? 2 : count < 1000 ? 3 : 4;
 
 export const lastName = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
-export const parentOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf('/')));
+export const nodeOf = (path: string): string => (path[0] === '/' ? '' : path.slice(0, Math.max(0, path.indexOf(':/'))));
+export const localPath = (path: string): string => (path[0] === '/' ? path : path.slice(path.indexOf(':/') + 1));
+export const pathOn = (node: string, path: string): string => (node ? `${node}:${path}` : path);
+export const parentOf = (path: string): string => path.slice(0, Math.max(path.indexOf('/') + 1, path.lastIndexOf('/')));
+/** The nodes are not compared. */
 export const isBelow = (path: string, top: string): boolean =>
-  top === '/' || path === top || path.startsWith(`${top}/`);
+  localPath(top) === '/' || `${localPath(path)}/`.startsWith(`${localPath(top)}/`);
+
+/** The query that names an actor in `/api/actors`. */
+export const queryOf = (path: string): URLSearchParams =>
+  new URLSearchParams(nodeOf(path) ? { path: localPath(path), node: nodeOf(path) } : { path });
 
 /** Names stand in a path with escapes; people read them without. */
 export function readable(name: string): string {
@@ -61,14 +89,23 @@ export function readable(name: string): string {
   }
 }
 
+/** The name of a child. That of a consumer is its queue, without the id that ends its path. */
+export function ownName(path: string): string {
+  const name = readable(lastName(path));
+  return localPath(path).startsWith('/amqp/connections/consumers/') ? name.replace(/ #\d+$/, '') : name;
+}
+
 const ratesEvery = 900;
 
 export class Tree {
   readonly byId = new Map<number, Supervisor>();
   readonly byPath = new Map<string, Supervisor>();
   root: Supervisor | null = null;
-  /** How many siblings one octet stands for. */
-  inCell = 1;
+  /** Why the node does not send its tree now. The last one stays. */
+  outage: WantError | null = null;
+  private inCell = 1;
+  /** The names of connections, by address. */
+  private clients: Record<string, string> = {};
   /** Another number than before when somebody came or went whom the picture shows by itself. */
   shape = 0;
   private signature = '';
@@ -78,9 +115,15 @@ export class Tree {
   /** Cells that came before their group. */
   private readonly early = new Map<number, Uint8Array>();
 
+  constructor(readonly node = '') {}
+
   /** Takes in a picture of groups, or the difference to the one before. `settle` has to follow. */
-  apply(frame: Frame & { in_cell?: number }): void {
-    if (frame.all) this.byId.clear();
+  apply(frame: Frame & { in_cell?: number; clients?: Record<string, string> }): void {
+    if (frame.all) {
+      this.byId.clear();
+      this.signature = '';
+    }
+    this.clients = frame.clients ?? this.clients;
     this.inCell = frame.in_cell ?? this.inCell;
     for (const [key, row] of Object.entries({ ...frame.all, ...frame.set })) this.put(Number(key), row as Group);
     for (const key of frame.gone ?? []) this.byId.delete(Number(key));
@@ -113,6 +156,10 @@ export class Tree {
     );
     for (const group of groups) {
       group.groups = [];
+      group.inCell = this.inCell;
+      for (const { actor } of group.singles.values()) {
+        if (actor.kind === 'connection') actor.client = this.clients[readable(lastName(actor.path))];
+      }
       this.byPath.set(group.path, group);
     }
     let signature = '';
@@ -121,7 +168,7 @@ export class Tree {
       group.parent = parent === null ? null : (this.byId.get(parent) ?? null);
       if (group.parent) group.parent.groups.push(group);
       else this.root ??= group;
-      signature += `${group.id} ${group.cells.length} ${[...group.singles.keys()].join()};`;
+      signature += `${group.id} ${group.path} ${group.cells.length} ${[...group.singles.keys()].join()};`;
     }
     if (signature !== this.signature) this.shape++;
     this.signature = signature;
@@ -146,7 +193,8 @@ export class Tree {
   private put(id: number, row: Group): void {
     const before = this.byId.get(id);
     const singles = new Map<number, Single>();
-    for (const [key, actor] of Object.entries(row.singles ?? {})) {
+    for (const [key, sent] of Object.entries(row.singles ?? {})) {
+      const actor = { ...sent, path: pathOn(this.node, sent.path) };
       const slot = Number(key);
       const known = before?.singles.get(slot);
       const isSame = known?.actor.path === actor.path;
@@ -156,24 +204,28 @@ export class Tree {
         handledBefore: isSame ? known.handledBefore : (actor.handled ?? 0),
       });
     }
+    const path = pathOn(this.node, row.path);
+    const name = row.path === '/' ? '/' : readable(lastName(row.path));
+    const known = { path, name, facts: row, singles, slot: row.slot ?? -1 };
     if (before) {
       // It stays the same object: the layout has it, too.
-      Object.assign(before, { facts: row, singles, slot: row.slot ?? before.slot });
+      Object.assign(before, known);
       return;
     }
-    this.byId.set(id, {
+    const group: Supervisor = {
+      ...known,
       id,
-      slot: row.slot ?? -1,
-      path: row.path,
-      name: row.path === '/' ? '/' : readable(lastName(row.path)),
-      facts: row,
+      node: this.node,
+      parts: [],
+      inCell: this.inCell,
       parent: null,
       groups: [],
-      singles,
       cells: this.early.get(id) ?? new Uint8Array(),
       cellsVersion: 0,
       found: { version: -1, busy: 0, down: [] },
-    });
+    };
+    group.parts.push(group);
+    this.byId.set(id, group);
     this.early.delete(id);
   }
 
@@ -209,15 +261,32 @@ export function findIn(group: Supervisor): { busy: number; down: readonly number
 /** Gives the text that is shown of a group and of its named children. */
 function seenOf({ id, facts, singles, cellsVersion }: Supervisor): string {
   const rows = [...singles.values()].map(({ actor, rate: speed }) =>
-    [actor.path, actor.state, actor.mailbox_depth, rate(speed), micros(actor.processing_mean_us ?? 0)].join(' '),
+    [
+      actor.path,
+      actor.client,
+      actor.state,
+      actor.mailbox_depth,
+      rate(speed),
+      micros(actor.processing_mean_us ?? 0),
+    ].join(' '),
   );
   return `${id} ${facts.state} ${facts.children} ${facts.restarts_left} ${cellsVersion} ${rows}`;
 }
 
 /** Its children that are no supervisors: as many as there are now. */
-export const childrenOf = (group: Supervisor): number => Math.max(0, group.facts.children - group.groups.length);
+export const childrenOf = (group: Supervisor): number =>
+  Math.max(0, group.facts.children - group.groups.filter(child => !hasConsumers(child)).length);
 /** Whether all of them can be shown by name. */
-export const isNamed = (group: Supervisor): boolean => group.singles.size >= childrenOf(group);
+export const isNamed = (group: Supervisor): boolean => group.parts.every(part => part.singles.size >= childrenOf(part));
+/** The group of consumers is not a supervisor, and does not count as a child. */
+export const hasConsumers = (group: Supervisor): boolean => group.facts.kind === 'consumers';
+/** The number of actors below a group. */
+export const totalOf = (group: Supervisor): number =>
+  hasConsumers(group) ? 0 : group.groups.reduce((sum, child) => sum + totalOf(child), group.facts.children);
+
+/** The words behind the name of a child that does not fail. */
+export const kindText = ({ kind, consumer, client }: TreeActor): string =>
+  printable(consumer?.client ?? client ?? kind.replaceAll('_', ' '));
 
 /** Calls `visit` with the supervisor and all that are below it, parents first. */
 export function eachGroup(top: Supervisor, visit: (group: Supervisor, depth: number) => void, depth = 0): void {

@@ -1,11 +1,15 @@
 // The list of failures and the cells themselves say what fails, where, and why.
 
 import type { ChildState, Failure } from '../live/protocol';
+import { counted } from '../parts/words';
 import {
   findIn,
   isBelow,
   lastName,
+  localPath,
+  nodeOf,
   octet,
+  ownName,
   parentOf,
   readable,
   type Severity,
@@ -40,7 +44,7 @@ export function troublesOf(tree: Tree, failures: ReadonlyMap<string, Failure>, w
   const told = new Map<Supervisor, Set<number>>();
   for (const [path, failure] of failures) {
     const group = tree.byPath.get(parentOf(path));
-    if (!group || path === '/') continue;
+    if (!group || localPath(path) === '/') continue;
     troubles.push({ severity: severityOfFailure(failure.state), group, slot: failure.slot, path, failure });
     const slots = told.get(group);
     if (slots) slots.add(failure.slot);
@@ -84,6 +88,12 @@ export interface Reason {
   paths: string[];
 }
 
+/** "on mq2", "on 3 nodes"; empty on a standalone node. */
+export function placesOf(paths: readonly string[]): string {
+  const nodes = [...new Set(paths.map(nodeOf))];
+  return nodes.length > 1 ? `on ${nodes.length} nodes` : nodes[0] ? `on ${nodes[0]}` : '';
+}
+
 /** One for each reason, not for each failure: given up first, then supervisors that have few restarts left, then the most. */
 export function reasonsOf(
   tree: Tree,
@@ -123,7 +133,7 @@ export function reasonsOf(
     reasons.push({
       key: `restarts ${group.path}`,
       severity: 'trying',
-      title: `${nameOf(group.path)}: ${low.left === 0 ? 'no' : low.left.toLocaleString()} restarts left`,
+      title: `${nameOf(group.path)}: ${low.left === 0 ? 'no restarts' : counted(low.left, 'restart')} left`,
       text:
         low.left === 0
           ? 'one more failure stops this group'
@@ -146,10 +156,11 @@ export function restartsAreLow(group: Supervisor): { left: number; of: number } 
 }
 
 /** How an actor is called where there is no room for its path: `order/81734`, but `journal`. */
-export function nameOf(path: string): string {
+export function nameOf(pathWithNode: string): string {
+  const path = localPath(pathWithNode);
   if (path === '/') return 'the node';
   const parent = parentOf(path);
-  const own = readable(lastName(path));
+  const own = ownName(path);
   const isOneOfMany = /^\/(actors|user)\/./.test(parent);
   return isOneOfMany ? `${readable(lastName(parent))}/${own}` : own;
 }
@@ -157,8 +168,8 @@ export function nameOf(path: string): string {
 function titleOf(paths: readonly string[], severity: 'bad' | 'trying'): string {
   const first = paths[0] as string;
   if (paths.length === 1) return `${nameOf(first)} ${severity === 'bad' ? 'has failed permanently' : 'is failing'}`;
-  const parent = parentOf(first);
-  const isFamily = paths.every(path => parentOf(path) === parent);
+  const parent = parentOf(localPath(first));
+  const isFamily = paths.every(path => parentOf(localPath(path)) === parent);
   const of = isFamily ? ` ${readable(lastName(parent)) || 'top-level'} actors` : '';
   return `${paths.length.toLocaleString()}${of} ${severity === 'bad' ? 'have failed permanently' : 'are failing with the same error'}`;
 }

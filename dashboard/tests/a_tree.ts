@@ -45,8 +45,10 @@ export function actorAt(path: string, state: ChildState = 'running', more: Parti
 }
 
 /** Fills a tree with what is below the root. */
-export function aTree(...children: Branch['children']): Tree {
-  const tree = new Tree();
+export const aTree = (...children: Branch['children']): Tree => aTreeOn('', ...children);
+
+export function aTreeOn(node: string, ...children: Branch['children']): Tree {
+  const tree = new Tree(node);
   const rows: Record<string, Group> = {};
   const cells: [number, Uint8Array][] = [];
   let last = 0;
