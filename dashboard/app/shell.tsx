@@ -152,8 +152,8 @@ function GoKey({ entry }: { entry: Entry }) {
 // A phone has four tabs at its foot; the last one has all the rest.
 function Tabs() {
   const seen = seenEntries();
-  const tabs = seen.filter(entry => entry.path !== '/flow').slice(0, 3);
-  const rest = seen.filter(entry => !tabs.includes(entry));
+  const tabs = seen.slice(0, 3);
+  const rest = seen.slice(3);
   return (
     <nav class="tabs" aria-label="Pages">
       {isMoreOpen.value && (

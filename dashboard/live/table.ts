@@ -58,8 +58,10 @@ function liveTable<Row extends object>(asked: Want, keyOf: (row: Row) => string)
           const { rows, order, matching, total } = known;
           const fresh = new Map(order.map((key, at) => [from + at, rows.get(key)!]));
           const tell = () => {
-            const before = answer.peek().value?.rows;
-            const shown = isHeld && before ? keepPlaces(before, fresh, keyOf) : fresh;
+            const before = answer.peek().value;
+            // A deleted row must not keep the place of one that exists.
+            const shown =
+              isHeld && before && matching >= before.matching ? keepPlaces(before.rows, fresh, keyOf) : fresh;
             return { rows: shown, matching, total };
           };
           answer.value = { value: tell(), at: frame.at, error: null };

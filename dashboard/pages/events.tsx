@@ -8,6 +8,7 @@ import { isUtc } from '../app/settings';
 import { type NodeEvent as Event, eventKey, eventsKept, useEvents } from '../live/events';
 import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
+import { hello } from '../live/socket';
 import { Open } from '../parts/act';
 import { Filter, filterOf } from '../parts/filter';
 import { Incomplete, nodeFirst, onNode, withNode } from '../parts/node';
@@ -96,7 +97,7 @@ function Moment({ name }: { name: 'from' | 'to' }) {
 }
 
 function open(one: Event): void {
-  if (isOfActor(one)) go(`${supervisionOf(one.path)}&time=${one.at}`);
+  if (isOfActor(one)) go(`${supervisionOf((hello.value?.clustered ? `${one.node}:` : '') + one.path)}&time=${one.at}`);
   else
     openSheet(
       <Sheet title={`Event: ${wordOf(one.kind)[0]}`}>

@@ -122,7 +122,8 @@ function ProblemRow({ problem }: { problem: Problem }) {
         {told.restart && isAdministrator.value && (
           <Act
             run={async () => {
-              await ask('POST', `${apiPath('actors', 'restart')}?path=${encodeURIComponent(told.restart!)}`);
+              const node = problem.node ? `&node=${encodeURIComponent(problem.node)}` : '';
+              await ask('POST', `${apiPath('actors', 'restart')}?path=${encodeURIComponent(told.restart!)}${node}`);
               return `${actorName(told.restart!)} is restarting`;
             }}
           >

@@ -71,7 +71,7 @@ const columns: Column<QueueRow>[] = [
   rateColumn('In/s', 'in', 50),
   rateColumn('Out/s', 'out', 50),
   historyColumn(740),
-  { title: 'Trend', sort: 'grows', width: '112px', from: 830, cell: row => <span class="muted">{trendOf(row)}</span> },
+  { title: 'Trend', sort: 'grows', width: '108px', from: 830, cell: row => <span class="muted">{trendOf(row)}</span> },
   {
     title: 'Oldest',
     sort: 'oldest_since',
@@ -80,7 +80,7 @@ const columns: Column<QueueRow>[] = [
     from: 970,
     cell: row => (row.oldest_since && !isStream(row) ? duration(Date.now() - row.oldest_since) : none),
   },
-  figureColumn('Consumers', 'consumers', 72),
+  figureColumn('Consumers', 'consumers', 76),
   figureColumn('Size', 'bytes', 60, bytes, 900),
   {
     title: 'Policy',

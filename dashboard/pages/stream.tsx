@@ -60,7 +60,7 @@ export function StreamPage() {
               'next offset': count(stream.next_offset),
               'in per second': rate(stream.publish_rate),
               size: bytes(stream.bytes),
-              segments: count(stream.segments),
+              [stream.segments === 1 ? 'segment' : 'segments']: count(stream.segments),
               age: duration(stream.age_ms),
             }}
           />

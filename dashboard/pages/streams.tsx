@@ -58,7 +58,7 @@ const columns: Column<StreamRow>[] = [
   figureColumn('Segments', 'segments', 64, count, 1100),
   figureColumn('Age', 'age_ms', 76, duration, 870),
   figureColumn('Readers', 'consumers', 56),
-  figureColumn('Lag, messages', 'lag', 104),
+  figureColumn('Lag, messages', 'lag', 116),
   figureColumn('Lag, time', 'lag_ms', 76, duration),
 ];
 

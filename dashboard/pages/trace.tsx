@@ -6,7 +6,7 @@ import { address, setQuery } from '../app/router';
 import { nodeQuery } from '../app/scope';
 import { isNarrow, tracerAddress } from '../app/settings';
 import { useWhole } from '../live/lists';
-import { refresh, usePoll } from '../live/polled';
+import { refresh, usePath, usePoll } from '../live/polled';
 import { hello, isOnline } from '../live/socket';
 import { type Station, type TraceAnswer, type Traced, traceIdOf, tracerLink } from '../live/trace';
 import { Act } from '../parts/act';
@@ -242,8 +242,24 @@ function Watch({ last }: { last: Record<string, string | number> }) {
 
 const stationsShown = 200;
 
+interface Client {
+  peer_host: string;
+  peer_port: number;
+  user_provided_name?: string;
+}
+
+/** Stages record the address of a client. This puts its name in front, while it is connected. */
+function withClientName(detail: string, clients: Client[] = []): string {
+  return detail.replace(/\[?([\da-f.:]+)\]?:(\d+)/, (whole, host, port) => {
+    const name = clients.find(one => one.peer_host === host && `${one.peer_port}` === port)?.user_provided_name;
+    return name ? `${name} (${whole})` : whole;
+  });
+}
+
 function Way({ message }: { message: Traced }) {
   const { stations, cause } = message;
+  const clients = usePath<Client[]>('/api/connections?columns=peer_host,peer_port,user_provided_name', 30_000).answer
+    .value.value;
   const longest = stations?.reduce((most, one) => Math.max(most, one.after_us), 1) ?? 1;
   const other = (number: number) => (
     <button type="button" class="link" onClick={() => choose(number, message.node)}>
@@ -274,7 +290,9 @@ function Way({ message }: { message: Traced }) {
             <Shape kind={shapeOf(one)} word="" />
             <div class="name">
               <b>{wordOf(one)}</b> {shortened(one.where)}
-              <p class="hint">{one.message ? <>as {other(one.message)}</> : printable(one.detail)}</p>
+              <p class="hint">
+                {one.message ? <>as {other(one.message)}</> : printable(withClientName(one.detail, clients))}
+              </p>
             </div>
             {index > 0 && (
               <span>

@@ -111,7 +111,7 @@ test('the tables are live without HTTP, cover all nodes or one, and show zeros a
   await page.getByRole('heading', { name: 'Retained messages' }).waitFor();
 });
 
-test('a trace starts on all nodes, and goes on at the node that owns the queue', async () => {
+test('a trace starts on all nodes, and goes on at the node that owns the queue', async t => {
   await mq3.declare('traced');
   await mq3.ask('POST', 'trace', { queue: 'other' });
   await assert.rejects(mq1.ask('POST', 'trace?node=*', {}), /409.*still running on 'mq3'/);
@@ -124,11 +124,13 @@ test('a trace starts on all nodes, and goes on at the node that owns the queue',
   await page.getByText('No matching message yet').waitFor();
   await until(async () => (await mq2.ask<{ state: string }>('GET', 'trace')).state === 'watching');
   await until(() => mq2.ask('GET', 'queues/%2F/traced'));
+  t.after((await hold(mq3.amqpPort, markup, 'traced', 1)).end);
   await mq2.publish('traced', ['one']);
   await page.getByRole('row', { name: /^mq2 1 .*routed traced/ }).waitFor();
-  await page.getByRole('row', { name: /^mq3 1 .*synced traced/ }).click();
+  await page.getByRole('row', { name: /^mq3 1 .*(synced|delivered) traced/ }).click();
   await page.getByRole('heading', { name: 'Message 1 on mq3' }).waitFor();
   await page.getByRole('list', { name: 'Stages' }).getByText('by node mq2').waitFor();
+  await page.getByText(`to ${markup} (127.0.0.1:`).waitFor();
   await checkFitness(page);
   await page.getByRole('button', { name: 'Stop' }).click();
   await until(async () => (await mq3.ask<{ state: string }>('GET', 'trace')).state === 'ended');

@@ -229,13 +229,14 @@ test('[23] each page has its frame and grey lines while it loads, and says what 
   const reason = 'the disk is full';
   let fail = () => {};
   let failing = Promise.resolve();
-  await page.routeWebSocket(/live/, socket =>
+  await page.routeWebSocket(/live/, socket => {
+    socket.send(JSON.stringify({ op: 'hello', node: 'mq1', nodes: ['mq1'], clustered: false }));
     socket.onMessage(async said => {
       const { op, id } = JSON.parse(String(said));
       await failing;
       if (op === 'want') socket.send(JSON.stringify({ id, error: { status: 503, reason } }));
-    }),
-  );
+    });
+  });
   const asked = /\/api\/(?!session|users\/guest\/permissions)/;
   const breakRequests = () =>
     page.route(asked, route => failing.then(() => route.fulfill({ status: 503, json: { reason } })).catch(() => {}));
@@ -251,7 +252,8 @@ test('[23] each page has its frame and grey lines while it loads, and says what 
     await page
       .getByText(/the disk is full, since .*\d\d:\d\d.* Retrying/)
       .first()
-      .waitFor();
+      .waitFor()
+      .catch(async () => assert.fail(`${path} says: ${await page.innerText('main')}`));
   }
   await page.unroute(asked);
   await visit(page, '/events');
