@@ -69,8 +69,10 @@ export function tell(problem: Problem): ToldProblem {
   if (problem.code === 'few_replicas') return { ...inCluster, title: `Replicas are missing in ${groups}` };
   const told = tellOfNode(problem);
   if (!problem.node || problem.vhost) return told;
-  // Only the other node's own dashboard has its tree of actors.
-  const href = told.href?.startsWith('/supervision') ? null : told.href;
+  // Several nodes may have an actor with this path.
+  const href = told.href?.startsWith('/supervision')
+    ? supervisionOf(`${problem.node}:${problem.path ?? '/'}`)
+    : told.href;
   return { ...told, title: `${told.title} on ${shortened(problem.node, 40)}`, href, restart: null };
 }
 
@@ -95,7 +97,7 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail: detail.endsWith('drill')
           ? 'An operator raised this alarm. Consumers are not affected.'
           : 'Consumers keep running, which frees space.',
-        href: '/queues?sort=-message_bytes',
+        href: '/queues?sort=-bytes',
         look: 'The largest queues',
         restart: null,
       };

@@ -51,6 +51,11 @@ test('a growing queue leads to its page, and says what to do', () => {
   assert.equal(summary([growing]), 'Backlog in 1 queue');
 });
 
+test('a problem of another node leads to the actor on that node', () => {
+  const told = tell({ ...aProblem('given_up', '/user/a'), node: 'mq2' });
+  assert.equal(told.href, '/supervision?actor=mq2%3A%2Fuser%2Fa');
+});
+
 test('a problem that this page does not know yet is told in the node’s words', () => {
   assert.equal(tell(aProblem('new_code', '/', 1, 'it ends in 9 days')).title, 'it ends in 9 days');
   assert.equal(headline([aProblem('certificate', '/', 1, 'it ends in 9 days')]).text, 'it ends in 9 days');
