@@ -47,7 +47,7 @@ struct consumed_queue {
   }
 
   probed::virtual_broker b;
-  queue_handle queue;
+  std::shared_ptr<queue_port> queue;
   std::deque<delivery> unacked;
 };
 

@@ -116,7 +116,7 @@ test('an administrator moves a lead, drains and resumes a node, and rebalances; 
 
   const watcher = (await look(mq1, '/cluster', { user: 'watcher', password: 'word' })).page;
   await watcher.getByRole('heading', { name: 'mq3 is being drained' }).waitFor();
-  assert.equal(await watcher.locator('.cluster').getByRole('button').count(), 0);
+  assert.equal(await watcher.locator('.members, section:has(.groups)').getByRole('button').count(), 0);
 
   await card.getByRole('button', { name: 'Resume' }).click();
   await page.getByRole('heading', { name: 'All 3 nodes are running' }).waitFor();

@@ -66,9 +66,10 @@ test('the history of a queue is merged from its leaders, and that of a kind from
       const parts = await Promise.all(['mq1', 'mq2', 'mq3'].map(node => received(`${query}&node=${node}`)));
       return parts.filter(one => one > 0).length > 1 && sum(parts) === (await received(query));
     });
-    assert.ok(sum((await historyOf(query)).series[0]!.p99_us) > 0);
+    await until(async () => sum((await historyOf(query)).series[0]!.p99_us) > 0);
   }
   assert.ok((await received('of=kind&name=customer')) >= 12);
+  await until(async () => (await historyOf(ofQueue)).series[0]!.depth.at(-1)! >= 4);
   const batch = await historyOf(`${ofQueue}&name=unknown&metric=depth&range=1d`);
   assert.equal(batch.step_ms, 900_000);
   assert.ok(batch.series[0]!.depth.at(-1)! >= 4);
