@@ -113,10 +113,11 @@ void list_own_shards(const call& asked, const responder& answer) {
 json::object joined_shard_load(const std::vector<const group_record*>& groups, const pages_of_nodes& pages) {
   json::array shards;
   for (const auto* group : groups) {
+    const auto id = std::to_string(group->id.value);
     const json::value none;
     const auto* load = &none;
     for (const auto& [node, page] : pages) {
-      const auto& found = part(part(page, "shards"), std::to_string(group->id.value));
+      const auto& found = part(part(page, "shards"), id);
       if (found.is_object()) load = &found;
     }
     json::object one;

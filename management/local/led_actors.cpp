@@ -78,6 +78,9 @@ led_actor_counts::census led_actor_counts::count(const node_context& node, const
     if (!names->empty()) page.after = names->back();
   }
   out.valid_until = begun + std::chrono::milliseconds{static_cast<std::int64_t>(out.all.count)};
+  // Large states take longer to read.
+  if (out.all.count >= page_size)
+    out.valid_until = std::max(out.valid_until, begun + 100 * (std::chrono::steady_clock::now() - begun));
   const std::lock_guard guard{mutex_};
   known_.insert_or_assign({kind, state}, out);
   return out;

@@ -21,7 +21,7 @@ namespace posthorn {
 [[nodiscard]] result<std::vector<std::string>> led_actor_names(const node_context& node,
                                                                const actor_selection& which);
 
-// A count is reused for a millisecond per actor in it, so that counting takes a small, fixed share of a CPU core.
+// A count is reused for at least a millisecond per actor in it, so that counting takes a small share of a CPU core.
 class led_actor_counts {
 public:
   // Counting stops at this many actors of one kind, and at this many runs of a kind in one state.
