@@ -38,7 +38,7 @@ export function LoadCharts({ nodes }: { nodes: string[] }) {
   const node = [picked, chosenNode.value, hello.value?.node].find(one => one && nodes.includes(one)) ?? nodes[0]!;
   return (
     <HistoryCharts of="node" name={node}>
-      <h3>Load of</h3>
+      <b class="muted">Load of</b>
       <select aria-label="Node of the charts" value={node} onChange={event => pick(event.currentTarget.value)}>
         {nodes.map(one => (
           <option key={one} value={one}>

@@ -56,7 +56,7 @@ export class Chart {
         },
         scales: {
           x: { range: (_plot, first, last) => timesShown(first, last, options.spanMs) },
-          y: { range: (_plot, _low, high) => [0, niceTop(high)] },
+          y: { range: (_plot, _low, high) => [0, Math.max(1, niceTop(high))] },
         },
         axes: [
           {
