@@ -266,7 +266,7 @@ def test_what_is_no_request_ends_a_socket_and_nothing_else(t):
 def test_there_are_limits_and_each_says_so(t):
     node = t.node()
     seen = looking(node)
-    for number in range(32):
+    for number in range(64):
         seen.want("actor", number, path="/journal")
     seen.want("actor", 99, path="/journal")
     refused = seen.hear_until("too many wants", lambda m: "error" in m)
