@@ -51,9 +51,11 @@ const withDemo = { skip: demoProgram ? false : 'POSTHORN_DEMO does not say where
 describe('supervision of a cluster', withDemo, () => {
   before(async () => {
     nodes = await TestNode.startCluster(3, () => [], demoProgram);
-    // The tests expect that no shard changes its leader.
-    await someCustomers();
-    await until(async () => !(await node(1).ask<{ spreading: boolean }>('GET', 'cluster')).spreading);
+    // Once each node leads two of the six shards, no leader moves during a test.
+    await until(async () => {
+      const shards = await node(1).ask<{ leader: string | null }[]>('GET', 'actors/shards');
+      return ['mq1', 'mq2', 'mq3'].every(name => shards.filter(one => one.leader === name).length === 2);
+    });
   });
   after(() => Promise.all(nodes.map(one => one.end())));
 
