@@ -6,6 +6,7 @@
 #include "broker/durable/actor_owners.hpp"
 #include "broker/durable/crash_log.hpp"
 #include "broker/durable/durable_actor.hpp"
+#include "broker/durable/failed_attempts.hpp"
 #include "broker/durable/history.hpp"
 #include "broker/durable/kind_sweeps.hpp"
 #include "broker/durable/known_types.hpp"
@@ -82,6 +83,7 @@ actor_registry::actor_registry(node_context& node, std::map<mailbox_id, std::str
       crashes_{std::make_shared<crash_log>(
           data_directory, node.clock.date(),
           [log = node.log](const std::string& line) { log(node_context::severity::error, line); })},
+      step_failures_{std::make_unique<failed_attempts>()},
       sweeps_{std::make_unique<kind_sweeps>(node)},
       with_messages_{std::move(with_messages)},
       mailboxes_{std::move(mailboxes)} {
@@ -220,10 +222,12 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
     if (!of.kind->queries.empty()) state.life = actor_life::unborn;
   }
   recovered.used = std::max(recovered.used, state.used);
+  auto figures = of.figures;
+  if (lead) figures.count_turns_in(group_turns_[lead->group()]);
   auto port = add_actor(node_, *of.members,
                         {state.mailbox, name, path, of.rules, of.kind->supervision, true,
                          of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead},
-                        recovered, handler_maker_for(of.kind, of.figures, state, of.threads));
+                        recovered, handler_maker_for(of.kind, figures, state, of.threads));
   port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
   if (is_new) {
     // Before any message for it can be written, the store knows whose mailbox this is. If the actor fell asleep before that,

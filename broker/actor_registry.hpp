@@ -29,6 +29,7 @@ class supervisor;
 class activity_threads;
 class actor_owners;
 class crash_log;
+class failed_attempts;
 class kind_sweeps;
 struct reminder_port;
 
@@ -80,6 +81,7 @@ public:
   [[nodiscard]] error why_nowhere(std::string_view name) const;
   [[nodiscard]] router_table& routers() noexcept { return routers_; }
   [[nodiscard]] const std::shared_ptr<crash_log>& crashes() const noexcept { return crashes_; }
+  [[nodiscard]] failed_attempts& step_failures() const noexcept { return *step_failures_; }
   // Returns false if the actor has work on its way. If `removes`, its last records are erased from the store.
   bool go_to_sleep(queue_port& port, bool removes = false);
   // Wakes the actor if needed. `done` is called on any thread when the order's turn is durable.
@@ -134,6 +136,8 @@ public:
   void report_newer_state(group_id group, const std::string& kind, std::uint64_t version) const;
   // Returns how many groups with actors of the kind this node leads.
   [[nodiscard]] std::size_t led_shard_count(std::string_view kind) const;
+  // Returns how many turns the actors of the group have had on this node since its start.
+  [[nodiscard]] std::uint64_t turns_in(group_id group) const;
   [[nodiscard]] reminder_port& reminders() noexcept { return *reminders_; }
 
   // The node of the cluster where the actors of a kind run now, or the actor of a name. Nothing: no node has the kind, its group
@@ -185,6 +189,7 @@ private:
   std::shared_ptr<reminder_port> reminders_;
   router_table routers_;
   std::shared_ptr<crash_log> crashes_;
+  std::unique_ptr<failed_attempts> step_failures_;
   std::unique_ptr<kind_sweeps> sweeps_;
   std::unique_ptr<actor_owners> homes_;  // null: the node is alone
 
@@ -196,6 +201,7 @@ private:
   std::map<mailbox_id, std::string> with_messages_;
   std::map<mailbox_id, recovered_mailbox> mailboxes_;
   std::map<group_id, lead_entry> leads_;
+  std::map<group_id, kind_stats::turn_counter> group_turns_;
   std::function<void()> on_kinds_added_;
 
   mutable std::mutex listener_mutex_;

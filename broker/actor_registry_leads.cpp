@@ -150,6 +150,12 @@ std::size_t actor_registry::led_shard_count(std::string_view kind) const {
                     [this](const auto& one) { return leads_.contains(one.second); }));
 }
 
+std::uint64_t actor_registry::turns_in(group_id group) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = group_turns_.find(group);
+  return found == group_turns_.end() ? 0 : found->second->load(std::memory_order_relaxed);
+}
+
 void actor_registry::on_newer_state(newer_state_listener told) {
   const std::lock_guard guard{listener_mutex_};
   on_newer_state_ = std::move(told);

@@ -11,6 +11,7 @@
 #include "management/local/node_clients.hpp"
 #include "management/local/node_cluster.hpp"
 #include "management/local/node_durable.hpp"
+#include "management/local/node_history.hpp"
 #include "management/local/node_live.hpp"
 #include "management/local/node_messages.hpp"
 #include "management/local/node_publish_get.hpp"
@@ -111,6 +112,7 @@ public:
     http::node_parts shown{status_,    status_,    status_,   administration_, administration_,
                            &messages_, &topology_, &clients_, &mail_,          pages_.get()};
     shown.trace = &trace_;
+    shown.history = &history_;
     shown.durable = &durable_;
     shown.streams = &streams_;
     shown.cluster = &peers_;
@@ -315,6 +317,7 @@ private:
     clients_.attach(amqp_.get(), &peers_);
     mail_.attach(*broker_);
     trace_.attach(*broker_);
+    history_.attach(*broker_);
     durable_.attach(*broker_);
     live_.attach(*broker_);
     peers_.open({&status_, amqp_.get(), passed_});
@@ -489,6 +492,7 @@ private:
   node_clients clients_;
   node_publish_get mail_;
   node_trace trace_;
+  node_history history_;
   node_durable durable_;
   node_streams streams_;
   node_live live_;

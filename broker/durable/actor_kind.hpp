@@ -152,6 +152,7 @@ struct actor_kind {
   bool is_workflow = false;
   // The rules of the queue, named like the kind, from which external workers take its calls.
   std::optional<mailbox_rules> worker_queue{};
+  std::string workflow_input{};  // the name of the struct that starts a run
 
   [[nodiscard]] bool is_query(std::string_view type) const;
   // The rules of its actors' mailboxes: those above, with the retries and the dead letters that follow from the rest.

@@ -135,8 +135,10 @@ message_handler::answer actor_handler::run_turn(request& asked, const actor_kind
   const crash_log::handling handling{crashes_->file_for_signals(), port_.described,
                                      type_name != nullptr ? std::string_view{*type_name} : asked.type,
                                      *message.message, message.at};
-  const auto ended = [&span](answer out) {
+  const auto ended = [&span, &turn](answer out) {
     if (!out.why.empty()) span.failed(out.why);
+    if ((out.what == verdict::failed || out.what == verdict::rejected) && turn.reply_to())
+      turn.note_failed_attempt(turn.correlation_id().value_or(""), turn.attempts() + 1, out.why);
     return out;
   };
   if (const auto why = crashes_->find_poison(handling, message.attempts)) [[unlikely]] {

@@ -230,6 +230,8 @@ public:
   [[nodiscard]] std::shared_ptr<void>& memory() const noexcept { return *p_.memory; }
   // The messages that wait because their turn threw `run_stopped` come again.
   void retry_stopped() noexcept { retries_stopped_ = true; }
+  // Tells operators that the request of a workflow's step has failed `count` times. It is not part of the turn.
+  void note_failed_attempt(std::string_view correlation, std::uint32_t count, std::string_view why) const;
   // Counts it in the metrics if the turn succeeds.
   void count(run_event what) { run_events_.push_back(what); }
 

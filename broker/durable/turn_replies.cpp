@@ -1,6 +1,7 @@
 // The part of a turn that replies, at once or in a later turn.
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
+#include "broker/durable/failed_attempts.hpp"
 #include "broker/durable/known_callers.hpp"
 #include "broker/durable/requests.hpp"
 #include "broker/durable/turn.hpp"
@@ -101,6 +102,11 @@ void raw_turn::reply_status(const reply_address& caller, std::string_view type, 
 void raw_turn::reply_error(const reply_address& caller, std::string_view why, reply_way way) {
   const auto text = boost::json::serialize(boost::json::string_view{why.data(), why.size()});
   reply_raw(caller, {std::string{error_reply_type}, std::as_bytes(std::span{text}), body_format::json}, way);
+}
+
+void raw_turn::note_failed_attempt(std::string_view correlation, std::uint32_t count,
+                                   std::string_view why) const {
+  p_.node.actors->step_failures().note(correlation, count, why, now());
 }
 
 void raw_turn::reply_error(const std::string& why) { reply_error(caller(), why, reply_way::now); }

@@ -60,6 +60,8 @@ const Streams = later(() => tables().then(module => module.Streams));
 const StreamPage = later(() => tables().then(module => module.StreamPage));
 const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
+const Workflows = later(() => tables().then(module => module.Workflows));
+const Flow = later(() => tables().then(module => module.Flow));
 const Cluster = later(() => tables().then(module => module.Cluster));
 const Access = later(() => tables().then(module => module.AccessPage));
 const Policies = later(() => tables().then(module => module.Policies));
@@ -74,6 +76,8 @@ function Page() {
       return isMonitoring.value ? <Overview /> : <Queues />;
     case 'supervision':
       return needs('monitoring', 'Supervision', Supervision);
+    case 'flow':
+      return needs('monitoring', 'Flow', Flow);
     case 'queues':
       return second === undefined ? <Queues /> : <Queue key={address.value.path} />;
     case 'bin':
@@ -88,6 +92,8 @@ function Page() {
       return needs('administrator', 'Trace', Trace);
     case 'actors':
       return needs('monitoring', 'Durable actors', Actors);
+    case 'workflows':
+      return needs('monitoring', 'Workflows', Workflows);
     case 'cluster':
       return needs('monitoring', 'Cluster', Cluster);
     case 'access':

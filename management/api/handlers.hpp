@@ -192,6 +192,7 @@ void sign_out_everywhere(const call& asked, const responder& answer);
 
 // live_server.cpp
 response open_live(const call& asked);
+void send_actor_changes(const call& asked, const responder& answer);
 
 // users.cpp
 response show_self(const call& asked);

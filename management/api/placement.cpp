@@ -100,6 +100,11 @@ found_home home_named_by(const call& asked) {
   }
   if (const auto* name = asked.find("exchange")) return home_of_exchange(asked, asked["vhost"], *name);
   const auto& query = asked.request.query;
+  if (const auto node = parameter_in(query, "node"); node && asked.request.path.starts_with("/api/actors")) {
+    const auto now = asked.node.cluster->summary();
+    const auto* const who = now.find(*node);
+    return who == nullptr ? std::nullopt : found_home{who->number};
+  }
   if (const auto path = parameter_in(query, "path")) return home_of_path(asked, *path);
   // All actors of a kind without shards have one home.
   if (const auto prefix = parameter_in(query, "prefix"))

@@ -1,6 +1,12 @@
 #include "management/api/routes.hpp"
 
+#include "management/api/durable_overview.hpp"
+#include "management/api/flow.hpp"
+#include "management/api/group_queues.hpp"
 #include "management/api/handlers.hpp"
+#include "management/api/history.hpp"
+#include "management/api/merged.hpp"
+#include "management/api/park_actors.hpp"
 
 namespace posthorn::http {
 namespace {
@@ -23,6 +29,7 @@ constexpr route table[] = {
   {"GET",    "/metrics/per-object",                operators,            show_metrics_of_queues},
   {"GET",    "/metrics/detailed",                  operators,            show_detailed_metrics},
   {"GET",    "/api/overview",                      any_tag_openly,       show_overview,      answered::surveyed},
+  {"GET",    "/api/cluster/groups/{group}/queues", operators,            list_group_queues},
   {"GET",    "/api/cluster",                       operators,            show_cluster,       answered::surveyed},
   {"DELETE", "/api/cluster/nodes/{node}",          administrators,       forget_node,        body_rule::none},
   {"GET",    "/api/cluster/nodes/{node}/drain",    operators,            show_drain,         answered::named_node},
@@ -67,8 +74,10 @@ constexpr route table[] = {
   {"GET",    "/api/deprecated-features",           any_tag,              list_nothing},
   {"GET",    "/api/deprecated-features/used",      any_tag,              list_nothing},
   {"GET",    "/api/problems",                      operators,            list_problems,      answered::surveyed},
-  {"GET",    "/api/events",                        operators,            list_events},
-  {"GET",    "/api/health/history",                operators,            show_health_history},
+  {"GET",    "/api/events",                        operators,            list_merged_events},
+  {"GET",    "/api/history",                       any_tag,              show_history},
+  {"GET",    "/api/health/now",                    operators,            show_merged_health_now},
+  {"GET",    "/api/health/history",                operators,            show_merged_health_history},
   {"GET",    "/api/health/checks/alarms",          any_tag,              check_alarms},
   {"GET",    "/api/health/checks/local-alarms",    any_tag,              check_local_alarms},
   {"GET",    "/api/health/checks/is-in-service",   anybody,              check_in_service},
@@ -130,9 +139,9 @@ constexpr route table[] = {
   {"GET",    "/api/streams/{vhost}/{stream}",      in_vhost,             show_stream,        answered::home},
   {"GET",    "/api/streams/{vhost}/{stream}/messages", in_vhost,             read_stream,    answered::home},
 
-  {"GET",    "/api/trace",                         administrators,       show_trace},
-  {"POST",   "/api/trace",                         administrators,       start_trace},
-  {"DELETE", "/api/trace",                         administrators,       stop_trace},
+  {"GET",    "/api/trace",                         administrators,       show_merged_trace},
+  {"POST",   "/api/trace",                         administrators,       start_merged_trace},
+  {"DELETE", "/api/trace",                         administrators,       stop_merged_trace},
 
   {"GET",    "/api/exchanges",                     any_tag,              list_exchanges,     answered::surveyed},
   {"GET",    "/api/exchanges/{vhost}",             in_vhost,             list_exchanges,     answered::surveyed},
@@ -152,7 +161,7 @@ constexpr route table[] = {
 
   {"GET",    "/api/actors",                        operators,            list_actors,        answered::home},
   {"GET",    "/api/actors/show",                   operators,            show_actor,         answered::home},
-  {"GET",    "/api/actors/events",                 operators,            list_actor_events},
+  {"GET",    "/api/actors/events",                 operators,            list_merged_actor_events},
   {"GET",    "/api/actors/names",                  known_operators,      list_actor_names,   answered::shards},
   {"GET",    "/api/actors/state",                  any_tag,              show_actor_state,   answered::home},
   {"GET",    "/api/actors/kinds",                  known_operators,      list_actor_kinds,   answered::joined},
@@ -160,15 +169,22 @@ constexpr route table[] = {
   {"GET",    "/api/actors/inside",                 any_tag,              show_actor_inside,  answered::home},
   {"POST",   "/api/actors/send",                   any_tag,              send_to_actor,      answered::home},
   {"POST",   "/api/actors/ask",                    any_tag,              ask_actor,          answered::home},
+  {"GET",    "/api/actors/list",                   known_operators,      list_led_actors},
+  {"GET",    "/api/actors/load",                   known_operators,      list_shard_load},
   {"GET",    "/api/actors/search",                 known_operators,      search_actors},
   {"POST",   "/api/actors/forget",                 any_tag,              forget_actors},
   {"GET",    "/api/actors/shards",                 known_operators,      list_shards,        answered::surveyed},
   {"POST",   "/api/actors/reshard",                administrators,       reshard_actors},
   {"POST",   "/api/actors/kill",                   operators,            kill_actor,         body_rule::none, answered::home},
+  {"POST",   "/api/actors/park",                   any_tag,              park_actors},
+  {"POST",   "/api/actors/changes",                operators,            send_actor_changes, answered::home},
   {"POST",   "/api/actors/restart",                operators,            restart_actor,      body_rule::none, answered::home},
 
+  {"GET",    "/api/flow",                          known_operators,      show_flow},
+  {"GET",    "/api/workflows",                     known_operators,      list_workflows},
   {"GET",    "/api/workflows/{kind}",              known_operators,      list_workflow_runs,  answered::actor_leader},
   {"GET",    "/api/workflows/{kind}/{id}",         any_tag,              show_workflow_run,   answered::actor_leader},
+  {"GET",    "/api/workflows/{kind}/{id}/attempts", any_tag,              list_step_attempts},
   {"POST",   "/api/workflows/{kind}/{id}/signal",  any_tag,              signal_workflow_run, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/cancel",  any_tag,              cancel_workflow_run, answered::actor_leader},
   {"POST",   "/api/workflows/{kind}/{id}/retry",   any_tag,              retry_workflow_run,  answered::actor_leader},

@@ -26,6 +26,7 @@ void add_to(additions& to, const workflow_parts& parts) {
   auto kind = make_kind(parts.name, workflows::run_schema());
   kind->idle_after = parts.idle_after;
   kind->shards = parts.shards;
+  kind->workflow_input = name_of(parts.input);
   const auto add = [&kind](capnp::StructSchema message, const actor_kind::handler& handle) {
     add_handler(*kind, type_text(message.getProto().getId()), message, handle);
   };
