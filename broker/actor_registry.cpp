@@ -8,6 +8,7 @@
 #include "broker/durable/durable_actor.hpp"
 #include "broker/durable/failed_attempts.hpp"
 #include "broker/durable/history.hpp"
+#include "broker/durable/json_bodies.hpp"
 #include "broker/durable/kind_sweeps.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/reminders.hpp"
@@ -17,6 +18,7 @@
 #include "mailbox/message/outbox_ids.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 namespace posthorn {
 
@@ -465,7 +467,13 @@ std::string actor_registry::print_message(std::string_view type, std::span<const
     const auto found = entry.kind->message_printers.find(type);
     if (found != entry.kind->message_printers.end()) return printed(found->second, body);
   }
-  return {};
+  // No kind handles it, but the program may send it, for example as the result of a workflow.
+  std::uint64_t id = 0;
+  if (type.starts_with("0x")) std::from_chars(type.data() + 2, type.data() + type.size(), id, 16);
+  const auto schema = find_type(id);
+  if (!schema) return {};
+  return printed(
+      [&](auto bytes) { return json_body_of(*schema, flat_body(*schema, bytes, body_format::capnp)); }, body);
 }
 
 std::string actor_registry::print_state(const actor_state& of, bool with_journal) const {

@@ -116,6 +116,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     const auto targets =
         context.actors->route(*where, *message, {.chance = context.next_chance(), .histories = &histories});
     context.mark_fan_out(message, targets.size());
+    if (!exchange.empty()) source->figures->add(context.now(), 1, targets.size(), targets.empty() ? 1 : 0);
     if (context.tracer.is_watching()) [[unlikely]]
       context.tracer.on_published(where->vhost(), *message, targets, "the program");
     if (context.flows.is_on()) [[unlikely]] {

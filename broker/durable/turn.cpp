@@ -151,6 +151,10 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
       p_.node.actors->route(p_.where, *message, {.chance = p_.node.next_chance(), .histories = &histories});
   p_.node.mark_fan_out(message, targets.size());
   p_.sent.note_passage(p_.node.actors_vhost.lock(), histories, message);
+  // The exchange counts this publish even if the turn fails later.
+  if (const auto* const through =
+          message->exchange().empty() ? nullptr : p_.where.find_exchange(message->exchange()))
+    through->figures->add(p_.node.now(), 1, targets.size(), targets.empty() ? 1 : 0);
   if (p_.node.flows.is_on()) [[unlikely]] {
     const flow_end self{flow_role::actor, p_.kind.name};
     p_.sent.flows.add_route(p_.node.flows, p_.where.vhost(), self, message->exchange(), targets);

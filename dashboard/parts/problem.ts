@@ -73,7 +73,7 @@ export function tell(problem: Problem): ToldProblem {
   const href = told.href?.startsWith('/supervision')
     ? supervisionOf(`${problem.node}:${problem.path ?? '/'}`)
     : told.href;
-  return { ...told, title: `${told.title} on ${shortened(problem.node, 40)}`, href, restart: null };
+  return { ...told, title: `${told.title} on ${shortened(problem.node, 40)}`, href };
 }
 
 function tellOfNode(problem: Problem): ToldProblem {

@@ -1,10 +1,8 @@
-// Makes the pictures of docs/dashboard.md anew: `npm run screenshots`, with POSTHORN_PREFIX and POSTHORN_SHOP as for the browser tests.
+// Makes the pictures of docs/dashboard.md and the README: `npm run screenshots`, with POSTHORN_PREFIX and POSTHORN_DEMO as for the browser tests.
 
-import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
-import { closeBrowser, installed, look, TestNode, until } from './node';
+import { closeBrowser, demoProgram, look, startDemoTraffic, TestNode, until } from './node';
 import { card, panel, see } from './picture';
-import { Shop } from './shop';
 
 const folder = process.argv[2] ?? '../docs/dashboard';
 const node = await TestNode.start();
@@ -34,20 +32,6 @@ for (let order = 81_734; order < 81_860; order++) {
 
 await mkdir(folder, { recursive: true });
 
-// The charts get a minute of load as their past.
-const uri = `amqp://guest:guest@127.0.0.1:${node.amqpPort}`;
-const load = spawn(installed('posthorn'), ['bench', '--uri', uri, '--seconds', '300', '--rate', '800'], {
-  stdio: 'ignore',
-});
-await until(async () => (await node.ask<{ at: number[] }>('GET', 'health/history')).at.length > 7, 120_000);
-
-const overview = await look(node, '/');
-await overview.page.locator('.uplot').first().waitFor();
-await until(async () => (await overview.page.locator('.figures b').first().textContent()) !== '–');
-await overview.page.screenshot({ path: `${folder}/overview.png` });
-await overview.context.close();
-load.kill('SIGINT');
-
 const queue = await look(node, '/queues/%2F/orders.dead', { theme: 'light' });
 await queue.page.getByRole('row').nth(3).click();
 await queue.page.locator('.panel pre').waitFor();
@@ -55,23 +39,42 @@ await queue.page.mouse.move(0, 0);
 await queue.page.screenshot({ path: `${folder}/queue.png` });
 await queue.context.close();
 
-const shop = await Shop.open(6000);
-const queues = Array.from({ length: 2400 }, (_, index) => ({ name: `mail-${index}`, vhost: '/', durable: true }));
-await shop.ask('POST', 'definitions', { queues });
-const picture = await see(shop, '/supervision', { width: 1440 });
-for (let order = 1; order <= 37; order++) await shop.charge((order * order * 173) % 5987, -1250);
-for (const left of [4, 3, 2]) {
-  await until(() => shop.kill('/user/workers/mailer').then(() => true));
-  await until(
-    async () =>
-      (await shop.ask<{ restarts_left: number }>('GET', 'actors/show?path=/user/workers')).restarts_left <= left,
-  );
-}
-await card(picture, '37 order actors').click();
+await node.end();
+
+const nodes = await TestNode.startCluster(3, () => [], demoProgram);
+const [mq1] = nodes as [TestNode];
+const endTraffic = await startDemoTraffic(nodes);
+// The charts need a past, and the backlog of invoices time to become a problem.
+await until(
+  async () => (await mq1.ask<{ code: string }[]>('GET', 'problems')).some(one => one.code === 'growing'),
+  180_000,
+);
+
+const overview = await look(mq1, '/');
+await overview.page.locator('.uplot').first().waitFor();
+await until(async () => (await overview.page.locator('.figures b').first().textContent()) !== '–');
+await overview.page.screenshot({ path: `${folder}/overview.png` });
+await overview.context.close();
+
+const flow = await look(mq1, '/flow', { theme: 'light' });
+await flow.page.getByRole('heading', { name: 'Messages pile up in' }).waitFor();
+await flow.page.locator('.flow-map').getByText('web shop').waitFor();
+await until(
+  async () =>
+    (await flow.page
+      .locator('.flow-map')
+      .getByText(/\d\/s$/)
+      .count()) > 10,
+);
+await flow.page.mouse.move(0, 0);
+await flow.page.screenshot({ path: `${folder}/flow.png` });
+await flow.context.close();
+
+const picture = await see(mq1, '/supervision', { width: 1440 });
+await card(picture, '12 customer actors').click();
 await panel(picture).locator('pre').waitFor();
-await picture.getByText('Nothing failed').waitFor({ state: 'hidden' });
 await picture.screenshot({ path: `${folder}/supervision.png` });
 
 await closeBrowser();
-await shop.close();
-await node.end();
+await endTraffic();
+await Promise.all(nodes.map(one => one.end()));

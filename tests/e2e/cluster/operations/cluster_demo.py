@@ -60,6 +60,8 @@ def test_the_five_things_work_and_ctrl_c_leaves_nothing(t):
 
     poll("invoices pile up", lambda: call("/api/queues/%2F/invoices").get("messages_ready", 0) > 5, WITHIN, 0.2)
     poll("customers fail", lambda: "cannot credit" in str(call("/api/problems")), WITHIN, 0.2)
+    require("receipt" in str(call("/api/queues/%2F/invoices/messages")), "a ticket is shown with its fields")
+    poll("the exchange counts what workflows publish", lambda: call("/api/exchanges/%2F/tickets").get("message_stats", {}).get("publish_in"), WITHIN)
     require("web shop" in str(call("/api/connections")), "the clients have names")
     wait_state(1, "running")
     equal(call("/api/workflows/booking/1/signal", b'{"type": "Approve", "body": {"by": "me"}}'), {})
