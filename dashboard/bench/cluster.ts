@@ -24,7 +24,9 @@ const pages = process.env.POSTHORN_PAGES?.split(',') ?? [
   'cluster',
   'flow',
 ];
-const rounds = 5;
+const rounds = Number(process.env.POSTHORN_ROUNDS ?? 5);
+/** Replicated messages per second, on top of the demo's traffic. */
+const rate = Number(process.env.POSTHORN_RATE ?? 0);
 /** Opening a page costs more than keeping it open, and a node goes on counting for a while after one has closed. */
 const settleMs = { open: 2000, closed: 6000, afterFlow: 21_000 };
 
@@ -68,6 +70,7 @@ async function compareLoads(nodes: TestNode[]): Promise<void> {
   }
   console.log(`% of a core for the three nodes, closed: ${closed.map(one => one.toFixed(1)).join(', ')}`);
   for (const [path, loads] of open) {
+    console.log(`% of a core with /${path} open: ${loads.map(one => one.toFixed(1)).join(', ')}`);
     summarize(
       `% more CPU with /${path} open`,
       5,
@@ -85,11 +88,12 @@ export async function measureCluster(): Promise<void> {
       await node.ask('POST', 'definitions', { queues: names.map(name => ({ name, vhost: '/', durable: true })) });
     }
     ends.push(await startDemoTraffic(nodes, 50_000));
-    // The same rate as in bench/watched.py.
-    const uri = `amqp://guest:guest@127.0.0.1:${nodes[1]!.amqpPort}`;
-    const options = '--rate 4000 --seconds 3600 --queue-type quorum --queues 6 --producers 6 --consumers 6'.split(' ');
-    const load = spawn(installed('posthorn'), ['bench', '--uri', uri, ...options], { stdio: 'ignore' });
-    ends.push(() => load.kill('SIGKILL'));
+    if (rate > 0) {
+      const uri = `amqp://guest:guest@127.0.0.1:${nodes[1]!.amqpPort}`;
+      const options = `--rate ${rate} --seconds 3600 --queue-type quorum --queues 6 --producers 6 --consumers 6`;
+      const load = spawn(installed('posthorn'), ['bench', '--uri', uri, ...options.split(' ')], { stdio: 'ignore' });
+      ends.push(() => load.kill('SIGKILL'));
+    }
     await until(async () => {
       const kinds = await nodes[0]!.ask<{ name: string; awake: number }[]>('GET', 'actors/kinds');
       return kinds.some(kind => kind.name === 'customer' && kind.awake >= 50_000);

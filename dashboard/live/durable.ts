@@ -56,13 +56,20 @@ export function afterIn(prefix: string): string {
   return after?.startsWith(prefix) ? after : '';
 }
 
+let awake = 0;
+export function noteAwakeActors(count: number): void {
+  awake = count;
+}
+/** A list makes the nodes read every awake actor: with 50,000, asking every 2 s took 3 % of a core. */
+export const listInterval = (): number => Math.min(Math.max(2000, awake / 6), 10_000);
+
 /** A null prefix asks for nothing. */
 export const useActors = (prefix: string | null, query: Record<string, string>): Polled<ActorPage> =>
   usePath<ActorPage>(
     prefix === null
       ? null
       : inScope('/api/actors/list', { prefix, after: afterIn(prefix), count: `${pageSize}`, ...query }),
-    2000,
+    listInterval,
   ).answer.value;
 
 /** Returns a function that finds the failure of an actor by its path, on whichever node it runs. */

@@ -26,8 +26,15 @@ export const refresh = (): void => {
   for (const again of running) again();
 };
 
+/** Milliseconds, or a function that returns them and is the same in each render. */
+type Interval = number | (() => number);
+
 /** Follows what `read` answers. Nothing is asked while the page is hidden. */
-export function usePoll<T>(read: ((signal: AbortSignal) => Promise<T>) | null, key: string, everyMs = 1000): Poll<T> {
+export function usePoll<T>(
+  read: ((signal: AbortSignal) => Promise<T>) | null,
+  key: string,
+  everyMs: Interval = 1000,
+): Poll<T> {
   const poll = useMemo(() => start(read, everyMs), [key, everyMs]);
   useEffect(() => {
     poll.begin();
@@ -37,11 +44,11 @@ export function usePoll<T>(read: ((signal: AbortSignal) => Promise<T>) | null, k
 }
 
 /** The same for one address; null asks nothing. */
-export function usePath<T>(path: string | null, everyMs = 1000): Poll<T> {
+export function usePath<T>(path: string | null, everyMs: Interval = 1000): Poll<T> {
   return usePoll<T>(path === null ? null : signal => ask<T>('GET', path, undefined, { signal }), path ?? '', everyMs);
 }
 
-function start<T>(read: ((signal: AbortSignal) => Promise<T>) | null, everyMs: number) {
+function start<T>(read: ((signal: AbortSignal) => Promise<T>) | null, everyMs: Interval) {
   const answer = signal<Polled<T>>({ value: undefined, at: 0, error: null });
   let timer = 0;
   let asking: AbortController | null = null;
@@ -67,7 +74,7 @@ function start<T>(read: ((signal: AbortSignal) => Promise<T>) | null, everyMs: n
     }
     if (mine.signal.aborted) return;
     asking = null;
-    if (!document.hidden) timer = window.setTimeout(again, everyMs);
+    if (!document.hidden) timer = window.setTimeout(again, typeof everyMs === 'number' ? everyMs : everyMs());
   }
 
   const onVisible = () => {

@@ -4,7 +4,15 @@ import '../style/workflows.css';
 import { address, setQuery } from '../app/router';
 import { chosenNode } from '../app/scope';
 import { isNarrow } from '../app/settings';
-import { afterIn, type DurableActor, type ListedActor, useActors, useFailures } from '../live/durable';
+import {
+  afterIn,
+  type DurableActor,
+  type ListedActor,
+  listInterval,
+  noteAwakeActors,
+  useActors,
+  useFailures,
+} from '../live/durable';
 import { useWhole } from '../live/lists';
 import { usePath } from '../live/polled';
 import type { Failure } from '../live/protocol';
@@ -77,7 +85,8 @@ export function Actors() {
   const chosen = query.get('actor');
   const prefix = filterOf();
   const after = afterIn(prefix);
-  const allKinds = usePath<Kind[]>('/api/actors/kinds', 2000).answer.value.value ?? [];
+  const allKinds = usePath<Kind[]>('/api/actors/kinds', listInterval).answer.value.value ?? [];
+  noteAwakeActors(allKinds.reduce((sum, one) => sum + one.awake, 0));
   const kinds = allKinds.flatMap(inChosenNode);
   const kindOf = (name: string) => allKinds.find(one => name.startsWith(`${one.name}/`));
   const kind = kindOf(prefix);

@@ -144,9 +144,12 @@ void live_tree::look_below(const std::string& path, std::optional<std::uint32_t>
   if (is_new) one.number = ++last_number_;
   one.parent = parent;
   one.own = own;
-  const bool can_wait = one.octets.size() > quick_max && !one.has_news && one.down.empty() &&
-                        now >= one.looked_at &&
-                        static_cast<std::size_t>(now - one.looked_at) < one.octets.size() / calm_slots_per_ms;
+  // Scanning 50,000 actors every second took 7 % of a core. `look_at` shows their failures in between.
+  constexpr std::size_t busy_pause_max = 3500;
+  const auto calm_pause = one.octets.size() / calm_slots_per_ms;
+  const auto pause = one.has_news || !one.down.empty() ? std::min(calm_pause, busy_pause_max) : calm_pause;
+  const bool can_wait = one.octets.size() > quick_max && now >= one.looked_at &&
+                        static_cast<std::size_t>(now - one.looked_at) < pause;
   if (!can_wait && !look_at_group(one, now, unable)) return;  // it has just gone
   order.push_back(path);
   const auto number = one.number;
@@ -191,7 +194,7 @@ void live_tree::look_at(const std::set<std::string>& changed, std::int64_t now,
       continue;
     }
     one.has_news = true;
-    // In a large group only those who fail are looked at: the rest can wait for a second.
+    // In a large group only those who fail are looked at: the rest can wait for the next scan.
     const auto prefix = path_below(path, "");
     for (auto at = changed.lower_bound(prefix); at != changed.end() && at->starts_with(prefix); ++at) {
       const auto name = at->substr(prefix.size());

@@ -46,8 +46,7 @@ public:
   static constexpr std::size_t few = 40, singles_max = 1000;
   // A group with more slots is not rescanned between full scans when one of its children ends.
   static constexpr std::size_t quick_max = 4096;
-  // While its children have no events, such a group is scanned less often the larger it is, because each
-  // child takes a microsecond.
+  // Such a group is scanned less often the larger it is, because each child takes a microsecond.
   static constexpr std::size_t calm_slots_per_ms = 4;
 
   // With `hides_outboxes`, an outbox is omitted unless it is down, so that a queue appears only on its own node.

@@ -174,7 +174,7 @@ TEST_CASE("a path without a supervisor has no tree", "[live]") {
   CHECK_FALSE(tree.look(0, {}).has_value());
 }
 
-TEST_CASE("a large group is looked at less often, until something happens in it", "[live]") {
+TEST_CASE("a large group is scanned less often, and sooner after an event", "[live]") {
   forest node;
   auto& all = node.groups["/"];
   for (std::uint32_t slot = 0; slot < 20'000; ++slot) all.push_back(child(slot, std::to_string(slot)));
@@ -184,6 +184,8 @@ TEST_CASE("a large group is looked at less often, until something happens in it"
   CHECK(node.looks == 2);
   tree.look_at({"/7"}, 6100, {});
   REQUIRE(tree.look(7000, {}).has_value());
+  CHECK(node.looks == 2);
+  REQUIRE(tree.look(9500, {}).has_value());
   CHECK(node.looks == 3);
 }
 
