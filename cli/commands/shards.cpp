@@ -121,7 +121,7 @@ void add_shards(CLI::App& app, command_context& context) {
   const auto [list, which] =
       add_verb(group, context, "shards", "List the shards of durable actors", show_shards);
   list->add_option("NAME", which->name, "A kind or a service (all)")->option_text(" ");
-  list->add_flag("--load", which->with_load, "Show turns per second, measured for a second, and actors");
+  list->add_flag("--load", which->with_load, "Count actors, and measure turns for one second");
   const auto [split, wanted] =
       add_verb(group, context, "reshard", "Split the shards of a kind or a service", split_shards);
   split->add_option("NAME", wanted->name, "A kind or a service")->required()->option_text(" ");

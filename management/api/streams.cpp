@@ -116,7 +116,7 @@ response list_streams(const call& asked) {
   std::stable_sort(out.begin(), out.end(), [](const json::object& a, const json::object& b) {
     return a.at("name").get_string() < b.at("name").get_string();
   });
-  return object_list(asked.request.query, std::move(out));
+  return object_list(asked.request.query, out);
 }
 
 void show_stream(const call& asked, const responder& answer) {

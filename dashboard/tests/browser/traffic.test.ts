@@ -110,7 +110,8 @@ test('an exchange whose messages nobody wants stands first, and unbinding and de
   await node.ask('PUT', 'exchanges/%2F/void', { type: 'direct', durable: true });
   for (const routing_key of ['one', 'two'])
     await node.ask('POST', `bindings/%2F/e/void/q/${encodeURIComponent(markup)}`, { routing_key });
-  const { page } = await look(node, '/exchanges');
+  // The page may poll the exchange while it is being deleted.
+  const { page } = await look(node, '/exchanges', { provokes: /status of 404.*\/void$/ });
   await page.mouse.move(0, 0);
   await until(async () => {
     await node.ask('POST', 'exchanges/%2F/void/publish', {
