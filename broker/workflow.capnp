@@ -3,7 +3,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("posthorn::stored_workflow");
 
-# What the runs of workflows, and the calls of external workers, store in their actors. See docs/store.md.
+# The stored records of workflow runs, and of calls to external workers. See docs/store.md.
 # Times are in milliseconds since 1970.
 
 struct Run {  # The state of a run's actor.

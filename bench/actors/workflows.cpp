@@ -1,4 +1,4 @@
-// What workflows cost: against the same turns written by hand, by the number of steps, and while they sleep.
+// Measures workflows: against the same turns written by hand, by the number of steps, and while they sleep.
 //
 // Each measurement runs in a child process with a new store, and the two sides of a comparison alternate.
 #include "counter.capnp.h"

@@ -20,7 +20,7 @@
 
 namespace posthorn {
 
-// What happens to the run of a workflow.
+// The events of a workflow's run that the metrics count.
 enum class run_event : std::uint8_t { started, completed, failed, cancelled };
 
 class kind_stats {

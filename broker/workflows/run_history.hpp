@@ -1,5 +1,5 @@
-// What one run stores: its record, which is the actor's state, and its history, signals and compensations, which
-// are in the actor's maps. A turn writes only the record and what it appends, so its cost does not grow with the run.
+// Stores one run. Its record is the actor's state, and its history, signals and compensations are in the
+// actor's maps. A turn writes only the record and what it appends, so its cost does not grow with the run.
 //
 // Ownership   lives as long as its turn.
 // Threads     the handler's.

@@ -1,4 +1,4 @@
-// What the dashboard costs three nodes with 50,000 actors and 10,000 queues, and how soon it shows a failure.
+// Measures the dashboard's CPU cost and its delay for a failure, on three nodes with 50,000 actors and 10,000 queues.
 
 import { spawn } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-// What fails, and why? The whole cluster in one picture, the reasons above it, and the past below it.
+// The page Supervision: the actor tree of the cluster, with the failure reasons above it and the timeline below it.
 
 import { computed } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';

@@ -21,7 +21,7 @@ namespace posthorn {
 // `share` is 0.99 for p99.
 [[nodiscard]] std::optional<double> percentile_of(const latency_buckets& counts, double share);
 
-// What happened in one interval.
+// The traffic, depth and latencies of one interval.
 struct load_sample {
   std::uint64_t in = 0, out = 0;  // messages
   std::uint64_t depth = 0;        // at the end of a tick; for a longer interval, the highest of these
