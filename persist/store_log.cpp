@@ -48,6 +48,12 @@ std::uint64_t log_size_for(const store_settings& settings) {
   return size < log_size_min ? 0 : size;
 }
 
+// The log takes a turn that only changes its actor's state and sends messages. The tables report an invalid one.
+bool is_turn_for_log(const atomic_writes& turn) {
+  return turn.only_updates_state() && turn.seen.empty() && turn.binned.empty() && turn.unbinned.empty() &&
+         turn.receipts.empty() && turn.records.empty() && check(turn);
+}
+
 // Whether the log knows all that the request has, and it costs less there than in the tables.
 bool is_for_log(const commit_request& request, const recent_changes& recent) {
   if (!request.topologies.empty() || !request.events.empty() || !request.parts.empty() ||
@@ -58,9 +64,15 @@ bool is_for_log(const commit_request& request, const recent_changes& recent) {
       std::max(logged_size_max, is_spread ? request.mailboxes.size() * spread_size_each : 0);
   std::size_t size = 0, count = 0;
   for (const auto& m : request.mailboxes) {
-    if (m.batch == nullptr || m.with != nullptr || m.parts_are_there || m.without_appends ||
-        m.batch->deliveries || !m.batch->counts.empty()) {
+    if (m.batch == nullptr || (m.with != nullptr && !is_turn_for_log(*m.with)) || m.parts_are_there ||
+        m.without_appends || m.batch->deliveries || !m.batch->counts.empty()) {
       return false;
+    }
+    if (m.with != nullptr) {
+      count += m.with->transfers.size();
+      size += m.with->states.front().now.footprint();
+      for (const auto& sent : m.with->transfers) size += sent.message->bytes().size();
+      if (size > size_max) return false;
     }
     count += m.batch->appends.size() + m.batch->erasures.size();
     if (count > logged_count_max && !is_spread) return false;
@@ -115,6 +127,7 @@ result<void> store::open_log() {
     has_entries = !entries->empty();
     for (const auto& batches : *entries) {
       for (const auto& [mailbox, batch] : batches) recent_.add(mailbox, batch);
+      for (const auto& state : batches.states) recent_.add(state);
     }
   }
   const auto size = log_size_for(settings_);
@@ -152,15 +165,22 @@ bool store::write_into_log(const commit_request& request) {
     return false;
   }
   ++logged_commits_;
-  for (const auto& m : request.mailboxes) recent_.add(m.mailbox, *m.batch);
+  for (const auto& m : request.mailboxes) {
+    recent_.add(m.mailbox, *m.batch);
+    if (m.with == nullptr) continue;
+    for (const auto& sent : m.with->transfers) recent_.add(sent);
+    recent_.add(m.with->states.front().now);
+  }
   return true;
 }
 
 result<void> store::write_recent(commit_writer& writer, write_transaction& txn) {
   auto batches = recent_.batches();
   std::vector<mailbox_write> writes;
-  writes.reserve(batches.size());
+  writes.reserve(batches.size() + 1);
   for (auto& [mailbox, batch] : batches) writes.push_back({mailbox, &batch});
+  const auto states = recent_.states();
+  writes.push_back({{}, nullptr, &states});
   if (auto r = writer.write({.mailboxes = writes}); !r) return r;
   return txn.put(tables_.meta, as_key(log_epoch_key), as_octets(next_epoch_));
 }

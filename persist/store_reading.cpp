@@ -3,6 +3,7 @@
 
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/pages_ahead.hpp"
+#include "persist/replicas/replica_writer.hpp"
 #include "persist/replicas/replicas.hpp"
 #include "persist/store/restored_streams.hpp"
 #include "persist/tables/message_record.hpp"
@@ -121,7 +122,8 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
   const auto erasures = erasures_.of_mailbox(*txn, mailbox);
   if (!erasures) return erasures.error();
   for (const auto& range : *erasures) out.used = std::max(out.used, range.last);
-  const auto actor = tables_.actors.actor_of(txn->handle(), mailbox);
+  auto actor = tables_.actors.actor_of(txn->handle(), mailbox);
+  if (actor && *actor) actor = read_state((*actor)->path);  // The log may have a later state.
   if (!actor) return actor.error();
   if (*actor) out.used = std::max(out.used, (*actor)->used);
   const auto gap = read_stream_gap(txn->handle(), tables_, mailbox);
@@ -152,6 +154,12 @@ result<recovered_mailbox> store::survey(mailbox_id mailbox, recovered_mailbox em
 }
 
 result<std::optional<actor_state>> store::read_state(std::string_view path) const {
+  // Memory is read first, because a state leaves it only when the tables have it.
+  {
+    const std::lock_guard guard{recent_mutex_};
+    if (const auto* const logged = recent_.find_state(path)) return std::optional{*logged};
+  }
+  if (auto unwritten = replicas_->writer().unwritten_state(path)) return unwritten;
   const auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();
   return tables_.actors.state_of(txn->handle(), path);

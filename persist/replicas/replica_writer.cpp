@@ -62,6 +62,15 @@ bool replica_writer::has_turns_up_to(group_id group, change_serial last) const {
   return found != groups_.end() && found->second.has_turns_up_to(last);
 }
 
+std::optional<actor_state> replica_writer::unwritten_state(std::string_view path) const {
+  if (!is_used()) return std::nullopt;
+  const std::lock_guard guard{mutex_};
+  for (const auto& [id, group] : groups_) {
+    if (const auto* const found = group.find_state(path)) return *found;
+  }
+  return std::nullopt;
+}
+
 result<store_snapshot> replica_writer::snapshot(const std::function<void(const group_map&)>& look) const {
   const std::lock_guard guard{mutex_};
   if (look) look(groups_);

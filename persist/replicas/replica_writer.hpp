@@ -53,6 +53,8 @@ public:
   }
   [[nodiscard]] std::uint64_t stored_index(group_id group) const;
   [[nodiscard]] bool has_turns_up_to(group_id group, change_serial last) const;
+  // See `unwritten_group::find_state`.
+  [[nodiscard]] std::optional<actor_state> unwritten_state(std::string_view path) const;
   // `look` copies what it needs of the unwritten changes. They are consistent with the returned snapshot.
   [[nodiscard]] result<store_snapshot> snapshot(const std::function<void(const group_map&)>& look = {}) const;
 

@@ -7,6 +7,7 @@
 // Ownership   a plain value. It shares the bytes of each change until the last of its messages is written or erased.
 #pragma once
 
+#include "base/string_map.hpp"
 #include "persist/replicas/decoded_change.hpp"
 
 #include <deque>
@@ -56,6 +57,7 @@ struct group_extract {
   std::vector<std::shared_ptr<const atomic_writes>> turns{};
   std::vector<mailbox_extract> mailboxes{};
   std::size_t notes_size = 0;
+  std::size_t superseded_count = 0;  // turns that are left out, because a later one replaces their state
 };
 
 class unwritten_group {
@@ -87,6 +89,8 @@ public:
   [[nodiscard]] bool has_turns_up_to(change_serial last) const noexcept {
     return !turns_.empty() && turns_.front().first <= last;
   }
+  // Returns the state of the actor's last unwritten turn among those that write nothing else; null if there is none.
+  [[nodiscard]] const actor_state* find_state(std::string_view path) const;
   [[nodiscard]] const std::map<mailbox_id, changed_mailbox>& mailboxes() const noexcept { return mailboxes_; }
   [[nodiscard]] const std::map<change_serial, held_change>& held() const noexcept { return held_; }
 
@@ -103,7 +107,9 @@ private:
   std::uint64_t stored_, carried_;
   std::map<mailbox_id, changed_mailbox> mailboxes_;
   std::map<change_serial, held_change> held_;
-  std::deque<std::pair<change_serial, std::shared_ptr<const atomic_writes>>> turns_;
+  std::deque<std::pair<change_serial, std::shared_ptr<const atomic_writes>>> turns_;  // null if superseded
+  std::uint64_t first_turn_ = 0;             // the number of the first of `turns_`
+  string_map<std::uint64_t> latest_states_;  // maps a path to the number of the turn that `find_state` reads
   std::size_t held_size_ = 0, notes_size_ = 0;
 };
 

@@ -1,6 +1,7 @@
 #include "persist/store/commit_log.hpp"
 
 #include "persist/lmdb/file_system.hpp"
+#include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/store_room.hpp"
 
 #define XXH_INLINE_ALL
@@ -33,6 +34,8 @@ static_assert(sizeof(entry_header) == 24);
 
 // A message that is `repeated` has the number of an earlier envelope of its entry in place of its size, and no octets.
 constexpr std::uint32_t transient_flag = 1, repeated_flag = 2;
+// A section with this count of messages contains the state of an actor.
+constexpr std::uint32_t state_section = UINT32_MAX;
 
 constexpr std::size_t up_to_sector(std::size_t size) noexcept {
   return (size + commit_log::sector - 1) / commit_log::sector * commit_log::sector;
@@ -65,6 +68,7 @@ public:
     left_ = left_.subspan(size);
     return out;
   }
+  std::span<const std::byte> sized() noexcept { return take(number<std::uint32_t>()); }
   [[nodiscard]] bool is_sound() const noexcept { return is_sound_; }
   [[nodiscard]] bool is_at_end() const noexcept { return left_.empty(); }
 
@@ -73,34 +77,73 @@ private:
   bool is_sound_ = true;
 };
 
-void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
-  std::unordered_map<const envelope*, std::uint32_t> numbers;  // of those that go to several mailboxes
-  std::uint32_t envelope_count = 0;
-  put_number(out, static_cast<std::uint32_t>(mailboxes.size()));
-  for (const auto& m : mailboxes) {
-    const auto& batch = *m.batch;
-    put_number(out, m.mailbox.value);
-    put_number(out, static_cast<std::uint32_t>(batch.appends.size()));
-    put_number(out, static_cast<std::uint32_t>(batch.erasures.size()));
-    for (const auto& a : batch.appends) {
-      const auto octets = a.message->bytes();
-      put_number(out, a.at.value);
-      put_number(out, a.expires_at);
-      const auto number = a.message->is_fanned_out()
-                              ? numbers.try_emplace(a.message.get(), envelope_count).first->second
-                              : envelope_count;
-      const bool is_repeated = number != envelope_count;
-      put_number(out, (a.transient ? transient_flag : 0U) | (is_repeated ? repeated_flag : 0U));
-      put_number(out, is_repeated ? number : static_cast<std::uint32_t>(octets.size()));
-      if (is_repeated) continue;
-      ++envelope_count;
-      out.append(reinterpret_cast<const char*>(octets.data()), octets.size());
-    }
-    for (const auto& range : batch.erasures) {
-      put_number(out, range.first.value);
-      put_number(out, range.last.value);
-    }
+// Appends the sections of one entry to `out`.
+class entry_writer {
+public:
+  explicit entry_writer(std::string& out) noexcept : out_{out} {}
+
+  void add(mailbox_id mailbox, const journal_batch& batch) {
+    if (batch.appends.empty() && batch.erasures.empty()) return;
+    begin_section(mailbox, batch.appends.size(), batch.erasures.size());
+    for (const auto& a : batch.appends) put_append(a.at, a.expires_at, a.transient, *a.message);
+    for (const auto& range : batch.erasures)
+      put_number(out_, std::array{range.first.value, range.last.value});
   }
+  void add(const transfer& sent) {
+    begin_section(sent.to, 1, 0);
+    put_append(sent.at, sent.expires_at, false, *sent.message);
+  }
+  void add(const actor_state& now) {
+    begin_section(now.mailbox, state_section, now.questions.size());
+    put_number(out_, std::array{now.used.value, now.schema_version, now.turn, now.last_event, now.type});
+    put_sized(now.path);
+    put_sized(as_text(now.state));
+    for (const auto& question : now.questions) put_sized(question);
+  }
+  [[nodiscard]] std::uint32_t section_count() const noexcept { return section_count_; }
+
+private:
+  void begin_section(mailbox_id mailbox, std::size_t first_count, std::size_t second_count) {
+    ++section_count_;
+    put_number(out_, mailbox.value);
+    put_number(out_,
+               std::array{static_cast<std::uint32_t>(first_count), static_cast<std::uint32_t>(second_count)});
+  }
+  void put_sized(std::string_view content) {
+    put_number(out_, static_cast<std::uint32_t>(content.size()));
+    out_ += content;
+  }
+  void put_append(sequence at, std::int64_t expires_at, bool is_transient, const envelope& message) {
+    put_number(out_, at.value);
+    put_number(out_, expires_at);
+    const auto number = message.is_fanned_out()
+                            ? numbers_.try_emplace(&message, envelope_count_).first->second
+                            : envelope_count_;
+    const bool is_repeated = number != envelope_count_;
+    put_number(out_, (is_transient ? transient_flag : 0U) | (is_repeated ? repeated_flag : 0U));
+    if (is_repeated) return put_number(out_, number);
+    ++envelope_count_;
+    put_sized(as_text(message.bytes()));
+  }
+
+  std::string& out_;
+  std::unordered_map<const envelope*, std::uint32_t>
+      numbers_;  // has the envelopes that go to several mailboxes
+  std::uint32_t section_count_ = 0, envelope_count_ = 0;
+};
+
+void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
+  const auto count_at = out.size();
+  put_number(out, std::uint32_t{0});
+  entry_writer sections{out};
+  for (const auto& m : mailboxes) {
+    sections.add(m.mailbox, *m.batch);
+    if (m.with == nullptr) continue;
+    for (const auto& sent : m.with->transfers) sections.add(sent);
+    for (const auto& state : m.with->states) sections.add(state.now);
+  }
+  const auto count = sections.section_count();
+  std::memcpy(out.data() + count_at, &count, sizeof count);
 }
 
 // Fills the entry up to the end of a write unit with mailboxes that change nothing. Unlike a gap between entries, every
@@ -117,6 +160,19 @@ void pad_entry(mailbox_id any, std::string& entry) {
   std::memcpy(entry.data() + sizeof(entry_header), &mailbox_count, sizeof mailbox_count);
 }
 
+actor_state decode_logged_state(entry_reader& in, mailbox_id mailbox, std::uint32_t question_count) {
+  actor_state out;
+  out.mailbox = mailbox;
+  for (auto* field : {&out.used.value, &out.schema_version, &out.turn, &out.last_event, &out.type})
+    *field = in.number<std::uint64_t>();
+  out.path = as_text(in.sized());
+  const auto state = in.sized();
+  out.state.assign(state.begin(), state.end());
+  for (; question_count > 0 && in.is_sound(); --question_count)
+    out.questions.emplace_back(as_text(in.sized()));
+  return out;
+}
+
 result<logged_batches> decode_entry(std::span<const std::byte> entry) {
   entry_reader in{entry};
   logged_batches out;
@@ -125,6 +181,12 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
     auto& [mailbox, batch] = out.emplace_back();
     mailbox.value = in.number<std::uint64_t>();
     auto appends = in.number<std::uint32_t>(), erasures = in.number<std::uint32_t>();
+    if (appends == state_section) {
+      const auto& state = out.states.emplace_back(decode_logged_state(in, mailbox, erasures));
+      if (!check_actor_path(state.path) || mailbox == mailbox_id{})
+        return corrupted("an entry of the log has a state without a valid actor");
+      appends = erasures = 0;
+    }
     for (; appends > 0 && in.is_sound(); --appends) {
       journal_append a;
       a.at.value = in.number<std::uint64_t>();

@@ -52,8 +52,9 @@ public:
   // Starts writing at the beginning of the file again.
   void restart(std::uint64_t epoch) noexcept;
 
-  // Writes an entry with the appends and erasures of these mailboxes. Returns false if the log is full or the
-  // disk failed; the caller then writes to the tables instead. `at_point` may be empty: see store_settings.
+  // Writes an entry with the appends, erasures, transfers and states of these mailboxes. Returns false if the
+  // log is full or the disk failed; the caller then writes to the tables instead.
+  // `at_point` may be empty: see store_settings.
   [[nodiscard]] bool write(std::span<const mailbox_write> mailboxes,
                            const std::function<void(std::string_view)>& at_point);
 
@@ -82,7 +83,12 @@ private:
 // The key of the epoch in `meta`. The value is 8 bytes, little endian.
 inline constexpr std::string_view log_epoch_key = "log";
 
-using logged_batches = std::vector<std::pair<mailbox_id, journal_batch>>;
+// The content of one entry. A message that a turn has sent is an append to the mailbox of its receiver.
+struct logged_batches : std::vector<std::pair<mailbox_id, journal_batch>> {
+  using vector::vector;
+
+  std::vector<actor_state> states;
+};
 
 // Parses a log's content, and returns the entries of `epoch` in order. Fails with `corrupted` if an entry
 // between them is lost.

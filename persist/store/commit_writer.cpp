@@ -12,6 +12,42 @@
 
 namespace posthorn {
 
+namespace {
+
+// Returns how many of these messages fit into a page, if that is the same small number for all; otherwise 0.
+std::size_t common_count_per_page(std::span<const journal_append> appends) noexcept {
+  constexpr std::size_t page_space = 4080, lmdb_entry_size = 10, count_max = 6;
+  const auto count_of = [](const journal_append& one) -> std::size_t {
+    if (one.message->is_fanned_out()) return 0;
+    return page_space / (lmdb_entry_size + message_key::size + record::header_size +
+                         (one.expires_at != 0 ? sizeof one.expires_at : 0) + one.message->bytes().size());
+  };
+  const auto count = appends.size() > 2 * count_max ? count_of(appends.front()) : 0;
+  if (count < 2 || count > count_max) return 0;
+  return std::ranges::all_of(appends, [&](const auto& one) { return count_of(one) == count; }) ? count : 0;
+}
+
+// With ascending keys, LMDB leaves space for one more record in each page. So one message per page is written in a
+// second pass. A page then holds three messages of 1 KiB instead of two. MDB_APPEND would help only the last mailbox.
+result<void> put_appends(cursor& messages, const mailbox_write& write) {
+  const auto& appends = write.batch->appends;
+  const auto stride = common_count_per_page(appends);
+  for (const bool is_second_pass : {false, true}) {
+    if (is_second_pass && stride == 0) break;
+    for (std::size_t index = 0; index < appends.size(); ++index) {
+      if (stride != 0 && (index % stride == 1) != is_second_pass) continue;
+      const auto& a = appends[index];
+      if (auto r = put_message(messages, write.mailbox, a.at, {a.transient, a.expires_at, a.message},
+                               write.parts_are_there);
+          !r)
+        return r;
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
 result<void> commit_writer::write(const commit_request& request) {
   for (const auto& t : request.topologies) {
     if (auto r = write_topology(t); !r) return r;
@@ -136,13 +172,7 @@ result<void> commit_writer::write_messages(mailbox_writes mailboxes) {
         if (auto r = tables_.deliveries.write(txn_, m.mailbox, *m.batch->deliveries); !r) return r;
       }
       if (auto r = tables_.deliveries.note(txn_, m.mailbox, m.batch->counts); !r) return r;
-      const auto appends =
-          m.without_appends ? std::span<const journal_append>{} : std::span{m.batch->appends};
-      for (const auto& a : appends) {
-        const auto written =
-            put_message(*c, m.mailbox, a.at, {a.transient, a.expires_at, a.message}, m.parts_are_there);
-        if (!written) return written;
-      }
+      if (auto r = m.without_appends ? result<void>{} : put_appends(*c, m); !r) return r;
     }
     if (m.with != nullptr) {
       for (const auto& t : m.with->transfers) {

@@ -1,5 +1,6 @@
 #include "persist/store/recent_changes.hpp"
 
+#include "mailbox/queue/sequence_set.hpp"
 #include "persist/tables/message_record.hpp"
 
 #include <algorithm>
@@ -21,26 +22,51 @@ std::size_t recent_changes::changes::index_of(sequence at) const noexcept {
 }
 
 void recent_changes::add(mailbox_id mailbox, const journal_batch& batch) {
+  if (batch.appends.empty() && batch.erasures.empty()) return;
   auto& its = mailboxes_[mailbox];
-  const bool was_empty = its.empty();
-  for (const auto& a : batch.appends) {
-    const auto index = its.index_of(a.at);
-    if (index == its.messages.size() || its.messages[index].at != a.at) {
-      its.messages.insert(index, a);
-    } else if (!its.messages[index].message) {
-      its.messages[index] = a;
-    } else {
-      continue;
-    }
-    size_ += a.message->bytes().size();
-    growth_ += growth_of(*a.message);
-  }
+  if (!its.empty()) --mailbox_count_;
+  for (const auto& a : batch.appends) append(its, a);
   for (const auto& range : batch.erasures) erase(its, range);
-  if (its.empty() == was_empty) return;
-  // The tables copy a page for each mailbox. The reserve has room for those of the first thousand.
+  if (!its.empty()) ++mailbox_count_;
+}
+
+void recent_changes::add(const transfer& sent) {
+  auto& its = mailboxes_[sent.to];
+  if (its.empty()) ++mailbox_count_;
+  append(its, {sent.at, sent.message, false, sent.expires_at});
+}
+
+void recent_changes::add(const actor_state& now) {
+  auto& kept = states_[now.path];
+  const auto before = kept.path.empty() ? 0 : kept.footprint(), after = now.footprint();
+  size_ += after - before;
+  growth_ += 2 * after - 2 * before;  // No page is less than half full.
+  kept = now;
+}
+
+// The tables copy a page for each mailbox and state. The reserve has space for the first thousand.
+std::uint64_t recent_changes::growth() const noexcept {
   constexpr std::size_t in_reserve = 1000, page = 4096;
-  if (was_empty && ++mailbox_count_ > in_reserve) growth_ += page;
-  if (!was_empty && mailbox_count_-- > in_reserve) growth_ -= page;
+  return growth_ + page * (std::max(mailbox_count(), in_reserve) - in_reserve);
+}
+
+void recent_changes::append(changes& its, const journal_append& one) {
+  const auto index = its.index_of(one.at);
+  if (index == its.messages.size() || its.messages[index].at != one.at) {
+    its.messages.insert(index, one);
+  } else if (!its.messages[index].message) {
+    its.messages[index] = one;
+  } else {
+    return;
+  }
+  size_ += one.message->bytes().size();
+  growth_ += growth_of(*one.message);
+  if (its.last_erased < one.at) return;
+  // A sender reserves its sequence early. The tables erase last, so an older erasure must not cover the message.
+  sequence_set erased;
+  for (const auto& range : its.erasures) erased.add(range);
+  erased.remove({one.at, one.at});
+  its.erasures = erased.ranges();
 }
 
 void recent_changes::erase(changes& its, sequence_range range) {
@@ -55,6 +81,7 @@ void recent_changes::erase(changes& its, sequence_range range) {
   }
   while (!all.empty() && !all.front().message) all.pop_front();
   if (here == range.last.value - range.first.value + 1) return;  // the tables have none of them
+  its.last_erased = std::max(its.last_erased, range.last);
   if (!its.erasures.empty() && its.erasures.back().last.value + 1 == range.first.value) {
     its.erasures.back().last = range.last;
   } else {
@@ -64,6 +91,7 @@ void recent_changes::erase(changes& its, sequence_range range) {
 
 void recent_changes::clear() noexcept {
   mailboxes_.clear();
+  states_.clear();
   mailbox_count_ = size_ = 0;
   growth_ = 0;
 }
@@ -97,6 +125,18 @@ std::vector<journal_append> recent_changes::messages(mailbox_id mailbox, sequenc
 std::vector<sequence_range> recent_changes::erasures(mailbox_id mailbox) const {
   const auto found = mailboxes_.find(mailbox);
   return found == mailboxes_.end() ? std::vector<sequence_range>{} : found->second.erasures;
+}
+
+const actor_state* recent_changes::find_state(std::string_view path) const {
+  const auto found = states_.find(path);
+  return found == states_.end() ? nullptr : &found->second;
+}
+
+atomic_writes recent_changes::states() const {
+  atomic_writes out;
+  out.states.reserve(states_.size());
+  for (const auto& [path, state] : states_) out.states.push_back({state});
+  return out;
 }
 
 }  // namespace posthorn

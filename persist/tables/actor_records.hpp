@@ -55,6 +55,9 @@ struct actor_state {
   std::vector<std::string> questions{};  // correlation ids of those that wait for an answer
   actor_life life = actor_life::living;
 
+  // The approximate memory use in bytes.
+  [[nodiscard]] std::size_t footprint() const noexcept;
+
   friend bool operator==(const actor_state&, const actor_state&) = default;
 };
 
@@ -63,6 +66,9 @@ struct state_write {
   // The actor is removed, with its state, timers, history and entries, and the messages of its mailbox. Only path and
   // mailbox are looked at.
   bool forget = false;
+  // The tables already list this actor as living, with this mailbox. The state may then wait in memory behind a log,
+  // because only `store::read_state` has to see it. This flag is not stored.
+  bool is_update = false;
 };
 
 // Stands in front of `timer_record::due` when that is a date of the wall clock, and not the end of a duration: the two do
@@ -175,6 +181,12 @@ struct atomic_writes {
   // Returns true if it may make an actor's data larger, so that it has to wait on a full disk.
   [[nodiscard]] bool has_turn() const noexcept {
     return !states.empty() || !events.empty() || !entries.empty();
+  }
+  // Returns true if it writes one small state of a living actor, and no other data of actors.
+  [[nodiscard]] bool has_only_one_state() const noexcept;
+  // The same, and that state is an update.
+  [[nodiscard]] bool only_updates_state() const noexcept {
+    return has_only_one_state() && states.front().is_update;
   }
 };
 

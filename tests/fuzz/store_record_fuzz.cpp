@@ -93,6 +93,7 @@ void check_commit_log(std::string_view input) {
   for (const auto& [mailbox, batch] : entries->front()) {
     for (const auto& one : batch.appends) require(one.message != nullptr, "an append contains a message");
   }
+  for (const auto& state : entries->front().states) require(!state.path.empty(), "a state names its actor");
 }
 
 void check_crash_record(std::string_view input) {

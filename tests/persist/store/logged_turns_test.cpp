@@ -1,0 +1,142 @@
+// Turns that wait in memory: behind the store's log, and behind that of a Raft group.
+#include "persist/tools/backup.hpp"
+#include "tests/persist/replica_bench.hpp"
+
+#include <catch2/generators/catch_generators.hpp>
+
+#include <string>
+#include <vector>
+
+namespace logged_turns_test {
+
+using namespace posthorn;
+
+namespace {
+
+using strings = std::vector<std::string>;
+
+constexpr mailbox_id queue{1}, own{2};
+constexpr const char* path = "/actors/account/7";
+
+actor_state state_after(std::uint64_t turn) {
+  return {path, own, {turn + 10}, 3, turn, std::vector<std::byte>(8 * turn, std::byte{7}), 4, 5, {"a", "bc"}};
+}
+
+atomic_writes turn_number(std::uint64_t turn) {
+  atomic_writes out;
+  out.states.push_back({state_after(turn), false, turn > 1});
+  return out;
+}
+
+struct logging_store {
+  logging_store() { REQUIRE(write(*s, turn_number(1), own, {{append(1, "request")}, {}})); }
+
+  void write_second_turn() const {
+    auto turn = turn_number(2);
+    turn.transfers.push_back({queue, {5}, message_of("sent")});
+    REQUIRE(write(*s, turn, own, erasure_of(1, 1)));
+  }
+  [[nodiscard]] std::unique_ptr<store> after_crash(const std::string& log) const {
+    copy.set_content(directory.content());
+    copy.set_content(log, commit_log::file_name);
+    return open_store(copy, small_map, small_log);
+  }
+  [[nodiscard]] std::string log() const { return directory.content(commit_log::file_name); }
+
+  scratch_directory directory, copy;
+  std::unique_ptr<store> s = store_with_messages(directory, 0, small_map, small_log);
+};
+
+void check_second_turn(const store& s) {
+  CHECK(s.read_state(path).value() == state_after(2));
+  CHECK(bodies(s, queue) == strings{"sent"});
+  CHECK(s.survey(own).value().count == 0);
+  CHECK(s.survey(own).value().used == sequence{12});
+}
+
+}  // namespace
+
+TEST_CASE("a turn touches only the log, and is whole for readers, after a crash and in a backup", "[log]") {
+  const logging_store b;
+  const auto tables = b.directory.content();
+  b.write_second_turn();
+  CHECK(b.directory.content() == tables);
+  check_second_turn(*b.s);
+  check_second_turn(*b.after_crash(b.log()));
+  const scratch_directory backup;
+  REQUIRE(back_up({b.directory.path(), backup.path() / "store"}));
+  check_second_turn(*store::open({backup.path() / "store", small_map, false}).value());
+  REQUIRE(b.s->empty_log());
+  check_second_turn(*b.after_crash({}));
+}
+
+TEST_CASE("a turn whose log entry is torn leaves no trace", "[log]") {
+  const logging_store b;
+  b.write_second_turn();
+  auto log = b.log();
+  log.at(log.find(path)) = 'x';
+  const auto s = b.after_crash(log);
+  CHECK(s->read_state(path).value() == state_after(1));
+  CHECK(s->survey(queue).value().count == 0);
+  CHECK(bodies(*s, own) == strings{"request"});
+}
+
+TEST_CASE("a logged state never hides a later one of the tables, nor a removal", "[log]") {
+  const logging_store b;
+  b.write_second_turn();
+  auto later = turn_number(3);
+  const bool removes = later.states.front().forget = GENERATE(false, true);
+  if (!removes) later.timers.push_back({{path, "timer", 1, 0, nullptr}});
+  REQUIRE(write(*b.s, later, own));
+  const auto expected = removes ? std::nullopt : std::optional{state_after(3)};
+  CHECK(b.s->read_state(path).value() == expected);
+  CHECK(b.s->has_timer(path, "timer").value() == !removes);
+  CHECK(b.after_crash(b.log())->read_state(path).value() == expected);
+}
+
+TEST_CASE("a logged erasure spares a message that a later turn sends into its range", "[log]") {
+  const logging_store b;
+  REQUIRE(write(*b.s, queue, erasure_of(3, 7)));
+  b.write_second_turn();
+  check_second_turn(*b.after_crash(b.log()));
+  REQUIRE(b.s->empty_log());
+  check_second_turn(*b.s);
+}
+
+TEST_CASE("a replica shows an actor's latest state before and after it is written", "[replicas]") {
+  replica_bench b;
+  for (std::uint64_t turn = 1; turn <= 3; ++turn) {
+    b.carry_out(change_of(own, {}, turn_number(turn)));
+    CHECK(b.s->read_state(path).value() == state_after(turn));
+  }
+  auto with_timer = turn_number(4);
+  with_timer.timers.push_back({{path, "timer", 1, 0, nullptr}});
+  b.carry_out(change_of(own, {}, with_timer));
+  CHECK(b.s->read_state(path).value() == state_after(3));
+  b.flush();
+  CHECK(b.s->read_state(path).value() == state_after(4));
+  b.crash();
+  CHECK(b.s->read_state(path).value() == state_after(4));
+  CHECK(b.verified().clean());
+}
+
+TEST_CASE("a flush writes one state for many turns, and keeps one that comes meanwhile", "[replicas]") {
+  unwritten_group group;
+  const auto add = [&group](std::uint64_t turn) {
+    group.add(turn, turn, decode_change(change_of(own, {}, turn_number(turn)), 0).value());
+  };
+  for (std::uint64_t turn = 1; turn <= 3; ++turn) add(turn);
+  const auto written = group.extract({7}, UINT64_MAX);
+  REQUIRE(written.turns.size() == 1);
+  CHECK(written.turns.front()->states.front().now == state_after(3));
+  add(4);
+  group.on_written(written);
+  CHECK_FALSE(group.has_turns_up_to(3));
+  REQUIRE(group.find_state(path) != nullptr);
+  CHECK(*group.find_state(path) == state_after(4));
+  group.on_written(group.extract({7}, UINT64_MAX));
+  CHECK(group.find_state(path) == nullptr);
+  CHECK(group.size() == 0);
+}
+
+}  // namespace logged_turns_test
