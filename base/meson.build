@@ -4,7 +4,8 @@ sodium_dep = dependency('libsodium', include_type: 'system')
 boost_url_dep = dependency('boost', modules: ['url'], version: '>= ' + boost_version_min, include_type: 'system')
 
 base = static_library('base',
-  'answer_field.cpp', 'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'json.cpp', 'json_text.cpp',
+  'allocator.cpp', 'answer_field.cpp',
+  'base64.cpp', 'closest_word.cpp', 'control_groups.cpp', 'cron_schedule.cpp', 'json.cpp', 'json_text.cpp',
   'json_writing.cpp', 'memory.cpp', 'processors.cpp', 'quantity.cpp', 'readable_text.cpp', 'result.cpp', 'saved_text.cpp',
   'typed_text.cpp', 'url.cpp', 'utf8.cpp',
   include_directories: root_inc, dependencies: [boost_dep, boost_url_dep, sodium_dep])

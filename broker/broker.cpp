@@ -5,6 +5,7 @@
 #include "actors/node_scheduler.hpp"
 #include "actors/simulation.hpp"
 #include "actors/supervisor.hpp"
+#include "base/allocator.hpp"
 #include "base/memory.hpp"
 #include "base/processors.hpp"
 #include "base/readable_text.hpp"
@@ -29,8 +30,6 @@
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/file_system.hpp"
 #include "persist/replicas/replica_writer.hpp"
-
-#include <malloc.h>
 
 #include <algorithm>
 #include <chrono>
@@ -515,7 +514,7 @@ void broker::watch_memory() {
   auto now = used();
   if (now > limit) {
     // Memory that only the allocator keeps must not make anybody wait.
-    ::malloc_trim(0);
+    release_free_memory();
     now = used();
   }
   const bool is_low = now > limit;

@@ -1,5 +1,6 @@
 #include "node/run.hpp"
 
+#include "base/allocator.hpp"
 #include "broker/broker.hpp"
 #include "broker/connection_failures.hpp"
 #include "broker/node_events.hpp"
@@ -35,7 +36,6 @@
 #include "node/stopped_node.hpp"
 #include "persist/lmdb/damage_guard.hpp"
 
-#include <malloc.h>
 #include <sys/resource.h>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -337,7 +337,7 @@ private:
       if (broker_->unread_queue_count() == 0) damage_guard_.reset();
       const auto totals = broker_->totals();
       const auto moved = totals.published + totals.delivered + totals.acknowledged + totals.commits;
-      if (moved == std::exchange(moved_, moved) && ::mallinfo2().fordblks > idle_memory_max) ::malloc_trim(0);
+      if (moved == std::exchange(moved_, moved)) release_free_memory(idle_memory_max);
       watch_idle_memory();
     });
   }

@@ -107,7 +107,9 @@ posthorn = dependency('posthorn')
 capnp = generator(find_program('capnp'), output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
   arguments: ['compile', '-oc++:@BUILD_DIR@', '--src-prefix=@CURRENT_SOURCE_DIR@', '@INPUT@'])
 messages = capnp.process('messages.capnp')
-executable('NAME', 'main.cpp', messages, dependencies: posthorn)
+# Turns run faster with jemalloc (libjemalloc-dev).
+allocator = dependency('jemalloc', required: false)
+executable('NAME', 'main.cpp', messages, dependencies: [allocator, posthorn])
 test('NAME', executable('NAME-test', 'test.cpp', messages, dependencies: posthorn))
 )"},
     {"README.md", R"(# NAME
