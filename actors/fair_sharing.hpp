@@ -56,16 +56,27 @@ public:
   struct side {
     two_lines<caf::resumable*> waiting;
     std::condition_variable changed;
+
+    void wake_for(std::size_t job_count) {
+      if (job_count == 1) changed.notify_one();
+      if (job_count > 1) changed.notify_all();
+    }
   };
   struct coordinator_data final : job_line {
     explicit coordinator_data(caf::scheduler::abstract_coordinator*) {}
     void add_all(std::span<caf::resumable* const> jobs) override {
+      std::size_t program_count = 0;
       {
         const std::lock_guard guard{lock};
-        for (auto* job : jobs) of_node.waiting.push(job, true);
+        for (auto* job : jobs) {
+          const bool is_of_program = is_program_mailbox_actor(*job);
+          (is_of_program ? of_program : of_node)
+              .waiting.push(job, is_of_program || is_built_in_mailbox_actor(*job));
+          program_count += is_of_program ? 1 : 0;
+        }
       }
-      if (jobs.size() == 1) return of_node.changed.notify_one();
-      of_node.changed.notify_all();
+      of_node.wake_for(jobs.size() - program_count);
+      of_program.wake_for(program_count);
     }
 
     side of_node, of_program;
@@ -83,9 +94,12 @@ public:
     if (is_built_in_mailbox_actor(*job)) {
       if (!run_here::take(job) && !woken_together::take(shared, job)) add(shared, shared.of_node, job, true);
     } else if (is_program_mailbox_actor(*job)) {
-      add(shared, of_program, job, true);
-    } else {
-      add(shared, is_own(typeid(*job)) ? shared.of_node : of_program, job, false);
+      if (&of_program == &shared.of_node || !woken_together::take(shared, job))
+        add(shared, of_program, job, true);
+    } else if (!is_own(typeid(*job))) {
+      add(shared, of_program, job, false);
+    } else if (!woken_together::take(shared, job)) {
+      add(shared, shared.of_node, job, false);
     }
   }
   // For this very worker: it is to end.

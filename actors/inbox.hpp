@@ -25,11 +25,17 @@ class inbox {
 public:
   // False: nobody will ever handle it (see `close`), and it was not taken.
   [[nodiscard]] bool post(Message&& message) {
+    return post(std::move(message), [](Message&, Message&) { return false; });
+  }
+
+  // `merge(last, message)` may move the content of the message into the last one that waits, and then returns true.
+  template <class Merge>
+  [[nodiscard]] bool post(Message&& message, const Merge& merge) {
     worker_actor to_wake;
     {
       const std::lock_guard guard{mutex_};
       if (closed_) return false;
-      waiting_.push_back(std::move(message));
+      if (waiting_.empty() || !merge(waiting_.back(), message)) waiting_.push_back(std::move(message));
       if (std::exchange(woken_, true)) return true;
       to_wake = worker_;
     }

@@ -1,6 +1,6 @@
-// While this object exists, the queue actors that its thread wakes are passed to the scheduler as a batch,
-// with one lock and one thread wake-up. Otherwise a worker would sleep and be woken again for every few
-// queues of a chunk.
+// While this object exists, the mailboxes and other actors of the node that its thread wakes are passed to the
+// scheduler as a batch, with one lock and one thread wake-up. Otherwise a worker would sleep and be woken again for
+// every few queues of a chunk.
 //
 // Ownership   on the stack of the thread that wakes them, which must not wait for any of them meanwhile.
 #pragma once
@@ -13,7 +13,7 @@
 
 namespace posthorn {
 
-// The scheduler's run queue for queue actors.
+// The scheduler's run queue.
 class job_line {
 public:
   virtual void add_all(std::span<caf::resumable* const> jobs) = 0;

@@ -228,7 +228,7 @@ std::shared_ptr<queue_port> actor_registry::wake(const kind_entry& of, const std
   if (lead) figures.count_turns_in(group_turns_[lead->group()]);
   auto port = add_actor(node_, *of.members,
                         {state.mailbox, name, path, of.rules, of.kind->supervision, true,
-                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead},
+                         of.kind->may_wait ? runs::waiting_handlers : runs::handlers, lead, is_new},
                         recovered, handler_maker_for(of.kind, figures, state, of.threads));
   port->elsewhere = lead ? way_within(lead, name) : way_to(node_, name);
   if (is_new) {
@@ -266,15 +266,14 @@ std::shared_ptr<queue_port> actor_registry::find(std::string_view name) {
     return homes_->proxy_for(name, *home, group);
   }
   const std::lock_guard guard{mutex_};
-  std::string key{name};
-  if (const auto found = awake_.find(key); found != awake_.end()) return found->second;
+  if (const auto found = awake_.find(name); found != awake_.end()) return found->second;
   const auto* kind = kind_of(name);
-  return kind == nullptr ? nullptr : wake(*kind, key, {});
+  return kind == nullptr ? nullptr : wake(*kind, std::string{name}, {});
 }
 
 std::shared_ptr<queue_port> actor_registry::find_awake(std::string_view name) const {
   const std::lock_guard guard{mutex_};
-  const auto found = awake_.find(std::string{name});
+  const auto found = awake_.find(name);
   return found == awake_.end() ? nullptr : found->second;
 }
 

@@ -7,6 +7,7 @@
 // Threads   any. Waking an actor reads its state from the store on the thread that asks.
 #pragma once
 
+#include "base/string_map.hpp"
 #include "broker/durable/actor_kind.hpp"
 #include "broker/durable/actor_order.hpp"
 #include "broker/durable/kind_stats.hpp"
@@ -59,7 +60,7 @@ public:
   // Creates a shard without actors under this kind name, unless it exists. Blocks, and only works in a cluster.
   result<void> add_empty_shard(const std::string& kind);
   // The mailbox of "kind/id", awake; or the forwarding_port of a router. Null: there is no such kind, or the name cannot be
-  // one. In a cluster, an actor's is a new proxy port.
+  // one. In a cluster, an actor's is a proxy port.
   [[nodiscard]] std::shared_ptr<queue_port> find(std::string_view name);
   // The mailbox itself, if it is awake on this node; wakes nobody.
   [[nodiscard]] std::shared_ptr<queue_port> find_awake(std::string_view name) const;
@@ -195,7 +196,7 @@ private:
 
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, kind_entry, std::less<>> kinds_;
-  std::unordered_map<std::string, std::shared_ptr<queue_port>> awake_;
+  string_map<std::shared_ptr<queue_port>> awake_;
   // Forgotten actors whose removal is not yet readable in the store.
   std::map<std::string, std::pair<group_id, mailbox_id>, std::less<>> removing_;
   std::map<mailbox_id, std::string> with_messages_;

@@ -100,9 +100,8 @@ std::shared_ptr<queue_port> actor_registry::find_in(const journal* lead, std::st
   const auto own = leads_.find(group_of(name));
   if (kind == nullptr || own == leads_.end() || (lead != nullptr && own->second.writes.get() != lead))
     return nullptr;
-  const std::string key{name};
-  const auto found = awake_.find(key);
-  return found != awake_.end() ? found->second : wake(*kind, key, {}, own->second.writes);
+  const auto found = awake_.find(name);
+  return found != awake_.end() ? found->second : wake(*kind, std::string{name}, {}, own->second.writes);
 }
 
 // When the lead is over, the message is dropped without an answer: its proxy asks the next leader.

@@ -54,6 +54,8 @@ node_counters::node_counters(caf::actor_system& system) {
                        kind::start_failed, kind::gave_up, kind::overran}) {
     actor_events[static_cast<std::size_t>(k)] = events->get_or_add({{"kind", to_string(k)}});
   }
+  ack_waits_expired = counter("store-ack-waits-expired",
+                              "Times that a queue deferred a write for an ack that came too late.");
   bytes_written = counter("store-written", "Bytes of messages written to the store.", "bytes");
   constexpr double bounds[] = {0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0};
   commit_seconds = registry.histogram_singleton<double>(

@@ -14,6 +14,7 @@
 
 #include <caf/all.hpp>
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -91,6 +92,8 @@ struct publish_batch {
   connection_id by{};
   std::vector<arrival> messages;
   publish_count count{};
+  // A queue may wait this long for an ack, which would save the write (ADR 30).
+  std::chrono::milliseconds write_delay_max{0};
 };
 struct consume {
   connection_actor from;
@@ -351,6 +354,7 @@ struct write_batch {
   journal_batch batch;
   std::shared_ptr<outgoing> with;        // written in the same transaction; null: nothing
   std::function<void()> when_written{};  // called on any thread; may be null
+  bool may_linger = false;               // the journal may wait a moment for another batch
 };
 
 // --- to the committer, which writes what the local journal gets -------------------------------------------------

@@ -17,6 +17,7 @@
 #include "broker/node_stats.hpp"
 #include "broker/other_nodes.hpp"
 #include "broker/problems.hpp"
+#include "broker/queues/deferred_writes.hpp"
 #include "broker/queues/publish_budget.hpp"
 #include "broker/queues/trash.hpp"
 #include "mailbox/queue/mailbox.hpp"
@@ -62,6 +63,7 @@ struct node_counters {
   caf::telemetry::int_counter* bytes_written;
   caf::telemetry::dbl_histogram* commit_seconds;
   caf::telemetry::int_counter* actor_events[8];  // by supervisor_effects::event_kind
+  caf::telemetry::int_counter* ack_waits_expired;
 
   void count(supervisor_effects::event_kind kind) noexcept {
     actor_events[static_cast<std::size_t>(kind)]->inc();
@@ -113,7 +115,8 @@ struct node_context {
   [[nodiscard]] std::size_t share_memory(std::size_t mine, std::int64_t& counted) noexcept {
     constexpr std::size_t little = std::size_t{256} << 10, least = std::size_t{4} << 10;
     const auto change = static_cast<std::int64_t>(mine) - counted;
-    const auto all = resident.fetch_add(change, std::memory_order_relaxed) + change;
+    const auto all = change == 0 ? resident.load(std::memory_order_relaxed)
+                                 : resident.fetch_add(change, std::memory_order_relaxed) + change;
     if ((mine == 0) != (counted == 0)) [[unlikely]]
       resident_in.fetch_add(mine == 0 ? -1 : 1, std::memory_order_relaxed);
     counted += change;
@@ -130,6 +133,7 @@ struct node_context {
   std::atomic<bool> disk_low{false};
   std::atomic<bool> removals_wait{false};  // acknowledgements and the like found no room on the disk
   std::shared_ptr<committer_port> committer;
+  deferred_writes deferred;
   message_trash bin;
   unread_queues* unread = nullptr;   // fixed before the first queue
   quota_registry* quotas = nullptr;  // the same

@@ -89,7 +89,8 @@ caf::actor start(node_context& node, const std::shared_ptr<queue_port>& port, ru
   switch (what) {
     case runs::own_code: return start_worker(node.system, port);
     case runs::handlers:
-      return start_worker<queue_port, caf::no_spawn_options, program_shell<queue_port>>(node.system, port);
+      // It starts with its first wake-up, which follows at once.
+      return start_worker<queue_port, caf::lazy_init, program_shell<queue_port>>(node.system, port);
     case runs::waiting_handlers: break;
   }
   // In a simulation, there is one thread.
@@ -253,6 +254,7 @@ std::shared_ptr<queue_port> add_actor(node_context& node, supervisor& under, con
   port->durable = spec.durable;
   port->set_rules(spec.rules);
   port->path = spec.path;
+  port->is_new = spec.is_new;
   port->described = "actor '" + spec.name + "'";
   port->last_sequence = std::max(recovered.last, recovered.used).value;
   port->origin = std::make_unique<const queue_origin>(

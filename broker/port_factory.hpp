@@ -52,6 +52,7 @@ struct actor_mailbox_spec {
   runs what = runs::own_code;
   // With a lead, the actor reads its messages itself, and only `recovered.used` counts.
   std::shared_ptr<journal> lead{};
+  bool is_new = false;  // see `queue_port::is_new`
 };
 using handler_maker = std::function<std::unique_ptr<message_handler>(queue_port&)>;
 // The mailbox of a durable actor. `under` is the supervisor of its kind. `make_handler` is called at once, and is kept: the

@@ -14,6 +14,7 @@ void actor_entries::changes::erase_prefix(const std::string& prefix) {
 }
 
 void actor_entries::changes::add(changes&& later) {
+  if (later.erased_prefixes.empty() && later.values.empty()) return;
   for (const auto& prefix : later.erased_prefixes) erase_prefix(prefix);
   for (auto& [key, one] : later.values) values.insert_or_assign(key, std::move(one));
   later = {};

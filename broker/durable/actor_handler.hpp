@@ -124,6 +124,7 @@ private:
   std::shared_ptr<void> memory_;  // see `raw_turn::memory`; it may refer to the kind
   bool is_indexed_ = false;       // a turn has compared its index values since it woke
   bool was_asked_ = false;        // it has had more than orders since it woke
+  bool is_listed_ = exists();     // the state that was saved last shows a living actor
   bool recovered_ = false;
   bool changed_ = false;
   bool to_be_written_ = false;  // the state itself, whatever the journal has

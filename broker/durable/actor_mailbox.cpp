@@ -34,7 +34,7 @@ public:
     if (!begin_work(self)) return;
     noted_.give_all_back(box_);  // messages that were set aside come again, and may stand before them
     turns_.begin(self_, fx());
-    arm_idle();
+    is_idle_armed_ = false;
     run();
   }
 
@@ -55,6 +55,8 @@ public:
   void on_idle() override {
     if (has_served_ && !removed_ && !port_.status.ending && turns_.handler().may_sleep_at_once())
       (void)sleep();
+    // A timer that is set before the first turn is written would end too early, and need a second one.
+    if (!is_idle_armed_ && !removed_ && !writer_.is_writing()) arm_idle();
   }
 
   void salvage(salvaged_state& into) override {
@@ -144,6 +146,7 @@ private:
   // --- sleep ---
 
   void arm_idle() {
+    is_idle_armed_ = true;
     if (const auto after = turns_.idle_after(); after.count() > 0) {
       self_->delayed_send(self_, after, tick{idle_tick});
     }
@@ -279,6 +282,7 @@ private:
   held_replies replies_;
   held_replies::batch_number batches_taken_ = 0, batches_written_ = 0, last_message_in_ = 0,
                              last_turn_in_ = 0;
+  bool is_idle_armed_ = false;
   bool has_served_ = false;  // it has had a turn, a query or an order since it woke
 };
 

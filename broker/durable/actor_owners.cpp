@@ -138,6 +138,19 @@ std::optional<node_number> actor_owners::home_of(std::string_view name) const {
 }
 
 std::shared_ptr<queue_port> actor_owners::proxy_for(std::string_view name, node_number home, group_id group) {
+  // A port takes about 1 KiB and six allocations, and every send needs one.
+  constexpr std::size_t kept_max = 4096;
+  decltype(proxies_) dropped;  // is destroyed after the lock is released
+  const std::lock_guard guard{mutex_};
+  if (const auto found = proxies_.find(name);
+      found != proxies_.end() && found->second->remote_home == home && found->second->group == group)
+    return found->second;
+  if (proxies_.size() >= kept_max) dropped.swap(proxies_);
+  return proxies_.insert_or_assign(std::string{name}, new_proxy(name, home, group)).first->second;
+}
+
+// The caller holds the lock.
+std::shared_ptr<queue_port> actor_owners::new_proxy(std::string_view name, node_number home, group_id group) {
   auto port = std::make_shared<queue_port>();
   port->origin = std::make_unique<const queue_origin>(
       queue_origin{node_, *node_.journal, node_.actors_vhost, std::string{name}});
@@ -152,7 +165,6 @@ std::shared_ptr<queue_port> actor_owners::proxy_for(std::string_view name, node_
   const auto id = is_name_of_client(name)
                       ? mailbox_at(home, id_source::outbox, 0)
                       : mailbox_at({}, id_source::outbox, lasting_hash(kind_in_name(name)) << 1U | 1U);
-  const std::lock_guard guard{mutex_};
   auto& outbox = outboxes_[id];
   if (!outbox) outbox = add_outbox(node_, tree_, id, {});
   port->shared_outbox = outbox;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "access/access_registry.hpp"
+#include "base/string_map.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <map>
@@ -42,11 +43,15 @@ public:
                                                       group_id group);
 
 private:
+  [[nodiscard]] std::shared_ptr<queue_port> new_proxy(std::string_view name, node_number home,
+                                                      group_id group);
+
   node_context& node_;
   supervisor& tree_;
   std::mutex mutex_;  // guards what follows
   std::map<std::string, shard_rule> wished_;
   std::map<mailbox_id, std::shared_ptr<queue_port>> outboxes_;
+  string_map<std::shared_ptr<queue_port>> proxies_;  // those that were used recently
 };
 
 // A client mailbox receives the replies for a program's client, and ends with its process.

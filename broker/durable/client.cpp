@@ -2,6 +2,7 @@
 
 #include "actors/simulation.hpp"
 #include "actors/supervisor.hpp"
+#include "actors/woken_together.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
 #include "broker/durable/known_types.hpp"
@@ -13,6 +14,8 @@
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 
+#include <boost/container/small_vector.hpp>
+#include <caf/actor_companion.hpp>
 #include <caf/logger.hpp>
 
 #include <algorithm>
@@ -33,6 +36,29 @@ std::future<result<T>> at_once(result<T> what) {
   std::promise<result<T>> made;
   made.set_value(std::move(what));
   return made.get_future();
+}
+
+using property_bytes = boost::container::small_vector<char, 128>;
+
+// Writes the same bytes as `encode_properties`, without its strings: they took 1,000 instructions for each message.
+void encode_own_properties(const typed_message& m, std::string_view reply_to, std::string_view correlation,
+                           property_bytes& out) {
+  constexpr char persistent = 2;
+  unsigned flags = flag_of(property::delivery_mode);
+  const auto add = [&](property which, std::string_view text) {
+    expects(text.size() <= UINT8_MAX, "a property is a short string");
+    flags |= flag_of(which);
+    out.push_back(static_cast<char>(text.size()));
+    out.insert(out.end(), text.begin(), text.end());
+  };
+  out.resize(2);
+  add(property::content_type, m.format == body_format::json ? "application/json" : "application/x-capnp");
+  out.push_back(persistent);
+  if (!correlation.empty()) add(property::correlation_id, correlation);
+  if (!reply_to.empty()) add(property::reply_to, reply_to);
+  add(property::type, m.type);
+  out[0] = static_cast<char>(flags >> 8U);
+  out[1] = static_cast<char>(flags);
 }
 
 }  // namespace
@@ -63,7 +89,10 @@ struct client::state : std::enable_shared_from_this<client::state> {
   std::string name;         // "clients/7"
   connection_actor handle;  // hears what becomes of publishes and requests
 
-  std::mutex mutex;  // guards what follows
+  // Numbers go up in each mailbox, so they are assigned and posted under this lock. It is taken before `mutex`.
+  std::mutex order_mutex;
+
+  std::mutex mutex;  // guards what follows; is never held during a post, which may call back at once
   std::uint64_t last_number = 0, last_question = 0;
   request_token last_token = deadlines_token;
   std::unordered_map<std::uint64_t, pending> sending;  // by number
@@ -74,7 +103,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   std::future<result<void>> publish(std::string_view exchange, std::string_view key, const typed_message& m,
                                     std::string_view reply_to = "", std::string_view correlation = "") {
-    if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max) {
+    if (exchange.size() > envelope::name_size_max || key.size() > envelope::name_size_max ||
+        m.type.size() > envelope::name_size_max) {
       return at_once<void>(refused("a name must not exceed 255 bytes"));
     }
     if (m.body.size() > envelope::body_size_max) {
@@ -91,15 +121,12 @@ struct client::state : std::enable_shared_from_this<client::state> {
       if (const auto known = node.context().actors->check_type(key, m.type); !known)
         return at_once<void>(known.error());
     }
-    basic_properties properties;
-    properties.content_type = is_json ? "application/json" : "application/x-capnp";
-    properties.delivery_mode = std::uint8_t{2};
-    properties.type = m.type;
-    if (!reply_to.empty()) properties.reply_to = std::string{reply_to};
-    if (!correlation.empty()) properties.correlation_id = std::string{correlation};
-    std::string encoded;
-    encode_properties(properties, encoded);
-    auto message = make_envelope(exchange, key, std::as_bytes(std::span{encoded}), true, m.body);
+    property_bytes properties;
+    encode_own_properties(m, reply_to, correlation, properties);
+    auto message = make_envelope(
+        exchange, key, std::as_bytes(std::span{properties.data(), properties.size()}), true, m.body);
+    // A thread that is woken may preempt this one, which must hold no lock then.
+    const woken_together at_the_end;
     auto& context = node.context();
     const auto lease = lease_of(context.schema);
     const auto where = context.actors_vhost.lock()->snapshot();
@@ -113,8 +140,8 @@ struct client::state : std::enable_shared_from_this<client::state> {
                                    "' is internal: publish to one that is bound to it"));
     }
     std::vector<std::string_view> histories;
-    const auto targets =
-        context.actors->route(*where, *message, {.chance = context.next_chance(), .histories = &histories});
+    const auto targets = context.actors->route(
+        *where, *message, {.chance = exchange.empty() ? 0 : context.next_chance(), .histories = &histories});
     context.mark_fan_out(message, targets.size());
     if (!exchange.empty()) source->figures->add(context.now(), 1, targets.size(), targets.empty() ? 1 : 0);
     if (context.tracer.is_watching()) [[unlikely]]
@@ -138,16 +165,26 @@ struct client::state : std::enable_shared_from_this<client::state> {
           overloaded("the message reached no queue, but this node lags or has no majority, and may not know "
                      "all queues: publish it again"));
     }
-    // Numbers go up in each mailbox, so they are given out and sent under the lock.
-    const std::lock_guard guard{mutex};
-    const auto number = ++last_number;
-    auto& entry = sending[number];
+    return post(message, targets, correlation);
+  }
+
+  std::future<result<void>> post(const envelope_ptr& message,
+                                 const std::vector<std::shared_ptr<queue_port>>& targets,
+                                 std::string_view correlation) {
+    pending entry;
     entry.mailboxes = targets.size();
     entry.question = correlation;
     auto out = entry.sent.get_future();
     for (const auto& to : targets) {
       entry.is_replicated = entry.is_replicated || to->is_replicated();
       if (to->remote_home && !to->is_replicated()) entry.homes.push_back(*to->remote_home);
+    }
+    const std::lock_guard in_order{order_mutex};
+    std::unique_lock held{mutex};
+    const auto number = ++last_number;
+    sending.emplace(number, std::move(entry));
+    held.unlock();
+    for (const auto& to : targets) {
       publish_batch batch{handle, id, {}};
       batch.messages.push_back({message, by, number});
       to->post(std::move(batch));
@@ -173,18 +210,22 @@ struct client::state : std::enable_shared_from_this<client::state> {
   }
 
   void on_settled(const settled& message) {
-    const std::lock_guard guard{mutex};
+    boost::container::small_vector<decltype(sending)::node_type, 16> complete;
+    std::unique_lock held{mutex};
     for (const auto& s : message.settlements) {
       for (auto n = s.first; n <= s.last; ++n) {
         const auto found = sending.find(n);
         if (found == sending.end()) continue;
         auto& entry = found->second;
         entry.rejected = entry.rejected || s.rejected;
-        if (--entry.mailboxes != 0) continue;
-        if (entry.rejected && !entry.question.empty()) answer_locked(entry.question, why_rejected(entry));
-        entry.sent.set_value(entry.rejected ? result<void>{why_rejected(entry)} : result<void>{});
-        sending.erase(found);
+        if (--entry.mailboxes == 0) complete.push_back(sending.extract(found));
       }
+    }
+    held.unlock();
+    for (auto& one : complete) {
+      auto& entry = one.mapped();
+      if (entry.rejected && !entry.question.empty()) answer(entry.question, why_rejected(entry));
+      entry.sent.set_value(entry.rejected ? result<void>{why_rejected(entry)} : result<void>{});
     }
   }
 
@@ -227,15 +268,12 @@ struct client::state : std::enable_shared_from_this<client::state> {
   }
 
   void answer(const std::string& question, result<envelope_ptr> what) {
-    const std::lock_guard guard{mutex};
-    answer_locked(question, std::move(what));
-  }
-  void answer_locked(const std::string& question, result<envelope_ptr> what) {
-    const auto found = asking.find(question);
-    if (found == asking.end()) return;  // its deadline has passed
-    if (const auto& deadline = found->second.deadline) deadlines.erase(*deadline);
-    found->second.answered.set_value(std::move(what));
-    asking.erase(found);
+    std::unique_lock held{mutex};
+    const auto open = asking.extract(question);
+    if (open.empty()) return;  // its deadline has passed
+    if (const auto& deadline = open.mapped().deadline) deadlines.erase(*deadline);
+    held.unlock();
+    open.mapped().answered.set_value(std::move(what));
   }
 
   void on_answer(const envelope_ptr& message) {
@@ -315,22 +353,13 @@ client::client(broker& node) : state_{std::make_shared<state>(node)} {
   const auto run = context.simulated != nullptr ? context.simulated->choose(UINT64_MAX)
                                                 : std::uint64_t{entropy()} << 32 | entropy();
   s.name = "clients/" + std::to_string(s.id.value) + "-" + std::to_string(run);
-  count_as_own(typeid(connection_actor::impl));
-  s.handle = node.system().spawn(
-      [weak = std::weak_ptr<state>{state_}](connection_actor::pointer) -> connection_actor::behavior_type {
-        return {
-            [](deliver&) {},
-            [weak](settled& m) {
-              if (const auto alive = weak.lock()) alive->on_settled(m);
-            },
-            [weak](reply& m) {
-              if (const auto alive = weak.lock()) alive->on_reply(m);
-            },
-            [](consumer_cancelled&) {},
-            [](close_connection&) {},
-            [](alarm_changed&) {},
-        };
-      });
+  // Confirms are handled on the thread that sends them. An actor would cost each a thread switch, and use only one core.
+  s.handle = caf::actor_cast<connection_actor>(node.system().spawn<caf::actor_companion, caf::hidden>());
+  caf::actor_cast<caf::actor_companion*>(s.handle)->on_enqueue([&s](caf::mailbox_element_ptr element) {
+    auto& content = element->content();
+    if (content.match_elements<settled>()) return s.on_settled(content.get_as<settled>(0));
+    if (content.match_elements<reply>()) s.on_reply(content.get_mutable_as<reply>(0));
+  });
   // CAF keeps the system for the thread that spawns, and the system would wait for this thread to end.
   caf::logger::set_current_actor_system(nullptr);
   child_spec rules;
@@ -346,12 +375,15 @@ client::client(broker& node) : state_{std::make_shared<state>(node)} {
                             if (const auto alive = weak.lock()) alive->on_answer(m);
                           });
                         });
+  port->is_brief = true;
   context.actors->keep(s.name, std::move(port));
 }
 
 client::~client() {
   auto& s = *state_;
-  caf::anon_send_exit(s.handle, caf::exit_reason::user_shutdown);
+  auto* const companion = caf::actor_cast<caf::actor_companion*>(s.handle);
+  companion->on_exit();  // waits for the callbacks that are running
+  companion->cleanup(caf::exit_reason::user_shutdown, s.node.system().dummy_execution_unit());
   if (auto port = s.node.context().actors->release(s.name)) port->post(queue_removed_now{port});
 }
 

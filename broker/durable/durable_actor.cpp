@@ -74,7 +74,8 @@ result<void> actor_handler::begin() {
       return refused("the state of actor '" + name_ + "' " + checked.error().text +
                      "; its messages are kept, and nothing was changed");
     }
-    const auto last = replay_events(node_, *kind_, name_, state_);
+    const auto last = port_.is_new.exchange(false) ? result<std::uint64_t>{0U}
+                                                   : replay_events(node_, *kind_, name_, state_);
     if (!last) return last.error();
     last_event_ = *last;
     recovered_ = true;
@@ -120,9 +121,10 @@ message_handler::answer actor_handler::take(const delivery& message, outgoing& s
 
 message_handler::answer actor_handler::run_turn(request& asked, const actor_kind::handler& handle) {
   const auto& message = asked.message;
-  const auto vhost = node_.actors_vhost.lock();
-  if (!vhost) return of(verdict::failed, "the node is stopping");
-  const auto where = vhost->snapshot();
+  topology_ptr own;
+  auto& where = asked.when.where != nullptr ? *asked.when.where : own;
+  if (const auto vhost = where ? nullptr : node_.actors_vhost.lock()) where = vhost->snapshot();
+  if (!where) return of(verdict::failed, "the node is stopping");
   const auto trace = trace_of(message);
   auto parts = parts_for(*where, message, asked.sent, asked.when);
   parts.trace = trace ? &*trace : nullptr;
@@ -259,7 +261,8 @@ void actor_handler::save(outgoing& to, sequence used) {
   state_.last_event = last_event_;
   // When one batch has several turns, the state after the last one counts.
   auto& states = to.writes.states;
-  if (states.empty() || states.back().now.path != state_.path) states.emplace_back();
+  if (states.empty() || states.back().now.path != state_.path) states.emplace_back().is_update = is_listed_;
+  is_listed_ = exists();
   states.back().now = state_;
   senders_.append_to(states.back().now.questions);
   callers_.append_to(states.back().now.questions);

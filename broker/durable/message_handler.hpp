@@ -30,6 +30,8 @@ struct occasion {
   std::string_view timer{};
   std::int64_t timer_due = 0;  // milliseconds since 1970
   bool others_wait = false;    // the mailbox has further messages, or a volatile timer is set
+  // Turns that run in a row share this snapshot, since taking one writes to memory that all threads use. May be null.
+  std::shared_ptr<const topology>* where = nullptr;
 };
 
 class message_handler {
@@ -97,7 +99,7 @@ public:
   result<void> begin() override { return {}; }
   answer take(const delivery& message, outgoing&, const occasion&) override {
     take_(message.message);
-    return {};
+    return {.why = {}, .changed = false};
   }
   void save(outgoing&, sequence) override {}
   [[nodiscard]] std::chrono::milliseconds idle_after() const override { return {}; }

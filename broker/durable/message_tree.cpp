@@ -4,6 +4,7 @@
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 #include <kj/array.h>
+#include <boost/container/small_vector.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -40,7 +41,7 @@ struct level {
 
 class walk {
 public:
-  explicit walk(std::size_t levels_max) : levels_max_{levels_max} { levels_.reserve(16); }
+  explicit walk(std::size_t levels_max) : levels_max_{levels_max} {}
 
   result<void> over(const capnp::AnyPointer::Reader& root) {
     if (auto r = enter(root); !r) return r;
@@ -84,12 +85,38 @@ private:
   }
 
   const std::size_t levels_max_;
-  std::vector<level> levels_;
+  boost::container::small_vector<level, 16> levels_;
 };
 
 }  // namespace
 
+bool is_shallow_struct(std::span<const std::byte> flat) noexcept {
+  constexpr std::uint64_t word_size = 8, size_max = 1024, list_pointer = 1, of_bytes = 2;
+  const auto word_at = [&flat](std::uint64_t index) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, flat.data() + index * word_size, word_size);
+    return word;
+  };
+  // The segment table names one segment, and the root struct directly follows its pointer.
+  const std::uint64_t size = flat.size() / word_size;
+  if (size < 2 || size > size_max || word_at(0) != (size - 1) << 32U) return false;
+  const auto root = word_at(1), first_pointer = 2 + (root >> 32U & 0xffffU),
+             end = first_pointer + (root >> 48U);
+  if (static_cast<std::uint32_t>(root) != 0 || end > size) return false;
+  for (auto at = first_pointer; at < end; ++at) {
+    const auto pointer = word_at(at);
+    if (pointer == 0) continue;
+    const auto offset = (pointer & 0xffffffffU) >> 2U;  // A negative one counts as too large.
+    const auto length = ((pointer >> 35U) + word_size - 1) / word_size;
+    if ((pointer & 3U) != list_pointer || (pointer >> 32U & 7U) != of_bytes ||
+        at + 1 + offset + length > size)
+      return false;
+  }
+  return true;
+}
+
 result<void> check_tree(std::span<const std::byte> flat, std::size_t levels_max) {
+  if (levels_max != 0 && is_shallow_struct(flat)) return {};
   const auto size = flat.size() / sizeof(capnp::word);
   kj::Array<capnp::word> copy;
   const auto* first = reinterpret_cast<const capnp::word*>(flat.data());

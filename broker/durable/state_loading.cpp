@@ -48,10 +48,11 @@ result<void> apply_event(const actor_kind& kind, const std::string& name, const 
 }  // namespace
 
 std::vector<std::byte> flat_bytes(capnp::MessageBuilder& message) {
-  const auto words = capnp::messageToFlatArray(message);
-  const auto bytes = words.asBytes();
-  const auto* first = reinterpret_cast<const std::byte*>(bytes.begin());
-  return {first, first + bytes.size()};
+  const auto segments = message.getSegmentsForOutput();
+  std::vector<std::byte> out(capnp::computeSerializedSizeInWords(segments) * sizeof(capnp::word));
+  kj::ArrayOutputStream into{kj::arrayPtr(reinterpret_cast<kj::byte*>(out.data()), out.size())};
+  capnp::writeMessage(into, segments);
+  return out;
 }
 
 result<void> migrate_state(const actor_kind& kind, const std::string& name, actor_state& stored) {

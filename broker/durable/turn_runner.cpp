@@ -21,6 +21,9 @@ constexpr std::size_t sent_max_on_full_disk = std::size_t{128} << 10;
 constexpr std::int64_t plenty = std::int64_t{1} << 40;
 // A tick keeps its actor in memory after it has ended, so a timer that is further off is looked at again meanwhile.
 constexpr std::int64_t tick_delay_max = 60'000;
+// After a turn of this many nanoseconds, the next one takes a new snapshot: the handler may have waited for a
+// declaration.
+constexpr std::int64_t shared_snapshot_time = 20'000;
 
 // While one message after the other fails, the next one is tried after so long at most.
 constexpr std::chrono::milliseconds slowest_trial{1000};
@@ -80,7 +83,8 @@ void turn_runner::keep(effects& from) {
   } else {
     for (auto& d : from.deliveries) to_take_.push_back(std::move(d));
   }
-  node_.counters.delivered->inc(static_cast<std::int64_t>(from.deliveries.size()));
+  if (!from.deliveries.empty())
+    node_.counters.delivered->inc(static_cast<std::int64_t>(from.deliveries.size()));
   from.deliveries.clear();
 }
 
@@ -103,17 +107,19 @@ bool turn_runner::take(effects& fx, outgoing& to, std::int64_t now) {
   // A turn takes no virtual time.
   const auto clock = [this] { return node_.simulated != nullptr ? 0 : actor_status::now(); };
   auto begun = clock();
+  turn_buffers buffers;
   for (std::size_t taken = 0; taken < handler_->turns_at_once(); ++taken) {
     // The mailbox has just handed out what it could; when all of that is taken, there may be more.
     const bool timer = timer_is_next(taken == 0 || box_.ready_count() == 0);
     if (!timer && to_take_.empty()) break;
     if (taken != 0 && (batch_is_full_ = sends_enough())) break;
     ++unwritten_;
-    const bool went_well = timer ? take_timer(fx, to, now) : take_message(fx, to, now);
+    const bool went_well = timer ? take_timer(fx, to, now) : take_message(fx, to, buffers, now);
     // The end of one turn is the begin of the next.
     const auto ended = clock();
     const auto took = ended - std::exchange(begun, ended) + prepared_for_.count();
     port_.response.note(took);
+    if (took > shared_snapshot_time) buffers.where.reset();
     if (const auto* figures = handler_->figures())
       figures->on_turn(std::chrono::nanoseconds{took}, !went_well);
     last_failed_ = !went_well;
@@ -192,17 +198,25 @@ message_handler::answer turn_runner::run_traced(const delivery& message, outgoin
   return answer;
 }
 
-bool turn_runner::take_message(effects& fx, outgoing& to, std::int64_t now) {
+bool turn_runner::take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now) {
+  auto& sent = buffers.sent;
   const auto message = std::move(to_take_.front());
   to_take_.pop_front();
   const sequence_range which[] = {{message.at, message.at}};
   const bool others_wait =
       box_.ready_count() + box_.held_count() + box_.delayed_count() > 1 || !timers_.empty();
-  outgoing sent;
-  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait});
+  auto answer = run(message, sent, {now, stashed_, &timers_, {}, 0, others_wait, &buffers.where});
+  const bool counts =
+      answer.what == message_handler::verdict::done || answer.what == message_handler::verdict::stashed;
+  if (!counts || !answer.changed) sent = {};
   switch (answer.what) {
     case message_handler::verdict::done:
-      box_.finish(own_, which, fx);
+      // A client's mailbox needs no batch. With one, the committer would see two writers, and delay each `ask` by 1 ms.
+      if (!port_.durable && !answer.changed) {
+        box_.acknowledge(own_, which, fx);
+      } else {
+        box_.finish(own_, which, fx);
+      }
       carry_out(std::move(sent), answer, to, fx);
       return true;
     case message_handler::verdict::stashed:

@@ -90,8 +90,13 @@ public:
 private:
   [[nodiscard]] bool may_take(std::int64_t now) const;
   [[nodiscard]] bool timer_is_next(bool none_ready) const;
+  // Turns that run in a row share these.
+  struct turn_buffers {
+    outgoing sent;  // is empty between turns
+    std::shared_ptr<const topology> where;
+  };
   // One turn. False: it failed.
-  bool take_message(effects& fx, outgoing& to, std::int64_t now);
+  bool take_message(effects& fx, outgoing& to, turn_buffers& buffers, std::int64_t now);
   bool take_timer(effects& fx, outgoing& to, std::int64_t now);
   message_handler::answer run(const delivery& message, outgoing& sent, const occasion& when);
   message_handler::answer run_traced(const delivery& message, outgoing& sent, const occasion& when);

@@ -14,6 +14,8 @@
 #include "broker/queues/vhost.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <chrono>
 #include <deque>
@@ -48,11 +50,12 @@ public:
 
   void begin(worker_actor::pointer self, bool after_failure) {
     self_ = self;
+    if (node_.simulated == nullptr) ::pthread_setname_np(::pthread_self(), "committer");
     if (after_failure) {
       // Whoever waits for the batch that it was writing would wait for ever, and the store is whole.
       node_.on_fatal("an internal error stopped the committer of the store");
     }
-    erasing_ = recording_ = finishing_ = deferred_ = no_room_ = false;
+    is_wake_armed_ = erasing_ = recording_ = finishing_ = deferred_ = no_room_ = false;
     on_idle();
     on_watch_disk();
   }
@@ -65,6 +68,9 @@ public:
   void on_tick(const tick& t) {
     if (t.number == watch_tick) {
       on_watch_disk();
+    } else if (t.number == deferred_writes::tick_number) {
+      is_wake_armed_ = false;
+      wake_deferred();
     } else if (t.number == record_tick) {
       recording_ = false;
       commit(true);
@@ -483,6 +489,14 @@ private:
       node_.on_fatal("cannot write to the store: " + written.error().text);
   }
 
+  void wake_deferred() {
+    if (is_wake_armed_) return;
+    const woken_together queues;
+    is_wake_armed_ = node_.deferred.wake_due(node_.now());
+    if (is_wake_armed_)
+      self_->delayed_send(self_, deferred_writes::interval, tick{deferred_writes::tick_number});
+  }
+
   void erase_pending_later() {
     if (erasing_ || !node_.store.has_pending_erasures()) return;
     erasing_ = true;
@@ -512,6 +526,7 @@ private:
   void on_watch_disk() {
     const bool is_seldom = node_.simulated != nullptr && node_.others == nullptr;
     self_->delayed_send(self_, is_seldom ? watch_interval_simulated : disk_watch_interval, tick{watch_tick});
+    wake_deferred();  // Its timer may have ended with a predecessor.
     node_.store.forget_dead_readers();
     node_.publishes.look_around();
     node_.uploads.look_around(upload_looks_max);
@@ -565,10 +580,11 @@ private:
   int waits_alone_ = 0;        // that brought nobody, one after another
   std::size_t last_work_ = 0;  // in the last commit: see commit_share
   bool erasing_ = false, finishing_ = false, recording_ = false;
-  bool deferred_ = false;      // a tick will commit
-  bool large_waited_ = false;  // the last commit was without large batches, though there were some
-  bool no_room_ = false;       // the last commit found none for what is left
-  bool reminded_ = false;      // the commit of now had timers
+  bool deferred_ = false;       // a tick will commit
+  bool large_waited_ = false;   // the last commit was without large batches, though there were some
+  bool no_room_ = false;        // the last commit found none for what is left
+  bool reminded_ = false;       // the commit of now had timers
+  bool is_wake_armed_ = false;  // a tick will call `wake_deferred`
   bool has_watch_failed_ = false;
   std::size_t erased_at_once_ = erasure_slice;
 };

@@ -23,7 +23,16 @@ void batch_writer::begin(worker_actor::pointer self) noexcept {
 void batch_writer::write(journal_batch batch, outgoing with) {
   expects(!is_writing_, "one batch is under way at a time");
   if (!with.empty()) under_way_ = std::make_shared<outgoing>(std::move(with));
-  journal().write({port_.shared_from_this(), port_.id, std::move(batch), under_way_});
+  send(std::move(batch), /*may_linger=*/false);
+}
+
+void batch_writer::write_lingering(journal_batch batch) {
+  expects(!is_writing_, "one batch is under way at a time");
+  send(std::move(batch), /*may_linger=*/true);
+}
+
+void batch_writer::send(journal_batch batch, bool may_linger) {
+  journal().write({port_.shared_from_this(), port_.id, std::move(batch), under_way_, nullptr, may_linger});
   is_writing_ = true;
   port_.origin->node.reached("batch.sent");
   fault_site("mailbox.batch_sent", port_.described);

@@ -43,6 +43,8 @@ public:
   [[nodiscard]] batch_limits batch_max() const noexcept { return journal().batch_max(); }
   // `with` is what goes to other mailboxes in the same transaction.
   void write(journal_batch batch, outgoing with = {});
+  // The journal may keep this batch for a moment, until it has another one to write.
+  void write_lingering(journal_batch batch);
   // Nothing waits for this batch until the next call of `await_answer`.
   void write_unawaited(journal_batch batch);
   // True: the unawaited batch is written by now, and no answer will come. Otherwise any batch under way is answered as ever.
@@ -69,6 +71,7 @@ public:
   [[nodiscard]] std::vector<loaded_message> load(const load_request& request) const;
 
 private:
+  void send(journal_batch batch, bool may_linger);
   [[nodiscard]] posthorn::journal& journal() const noexcept { return port_.origin->journal; }
 
   queue_port& port_;

@@ -98,7 +98,14 @@ void mailbox_actor::handle(publish_batch& message) {
   fault_site("mailbox.received", port_.described);
   // A message that expires at once goes to whoever waits for it: both are at one moment.
   const auto now = node_.now();
+  const sequence first{port_.last_sequence.load(std::memory_order_relaxed) + 1};
   publish(message.messages, now);
+  // Waiting pays only if this queue's consumers usually ack in time.
+  const std::chrono::nanoseconds ack_time{port_.response.nanoseconds()};
+  const bool may_wait =
+      ack_time < message.write_delay_max && ack_time.count() != 0 && port_.path.empty() && !records_;
+  deadlines_.add({first, {port_.last_sequence.load(std::memory_order_relaxed)}}, now,
+                 may_wait ? message.write_delay_max.count() : 0);
   node_.reached("publish.accepted");
   fault_site("mailbox.accepted", port_.described);
   run(now);
@@ -236,15 +243,30 @@ bool mailbox_actor::lingers() {
   return true;
 }
 
+// Returns true if the consumers keep up, and the publishers of all unwritten messages can still wait for their acks.
+bool mailbox_actor::defers_write() {
+  if (box_.ready_count() > box_.held_count() || !only_publishers_wait()) deadlines_.clear();
+  const auto due = deadlines_.next(box_.first_unwritten(), node_.now());
+  if (port_.write_due.exchange(due) != due && due != 0) node_.deferred.add(port_, due);
+  return due != 0;
+}
+
+bool mailbox_actor::only_publishers_wait() const noexcept {
+  return !box_.waits_for_memory() && purges_.empty() && unsettled_.empty() && noted_.empty() &&
+         next_.empty() && !records_ && !repairs_ && !writer_.is_finishing() && port_.path.empty() &&
+         port_.retires == queue_port::retirement::none;
+}
+
 void mailbox_actor::write() {
   if (!writer_.is_free()) return;
+  const bool defers = !deadlines_.empty() && defers_write();
   if (letters_.some_wait()) box_.demand_batch();
   if (records_) [[unlikely]] {
     if (records_->wants_batch()) box_.demand_batch();
     if (lingers()) return;
     lingers_until_ = 0;
   }
-  auto batch = box_.take_batch(writer_.batch_max());
+  auto batch = defers ? box_.take_erasures(writer_.batch_max()) : box_.take_batch(writer_.batch_max());
   if (!box_.has_unsent_erasures()) {
     for (auto& p : purges_) p.sent = true;
   }
@@ -268,9 +290,7 @@ void mailbox_actor::write() {
 // The batch only erases what consumers have acknowledged, and the queue has nothing else to do.
 bool mailbox_actor::needs_no_answer(const journal_batch& batch) const noexcept {
   return batch.appends.empty() && !batch.moves && batch.counts.empty() && !box_.has_unsent() &&
-         !box_.waits_for_memory() && purges_.empty() && unsettled_.empty() && noted_.empty() &&
-         next_.empty() && !records_ && !repairs_ && !writer_.is_finishing() && port_.path.empty() &&
-         port_.retires == queue_port::retirement::none;
+         only_publishers_wait();
 }
 
 void mailbox_actor::handle(journal_written&) {
@@ -370,7 +390,8 @@ void mailbox_actor::send_out() {
   }
   if (records_) [[unlikely]]
     records_->answer(self_, fx().settlements, removed_);
-  node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
+  if (!fx().deliveries.empty())
+    node_.counters.delivered->inc(static_cast<std::int64_t>(fx().deliveries.size()));
   peers_.send(self_, fx(), fx().deliveries.empty() ? nullptr : &port_.figures());
   fx().clear();
 }

@@ -22,6 +22,7 @@
 #include "broker/queues/waiting_letters.hpp"
 #include "mailbox/queue/arrival_times.hpp"
 #include "mailbox/queue/mailbox.hpp"
+#include "mailbox/queue/write_deadlines.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -172,6 +173,8 @@ private:
     if (noted_.release(fx(), batch)) hand_over();
   }
   [[nodiscard]] bool lingers();
+  [[nodiscard]] bool defers_write();
+  [[nodiscard]] bool only_publishers_wait() const noexcept;
   [[nodiscard]] bool needs_no_answer(const journal_batch& batch) const noexcept;
   void forget_everything();
   void answer_purges();
@@ -179,6 +182,7 @@ private:
 
   std::vector<waiting_purge> purges_;
   std::vector<settlement> unsettled_;  // the mailbox has settled these; they wait until there is memory
+  write_deadlines deadlines_;
   std::uint64_t batch_count_ = 0;
   std::int64_t lingers_until_ = 0;            // erasures wait for an append until then; 0: none do
   std::vector<std::int64_t> expiries_armed_;  // when ticks are due, the first one last

@@ -100,6 +100,8 @@ bool outgoing::add_here(queue_port& to, const envelope_ptr& message, std::int64_
 
 void outgoing::append(outgoing&& later) {
   const auto move_all = [](auto& to, auto& from) {
+    if (from.empty()) return;
+    if (to.empty()) return to.swap(from);
     to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
     from.clear();
   };

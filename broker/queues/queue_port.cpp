@@ -2,6 +2,7 @@
 
 #include "actors/run_here.hpp"
 #include "actors/supervisor.hpp"
+#include "broker/queues/merged_messages.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
@@ -23,6 +24,8 @@ bool is_small(const queue_message& message) noexcept {
     }
     return count <= few && held->grants.empty();
   }
+  if (const auto* sent = std::get_if<arrived>(&message))
+    return sent->stored.empty() && !sent->unstored.empty() && sent->unstored.size() <= few;
   return std::holds_alternative<journal_written>(message);
 }
 
@@ -80,7 +83,7 @@ void queue_port::post(queue_message message) {
       [[unlikely]]
     return;
   const run_here::brief_ones mark{is_brief.load(std::memory_order_relaxed) && is_small(message)};
-  if (in.post(std::move(message))) {
+  if (path.empty() ? in.post(std::move(message)) : in.post(std::move(message), merge_messages)) {
     if (!is_wanted.load(std::memory_order_relaxed)) [[unlikely]]
       wake();
     return;

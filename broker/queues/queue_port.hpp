@@ -150,6 +150,9 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   enum class answer_state : std::uint8_t { awaited, not_awaited, written };
   std::atomic<answer_state> answer{answer_state::awaited};
 
+  // The queue defers its next batch until this time; 0 if it does not. See broker/queues/deferred_writes.hpp.
+  std::atomic<std::int64_t> write_due{0};
+
   // The figures of a queue count its messages only if they are `known`: broker/queues/unread_queues.hpp.
   enum class content_state : std::uint8_t { known, unread, damaged };
   std::atomic<content_state> content{content_state::known};
@@ -206,6 +209,9 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   bool is_in_store = true;  // false: the store does not know yet whose it is, and its actor stays awake
   // A new actor has this until `create_actor`, and may fall asleep without a trace until then.
   std::shared_ptr<outgoing> first_write;
+
+  // The store had nothing of this actor, so its first handler need not look for events.
+  std::atomic<bool> is_new{false};
 
   // It is only a way to an actor (see make_forwarding_port).
   [[nodiscard]] bool is_forwarding_port() const noexcept { return origin == nullptr; }

@@ -45,9 +45,10 @@ public:
       if (i != static_cast<std::size_t>(queue_event::published))
         taken_at_.store(now, std::memory_order_relaxed);
     }
-    all_.ready.fetch_add(set(queue_event_count, static_cast<std::int64_t>(ready)), std::memory_order_relaxed);
-    all_.held.fetch_add(set(queue_event_count + 1, static_cast<std::int64_t>(held)),
-                        std::memory_order_relaxed);
+    if (const auto more = set(queue_event_count, static_cast<std::int64_t>(ready)); more != 0)
+      all_.ready.fetch_add(more, std::memory_order_relaxed);
+    if (const auto more = set(queue_event_count + 1, static_cast<std::int64_t>(held)); more != 0)
+      all_.held.fetch_add(more, std::memory_order_relaxed);
     const auto consumers_now = static_cast<std::int64_t>(consumers);
     if (consumers_now == 0 && consumers_ != 0) taken_at_.store(now, std::memory_order_relaxed);
     if (const auto more = consumers_now - std::exchange(consumers_, consumers_now); more != 0)

@@ -36,12 +36,16 @@ constexpr int certificate_days_few = 14;
 
 // An I/O thread. Whom a connection wakes it runs itself, behind each event, unless it had no rest for many events.
 void serve(boost::asio::io_context& io, node_context& node) {
-  constexpr int many = 16;
+  // Finding out whether it is idle costs a system call, three for each message under light load. So it asks only
+  // from the tenth event after a rest on.
+  constexpr int unchecked = 10, many = unchecked + 16;
   for (int without_rest = 0; !io.stopped(); ++without_rest) {
     const run_here woken{node.system, without_rest < many};
     try {
-      if (io.poll_one() != 0) continue;
-      without_rest = 0;
+      if (without_rest >= unchecked) {
+        if (io.poll_one() != 0) continue;
+        without_rest = 0;
+      }
       if (io.run_one() == 0) return;
     } catch (...) {
       // Connections catch their own exceptions. This one came from a handler that owned a socket outside of a connection.

@@ -13,6 +13,14 @@ constexpr std::int64_t window_max = std::int64_t{1} << 20;
 constexpr std::int64_t window_min = std::int64_t{32} << 10;
 constexpr std::int64_t window_all = std::int64_t{8} << 20;
 
+// A confirm waits for the publishes before it in any case, so a queue may use about that time to wait for an ack
+// (ADR 30). A written message takes about 5 µs, and twice that if the messages are spread over many queues.
+std::chrono::milliseconds write_delay_for(std::size_t queue_count, std::uint64_t backlog) {
+  constexpr std::uint64_t many_queues = 32, delay_min = 1, delay_max = 50;
+  const std::uint64_t per_millisecond = queue_count < many_queues ? 200 : 100;
+  return std::chrono::milliseconds{std::clamp(backlog / per_millisecond, delay_min, delay_max)};
+}
+
 }  // namespace
 
 // --- channels -----------------------------------------------------------------------------------------------------
@@ -149,6 +157,7 @@ void queue_traffic::leave_budget() {
 void queue_traffic::send() {
   if (parcel_count_ == 0) return;
   const woken_together queues;
+  const auto write_delay = write_delay_for(parcel_count_, std::exchange(backlog_, 0));
   std::vector<proxied_message> for_others;
   const auto post = [&](queue_port& queue, auto& message) {
     if (!queue.is_proxy()) return queue.post(std::exchange(message, {}));
@@ -160,6 +169,7 @@ void queue_traffic::send() {
     if (!p.publishes.messages.empty()) {
       p.publishes.from = self_;
       p.publishes.by = client_;
+      p.publishes.write_delay_max = write_delay;
       post(queue, p.publishes);
     }
     if (!p.answers.answers.empty() || !p.answers.grants.empty()) post(queue, p.answers);

@@ -107,6 +107,8 @@ public:
     const auto number = c.published.enter(static_cast<std::uint32_t>(queues.size()), size);
     if (queues.empty()) return number;
     in_flight_ += size;
+    // Four copies of a message cost about as much as one more publish.
+    backlog_ = std::max(backlog_, (number - c.published.answered()) * (1 + queues.size() / 4));
     large_size_ = size > in_flight_max / 2 ? size : 0;
     if (in_flight_ > in_flight_max + large_size_) is_full_ = true;
     const publisher_id from{(client_.value << 16) | c.incarnation};
@@ -259,6 +261,7 @@ private:
   // The last publish does not count if it would fill the room alone, so that the next one is read while it is written.
   std::size_t large_size_ = 0;
   bool is_full_ = false;
+  std::uint64_t backlog_ = 0;  // the most unconfirmed publishes that a channel had since the last `send`
 };
 
 }  // namespace posthorn::amqp091

@@ -224,6 +224,8 @@ public:
   void demand_batch();
   // The next batch for the journal, empty when there is nothing to write or one is under way. The oldest come first.
   journal_batch take_batch(batch_limits max = {});
+  // The same without new messages, which wait for a later batch.
+  [[nodiscard]] journal_batch take_erasures(batch_limits max = {});
   // The last batch of all, when the node stops and nobody consumes any more: it tells the next start about deliveries.
   // Empty when there is no message that it could be about.
   journal_batch take_last_batch();
@@ -548,6 +550,7 @@ private:
   void forget_counts(sequence at);
   void note_delivery(holder& h, entry& e, effects& out);
   void take_counts(journal_batch& batch, std::size_t count_max);
+  void complete_batch(journal_batch& batch, batch_limits max);
   [[nodiscard]] std::optional<death_reason> end_of(const entry& e, std::int64_t now) const;
   void end(const entry& e, death_reason why, effects& out);
   void forget(const entry& e, effects& out, bool moved = false);

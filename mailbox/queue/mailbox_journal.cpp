@@ -279,6 +279,18 @@ journal_batch mailbox::take_batch(batch_limits max) {
   }
   spills_under_way_ = spill != spills_.begin();
   spills_.erase(spills_.begin(), spill);
+  complete_batch(batch, max);
+  return batch;
+}
+
+journal_batch mailbox::take_erasures(batch_limits max) {
+  journal_batch batch;
+  if (!under_way_) complete_batch(batch, max);
+  return batch;
+}
+
+// Adds everything except new messages.
+void mailbox::complete_batch(journal_batch& batch, batch_limits max) {
   if (book_) {
     batch.moves = std::exchange(book_->moves, false);
     book_->moved_under_way = std::exchange(book_->moved, {});
@@ -297,7 +309,6 @@ journal_batch mailbox::take_batch(batch_limits max) {
   }
   if (book_) take_counts(batch, max.count_max);
   under_way_ = !batch.empty();
-  return batch;
 }
 
 // Takes all notes for which deliveries wait, and so many of the others.

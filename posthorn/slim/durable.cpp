@@ -89,6 +89,7 @@ std::unique_ptr<capnp::FlatArrayMessageReader> read_flat(capnp::StructSchema sch
   std::unique_ptr<capnp::FlatArrayMessageReader> reader;
   try {
     reader = std::make_unique<capnp::FlatArrayMessageReader>(words, without_limits());
+    if (is_shallow_struct(bytes_of(words))) return reader;
     (void)reader->getRoot<capnp::AnyStruct>();
   } catch (const std::exception& e) {
     throw unreadable_message{"the body is not a Cap'n Proto message of type '" + name_of(schema) +

@@ -2,10 +2,32 @@
 
 #include "broker/durable/json_bodies.hpp"
 #include "broker/durable/message_tree.hpp"
+#include "broker/durable/state_loading.hpp"
 
+#include <array>
 #include <cstring>
 
 namespace posthorn::detail {
+
+struct borrowed_segment::segment {
+  std::array<capnp::word, capnp::SUGGESTED_FIRST_SEGMENT_WORDS> words{};
+  bool is_borrowed = false;
+};
+
+borrowed_segment::borrowed_segment() {
+  // A turn builds its state and one message at a time.
+  thread_local std::array<segment, 2> own;
+  used_ = own.front().is_borrowed ? &own.back() : &own.front();
+  if (!std::exchange(used_->is_borrowed, true)) return;
+  from_heap_ = std::make_unique<segment>();
+  used_ = from_heap_.get();
+}
+
+borrowed_segment::~borrowed_segment() { used_->is_borrowed = false; }
+
+kj::ArrayPtr<capnp::word> borrowed_segment::words() const noexcept {
+  return {used_->words.data(), used_->words.size()};
+}
 
 kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes) {
   auto words = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
@@ -64,9 +86,7 @@ typed_message run_order(std::string_view type) {
 }
 
 void set_state(raw_turn& turn, capnp::MessageBuilder& state, bool handed_out) {
-  const auto words = capnp::messageToFlatArray(state);
-  const auto bytes = bytes_of(words);
-  turn.set_state_bytes({bytes.begin(), bytes.end()}, handed_out);
+  turn.set_state_bytes(flat_bytes(state), handed_out);
 }
 
 }  // namespace posthorn::detail

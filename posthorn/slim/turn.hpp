@@ -28,6 +28,7 @@
 #include <cstdio>
 #include <cstring>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -62,6 +63,27 @@ template <class Message>
 }
 
 namespace detail {
+
+// Zeroed memory for a builder. Each thread has two such segments, and further ones come from the heap.
+class borrowed_segment {
+public:
+  borrowed_segment();
+  ~borrowed_segment();
+  borrowed_segment(const borrowed_segment&) = delete;
+  borrowed_segment& operator=(const borrowed_segment&) = delete;
+
+  // The user must leave them zeroed.
+  [[nodiscard]] kj::ArrayPtr<capnp::word> words() const noexcept;
+
+private:
+  struct segment;
+  std::unique_ptr<segment> from_heap_;
+  segment* used_ = nullptr;
+};
+// Builds the same bytes as a default builder, without allocating and clearing 8 KiB. It must stay on its thread.
+struct local_builder final : private borrowed_segment, capnp::MallocMessageBuilder {
+  local_builder() : MallocMessageBuilder{words()} {}
+};
 
 // Copies bytes that may be unaligned into aligned words.
 kj::Array<capnp::word> aligned_words(std::span<const std::byte> bytes);
@@ -146,7 +168,7 @@ struct schema_of<Struct> {
 // Builds a message with `fill(Message::Builder)` and hands it to `use` as its type and bytes.
 template <class Message, class Fill, class Use>
 auto with_message(Fill&& fill, Use&& use) {
-  capnp::MallocMessageBuilder builder;
+  local_builder builder;
   fill(builder.initRoot<Message>());
   const auto words = capnp::messageToFlatArray(builder);
   return use(typed_message{type_of<Message>(), bytes_of(words), body_format::capnp});
@@ -214,7 +236,7 @@ public:
   // of the struct.
   template <class Message, class Fill = detail::no_fields>
   void publish_json(std::string_view exchange, std::string_view key, Fill&& fill = {}) {
-    capnp::MallocMessageBuilder builder;
+    detail::local_builder builder;
     fill(builder.initRoot<Message>());
     detail::as_json<Message>(builder, [&](const typed_message& m) { raw_.publish_raw(exchange, key, m); });
   }
@@ -222,7 +244,7 @@ public:
   template <class Message, class Fill = detail::no_fields>
   void reply(Fill&& fill = {}) {
     if (!raw_.wants_reply()) return;
-    capnp::MallocMessageBuilder builder;
+    detail::local_builder builder;
     fill(builder.initRoot<Message>());
     reply_root<Message>(builder);
   }
@@ -230,7 +252,7 @@ public:
   // handle is empty, or if the caller has gone.
   template <class Message, class Fill>
   void reply(std::string_view handle, Fill&& fill) {
-    capnp::MallocMessageBuilder builder;
+    detail::local_builder builder;
     fill(builder.initRoot<Message>());
     (void)detail::is_registered<Message>;
     detail::reply_later(raw_, handle, capnp::Schema::from<Message>(), builder);
@@ -250,7 +272,7 @@ public:
   template <class Struct, class Message = typename detail::schema_of<Struct>::type>
   void reply(const Struct& what) {
     if (!raw_.wants_reply()) return;
-    capnp::MallocMessageBuilder builder;
+    detail::local_builder builder;
     const typename Message::Reader reader = what;
     builder.setRoot(reader);
     reply_root<Message>(builder);
@@ -362,7 +384,7 @@ private:
   }
 
   raw_turn& raw_;
-  std::optional<capnp::MallocMessageBuilder> builder_;
+  std::optional<detail::local_builder> builder_;
   bool handed_out_ = false;
 };
 

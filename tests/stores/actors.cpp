@@ -1,6 +1,7 @@
 // Durable actors with all that a store knows of them: makes some in a data directory, or says what is there.
 //
 //   stored_actors make DIR     a plain account with reminders, one with an event journal, and one with a message set aside
+//   stored_actors die DIR      like `make`, but ends the process while the last turns are only in the log
 //   stored_actors show DIR     a line for each thing that `make` has left
 #include "tests/stores/actors.capnp.h"
 
@@ -79,10 +80,11 @@ void show_total(posthorn::node& node, const char* name) {
 }
 
 void make(posthorn::node& node) {
-  for (const std::int64_t amount : {5, -2, 40, 7}) {
-    for (const char* name : {"plain/a", "journal/b"})
+  const auto add_amounts = [&node](const char* name) {
+    for (const std::int64_t amount : {5, -2, 40, 7})
       tell<stores::Add>(node, name, [&](stores::Add::Builder what) { what.setAmount(amount); });
-  }
+  };
+  add_amounts("journal/b");
   for (const char* reminder : {"first", "second"}) {
     tell<stores::Remember>(node, "plain/a", [&](stores::Remember::Builder what) {
       what.setName(reminder);
@@ -90,6 +92,7 @@ void make(posthorn::node& node) {
     });
   }
   tell<stores::SetAside>(node, "patient/c", [](stores::SetAside::Builder what) { what.setAmount(3); });
+  add_amounts("plain/a");
 }
 
 void show_rest(posthorn::node& node) {
@@ -105,13 +108,14 @@ void show_rest(posthorn::node& node) {
 
 int main(int argc, char** argv) {
   const std::string what = argc == 3 ? argv[1] : "";
-  if (what != "make" && what != "show") {
-    std::cerr << "usage: stored_actors make|show DIR\n";
+  if (what != "make" && what != "die" && what != "show") {
+    std::cerr << "usage: stored_actors make|die|show DIR\n";
     return 2;
   }
   const auto node = must(posthorn::node::start({.data_directory = argv[2]}));
   start(*node);
-  if (what == "make") make(*node);
+  if (what != "show") make(*node);
+  if (what == "die") std::_Exit(EXIT_SUCCESS);
   for (const char* name : {"plain/a", "journal/b", "patient/c"}) show_total(*node, name);
   show_rest(*node);
 }

@@ -5,7 +5,7 @@ usage: make.py PREFIX ACTORS FILE
 
 PREFIX/bin has posthornd and posthorn; ACTORS is actors.cpp of this directory, built with the library of the same release.
 Each format has one FILE, format-N.tar.gz, made once; `stored` in ../e2e opens all of them. Beside it stands killed-N.tar.gz,
-whose node was killed, so that the log has what the tables do not have yet.
+whose node was killed, so that the log has what the tables do not have yet. turns-N.tar.gz is the same for the turns of actors.
 """
 import json
 import os
@@ -31,10 +31,14 @@ def make_killed(prefix, directory, target):
     running.start()
     content.leave_in_log(running)
     running.kill()
-    verified = subprocess.run([os.path.join(prefix, "bin", "posthorn"), "--json", "verify", running.data_dir],
+    pack_with_log(prefix, running.data_dir, target)
+
+
+def pack_with_log(prefix, data_dir, target):
+    verified = subprocess.run([os.path.join(prefix, "bin", "posthorn"), "--json", "verify", data_dir],
                               capture_output=True, text=True, check=True)
     require(json.loads(verified.stdout)["logged"] >= 3, "the tables have taken over the log before the kill: try again")
-    pack(running.data_dir, target)
+    pack(data_dir, target)
 
 
 def main():
@@ -54,6 +58,8 @@ def main():
         equal(running.terminate()[0], 0, "an orderly stop")
         pack(running.data_dir, target)
         make_killed(prefix, os.path.join(directory, "killed"), target.replace("format-", "killed-"))
+        subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
+        pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
     finally:
         shutil.rmtree(directory)
 

@@ -9,7 +9,9 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include <capnp/any.h>
 #include <capnp/schema.capnp.h>
+#include <capnp/serialize.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -205,6 +207,28 @@ TEST_CASE("text in JSON nests no deeper than it can be read", "[message_tree]") 
   for (int n = 0; n < 1000; ++n) wide += R"({"a": "[[[{{\"[["},)";
   CHECK(check_json_depth(wide));
   CHECK(check_json_depth("}}]]{}"));
+}
+
+TEST_CASE("the library can read every message that the shallow check accepts", "[durable]") {
+  capnp::MallocMessageBuilder builder;
+  auto pointers = builder.getRoot<capnp::AnyPointer>().initAsAnyStruct(1, 3).getPointerSection();
+  pointers[0].setAs<capnp::Text>("a text of some length");
+  pointers[2].setAs<capnp::Text>("1234567");
+  auto words = capnp::messageToFlatArray(builder);
+  const auto flat = std::as_writable_bytes(std::span{words.begin(), words.size()});
+  REQUIRE(is_shallow_struct(flat));
+  for (std::size_t size = 0; size < flat.size(); ++size) REQUIRE_FALSE(is_shallow_struct(flat.first(size)));
+  for (auto& changed : flat) {
+    const auto before = changed;
+    for (unsigned value = 0; value < 256; ++value) {
+      changed = static_cast<std::byte>(value);
+      if (!is_shallow_struct(flat)) continue;
+      capnp::FlatArrayMessageReader reader{words};
+      for (const auto one : reader.getRoot<capnp::AnyStruct>().getPointerSection())
+        REQUIRE_NOTHROW(one.getAs<capnp::Data>());
+    }
+    changed = before;
+  }
 }
 
 }  // namespace message_tree_test

@@ -48,7 +48,7 @@ def test_a_node_finds_what_older_ones_had_in_their_log_when_they_were_killed(t):
 def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
     if not t.suite.options.stored_actors:
         raise skip("no --stored-actors given")
-    for name, directory in each_store(t):
+    for name, directory in (*each_store(t), *each_store(t, "turns")):
         done = subprocess.run([t.suite.options.stored_actors, "show", directory], capture_output=True, text=True,
                               timeout=60, check=False)
         equal((done.returncode, done.stdout), (0, content.ACTORS), f"{name}: {done.stderr}")
