@@ -48,6 +48,8 @@ struct cluster_settings {
   // this.
   std::uint64_t busy_above = 0;
   discovery_settings discovery{};  // used to form the cluster if `nodes` is empty
+  unsigned link_threads =
+      0;  // threads for large transfers between nodes; 0 chooses by the number of CPU cores
 };
 
 namespace cluster {

@@ -2,12 +2,16 @@
 
 #include "access/group_record.hpp"
 #include "actors/run_here.hpp"
+#include "actors/woken_together.hpp"
 #include "broker/access_registry.hpp"
+#include "broker/queues/merged_messages.hpp"
 #include "cluster/failover/group_proxy.hpp"
 #include "cluster/failover/leader_sessions.hpp"
 #include "cluster/queues/guarded_forwarding.hpp"
 #include "cluster/queues/schema_gate.hpp"
 #include "cluster/schema/shared_schema.hpp"
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include <map>
 #include <set>
@@ -18,6 +22,23 @@ namespace {
 
 constexpr std::chrono::milliseconds finish_look_pause{5};
 constexpr unsigned finish_look_count_max = 200;
+
+// Joins the messages for each durable actor, and clears `to` of those that became part of an earlier one.
+void merge_by_actor(std::vector<std::vector<proxied_message>>& all) {
+  if (all.size() < 2) return;
+  boost::unordered_flat_map<std::uint64_t, proxied_message*> last_for;
+  for (auto& messages : all) {
+    for (auto& one : messages) {
+      if (one.to->path.empty()) continue;
+      auto& last = last_for[one.to->id.value];
+      if (last != nullptr && last->to == one.to && merge_messages(last->what, one.what)) {
+        one.to.reset();
+      } else {
+        last = &one;
+      }
+    }
+  }
+}
 
 }  // namespace
 
@@ -95,9 +116,12 @@ private:
       touched.insert(group);
       proxy_of(group).forward(one);
     };
+    merge_by_actor(all);
     guarded_forwarding guarded;
     for (auto& messages : all) {
-      for (auto& one : messages) guarded.forward(one, to_proxy);
+      for (auto& one : messages) {
+        if (one.to) guarded.forward(one, to_proxy);
+      }
     }
     for (const auto group : touched) proxy_of(group).send_gathered();
     guarded.finish();
@@ -114,6 +138,7 @@ private:
     if (come.lead.group == group_id{}) return way_.network.drop(from, "a frame has no Raft group");
     if (come.lead.step < lead_step::claim) return proxy_of(come.lead.group).on(from, come);
     const run_here mailboxes{way_.node.system};
+    const woken_together others;
     if (const auto found = leads_.find(come.lead.group); found != leads_.end()) found->second->on(from, come);
   }
 

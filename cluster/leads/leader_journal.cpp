@@ -1,6 +1,7 @@
 #include "cluster/leads/leader_journal.hpp"
 
 #include "actors/run_here.hpp"
+#include "actors/woken_together.hpp"
 #include "broker/journal/batch_work.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "persist/replicas/group_change.hpp"
@@ -20,6 +21,11 @@ constexpr std::size_t under_way_max = 2;
 constexpr std::size_t change_size_max = std::size_t{1} << 20;
 // Copying more would hold up the heartbeats on the cluster's thread: 500 MB took it over two seconds.
 constexpr std::size_t copied_size_max = std::size_t{4} << 20;
+// From this size on, a batch that finds no other waiting is encoded by its writer, which takes one of the five copies
+// of each message off the cluster's thread.
+constexpr std::size_t encoded_early_min = std::size_t{64} << 10U;
+// A batch that may linger waits this long for another one, with which it shares a round of replication.
+constexpr std::chrono::milliseconds batch_linger_time{10};
 
 mailbox_write write_of(write_batch& batch) noexcept {
   return {batch.mailbox, &batch.batch, batch.with ? &batch.with->writes : nullptr};
@@ -31,8 +37,8 @@ bool is_parcel_for_stream(const write_batch& batch) noexcept {
 
 // Actors and operators read these from the store's tables.
 bool is_read_from_tables(const atomic_writes& writes) noexcept {
-  return writes.has_turn() || !writes.timers.empty() || !writes.prune_events.empty() ||
-         !writes.binned.empty() || !writes.unbinned.empty();
+  return (writes.has_turn() && !writes.only_updates_state()) || !writes.timers.empty() ||
+         !writes.prune_events.empty() || !writes.binned.empty() || !writes.unbinned.empty();
 }
 
 // Whoever has the confirm of a new actor's first message finds that actor by its name.
@@ -61,7 +67,14 @@ std::string leader_journal::change_of(std::span<const mailbox_write> writes,
 
 void leader_journal::write(write_batch batch) {
   const auto size = work_of(batch);
-  auto change = size > copied_size_max ? change_of(std::array{write_of(batch)}, {}) : std::string{};
+  const auto is_alone = [this] {
+    const std::lock_guard guard{mutex_};
+    return waiting_.empty();
+  };
+  auto change =
+      size > copied_size_max || (size >= encoded_early_min && !batch.batch.appends.empty() && is_alone())
+          ? change_of(std::array{write_of(batch)}, {})
+          : std::string{};
   std::unique_lock held{mutex_};
   if (is_over_) return;
   // A stream has to get a parcel before it shows later sequences of its own, or its readers would pass the parcel by. The courier
@@ -70,8 +83,21 @@ void leader_journal::write(write_batch batch) {
   const auto place = is_parcel_for_stream(batch)
                          ? std::find_if(waiting_.begin(), waiting_.end(), is_of_stream)
                          : waiting_.end();
+  const bool may_linger = batch.may_linger;
   waiting_.insert(place, {std::move(batch), size, std::move(change)});
-  submit_soon(std::move(held));
+  if (!may_linger) return submit_soon(std::move(held));
+  if (!std::exchange(is_lingering_, true))
+    with_.network.post([self = shared_from_this()] { self->linger(); });
+}
+
+void leader_journal::linger() {
+  if (is_over_) return;
+  with_.network.after(batch_linger_time, [self = shared_from_this()] {
+    std::unique_lock held{self->mutex_};
+    self->is_lingering_ = false;
+    held.unlock();
+    self->submit_waiting();
+  });
 }
 
 void leader_journal::when_leading(std::function<void()> then) {
@@ -139,7 +165,7 @@ void leader_journal::submit_waiting() {
     // Drops go first and alone: a change drops last, and an outbox may have been used again.
     for (std::size_t size = 0; dropped_.empty() && !waiting_.empty() && size < change_size_max;
          waiting_.pop_front()) {
-      if (!batches.empty() && !waiting_.front().change.empty()) break;
+      if (!batches.empty() && waiting_.front().size > copied_size_max) break;
       size += waiting_.front().size;
       batches.push_back(std::move(waiting_.front()));
     }
@@ -172,7 +198,8 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   }
   // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.
   if (is_over_ || (writes.empty() && dropped.empty())) return;
-  const bool is_encoded = !is_full && dropped.empty() && !batches.front().change.empty();
+  const bool is_encoded =
+      !is_full && dropped.empty() && batches.size() == 1 && !batches.front().change.empty();
   auto change = is_encoded ? std::move(batches.front().change) : change_of(writes, dropped);
   with_.node.counters.bytes_written->inc(static_cast<std::int64_t>(change.size()));
   under_way_.push_back(std::move(sent));
@@ -186,6 +213,7 @@ void leader_journal::on_committed() {
   std::vector<sent_batch> later;
   {
     const run_here mailboxes{with_.node.system};
+    const woken_together others;
     for (auto& one : committed) {
       if ((one.what.with && is_read_from_tables(one.what.with->writes)) || is_of_new_actor(one.what)) {
         later.push_back(std::move(one));
@@ -200,6 +228,7 @@ void leader_journal::on_committed() {
       if (self->is_over_) return;
       auto all = std::move(self->unreadable_.front());
       self->unreadable_.pop_front();
+      const woken_together mailboxes;
       for (auto& one : all) self->answer(one);
     });
   }

@@ -49,7 +49,7 @@ private:
   struct waiting_batch {
     write_batch what;
     std::size_t size = 0;
-    std::string change{};  // a large batch is a change by itself, encoded by its writer
+    std::string change{};  // its writer has encoded this, in case the batch is a change by itself
   };
   struct sent_batch {
     write_batch what;
@@ -57,6 +57,7 @@ private:
   };
 
   void submit_soon(std::unique_lock<std::mutex> held);
+  void linger();
   void submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped);
   [[nodiscard]] std::string change_of(std::span<const mailbox_write> writes,
                                       std::span<const mailbox_id> dropped) const;
@@ -75,6 +76,7 @@ private:
   std::vector<mailbox_id> dropped_;
   std::vector<std::function<void()>> awaiting_lease_;
   bool is_due_ = false;                       // `submit_waiting` is posted, or follows the next commit
+  bool is_lingering_ = false;                 // a timer will call `submit_waiting`
   mutable std::atomic<bool> is_over_{false};  // a read that finds damage sets it, too
 };
 

@@ -5,6 +5,7 @@
 #include "cluster/links/loop.hpp"
 #include "cluster/links/non_peer_client.hpp"
 
+#include <sys/socket.h>
 #include <boost/asio/post.hpp>
 
 namespace posthorn::cluster::linking {
@@ -12,6 +13,12 @@ namespace {
 
 constexpr std::size_t handshake_size_max = std::size_t{64} << 10U;
 constexpr std::chrono::seconds handshake_time_max{5};
+// A smaller transfer is not worth two thread switches. Lending the others takes about two fifths off the cluster
+// thread's time for a replicated message of 1 KiB.
+constexpr std::size_t lent_size_min = std::size_t{64} << 10U;
+constexpr unsigned size_check_count = 16;
+
+bool would_block() noexcept { return errno == EAGAIN || errno == EINTR; }
 
 std::string_view as_text(std::span<const std::byte> octets) {
   return {reinterpret_cast<const char*>(octets.data()), octets.size()};
@@ -79,11 +86,20 @@ void connection::begin_handshake() {
 void connection::wait_for_octets() {
   if (phase_ == phase::closed) return;
   socket_.async_wait(tcp::socket::wait_read, [self = shared_from_this()](boost::system::error_code) {
-    self->guarded(direction::reading, [&] {
-      self->receive();
-      self->wait_for_octets();
-    });
+    self->guarded(direction::reading, [&] { self->on_readable(); });
   });
+}
+
+void connection::on_readable() {
+  is_read_deferred_ = is_lent_;
+  if (is_lent_) return;
+  if (size_checks_left_ != 0 && phase_ == phase::carrying && context_.link_threads) {
+    --size_checks_left_;
+    boost::system::error_code ignored;
+    if (socket_.available(ignored) >= lent_size_min) return lend(direction::reading, 0);
+  }
+  receive();
+  wait_for_octets();
 }
 
 void connection::receive() {
@@ -101,12 +117,41 @@ void connection::receive() {
   const auto wire = std::span{context_.wire}.first(size);
   if (phase_ == phase::carrying) {
     counted_->received += size;
+    if (size >= lent_size_min) size_checks_left_ = size_check_count;
   } else {
     handshake_size_ += size;
     if (handshake_size_ == size && turns_stranger_away(wire)) return;
     if (handshake_size_ > handshake_size_max) return fail(refused("its handshake is too long"));
   }
-  const auto decoded = decode(wire);
+  hand_on(decode(wire));
+}
+
+connection::transferred connection::receive_and_decrypt(int descriptor) {
+  thread_local std::vector<std::byte> buffer(connection_context::transfer_size);
+  const auto received = ::recv(descriptor, buffer.data(), buffer.size(), MSG_DONTWAIT);
+  if (received <= 0) return {.is_broken = received == 0 || !would_block()};
+  transferred out{.wire_size = static_cast<std::size_t>(received)};
+  for (std::span<const std::byte> wire{buffer.data(), out.wire_size}; !wire.empty();) {
+    const auto size = tls_.read(wire, std::span{*plain_}.subspan(out.plain_size));
+    if (!size) out.tls = size.error();
+    if (!size || *size == 0) break;
+    out.plain_size += *size;
+  }
+  return out;
+}
+
+void connection::on_decrypted(const transferred& done) {
+  if (done.is_broken) return fail({errc::unreachable, "the connection was closed"});
+  silence_ = {};
+  size_checks_left_ = size_check_count;
+  counted_->received += done.wire_size;
+  fault_site("link.reading", other().node.name);
+  const auto taken = lane_->read(std::span{*plain_}.first(done.plain_size), time_since_boot(), arrived_);
+  hand_on(taken ? done.tls : taken);
+  wait_for_octets();
+}
+
+void connection::hand_on(const result<void>& decoded) {
   // The lane has counted these frames, so they are delivered even if the connection has failed behind them.
   if (phase_ == phase::carrying) context_.owner.on_frames(*this, arrived_);
   arrived_.clear();
@@ -173,30 +218,44 @@ void connection::flush_soon() {
 }
 
 void connection::flush() {
-  will_flush_ = false;
-  if (phase_ == phase::closed) return;
-  auto& output = tls_.output();
-  result<void> written;
-  if (!greetings_out_.empty()) written = tls_.write(std::as_bytes(std::span{greetings_out_}));
-  greetings_out_.clear();
-  const auto now = time_since_boot();
-  while (written && lane_ != nullptr && lane_->wants_to_write() &&
-         output.size() < connection_context::transfer_size)
-    written = tls_.write(std::span{context_.plain}.first(lane_->write(context_.plain, now)));
-  if (!written) return fail(written.error());
-  if (lane_ != nullptr) fault_site("link.writing", other().node.name);
-
-  boost::system::error_code failure;
-  const auto size = socket_.write_some(boost::asio::buffer(output) + output_sent_, failure);
-  // The reading side finds a broken connection, too, after the last words that have come by it.
-  if (failure && failure != boost::asio::error::would_block) {
-    will_flush_ = true;
-    return;
+  is_flush_deferred_ = is_lent_;
+  if (is_lent_ || phase_ == phase::closed) return;
+  if (const auto greetings = std::exchange(greetings_out_, {}); !greetings.empty()) {
+    if (const auto written = tls_.write(std::as_bytes(std::span{greetings})); !written)
+      return fail(written.error());
   }
-  if (counted_ != nullptr) counted_->sent += size;
-  output_sent_ += size;
+  const auto now = time_since_boot();
+  std::size_t size = 0;
+  while (lane_ != nullptr && lane_->wants_to_write() &&
+         tls_.output().size() + size < connection_context::transfer_size)
+    size += lane_->write(std::span{*plain_}.subspan(size, tls_stream::record_size_max), now);
+  if (lane_ != nullptr) fault_site("link.writing", other().node.name);
+  if (size >= lent_size_min && context_.link_threads) return lend(direction::writing, size);
+  on_sent(encrypt_and_send(socket_.native_handle(), size));
+}
+
+connection::transferred connection::encrypt_and_send(int descriptor, std::size_t plain_size) {
+  for (std::size_t at = 0; at < plain_size; at += tls_stream::record_size_max) {
+    auto written =
+        tls_.write(std::span{*plain_}.subspan(at, std::min(plain_size - at, tls_stream::record_size_max)));
+    if (!written) return {.tls = std::move(written)};
+  }
+  const auto rest = std::string_view{tls_.output()}.substr(output_sent_);
+  const auto sent =
+      rest.empty() ? 0 : ::send(descriptor, rest.data(), rest.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  if (sent < 0) return {.is_broken = !would_block()};
+  return {.wire_size = static_cast<std::size_t>(sent)};
+}
+
+// `will_flush_` stays set until all output is sent.
+void connection::on_sent(const transferred& done) {
+  if (!done.tls) return fail(done.tls.error());
+  // The reading side finds a broken connection, too, after the last words that have come by it.
+  if (done.is_broken) return;
+  auto& output = tls_.output();
+  if (counted_ != nullptr) counted_->sent += done.wire_size;
+  output_sent_ += done.wire_size;
   if (output_sent_ < output.size()) {
-    will_flush_ = true;
     socket_.async_wait(tcp::socket::wait_write, [self = shared_from_this()](boost::system::error_code) {
       self->guarded(direction::writing, [&] { self->flush(); });
     });
@@ -204,8 +263,41 @@ void connection::flush() {
   }
   output.clear();
   output_sent_ = 0;
-  if (phase_ == phase::lingering) socket_.shutdown(tcp::socket::shutdown_send, failure);
+  will_flush_ = false;
+  boost::system::error_code ignored;
+  if (phase_ == phase::lingering) socket_.shutdown(tcp::socket::shutdown_send, ignored);
   if (lane_ != nullptr && lane_->wants_to_write()) flush_soon();
+}
+
+void connection::lend(direction during, std::size_t plain_size) {
+  expects(!is_lent_ && phase_ == phase::carrying,
+          "one link thread at a time borrows an established connection");
+  auto transfer = [self = shared_from_this(), back = socket_.get_executor(),
+                   descriptor = socket_.native_handle(), during, plain_size]() mutable {
+    transferred done;
+    std::exception_ptr thrown;
+    try {
+      done = during == direction::reading ? self->receive_and_decrypt(descriptor)
+                                          : self->encrypt_and_send(descriptor, plain_size);
+    } catch (...) {
+      thrown = std::current_exception();
+    }
+    boost::asio::post(
+        back, [owner = std::move(self), during, done, thrown] { owner->take_back(during, done, thrown); });
+  };
+  boost::asio::post(*context_.link_threads, std::move(transfer));
+  is_lent_ = true;
+}
+
+void connection::take_back(direction during, const transferred& done, const std::exception_ptr& thrown) {
+  is_lent_ = false;
+  if (phase_ == phase::closed) return close();
+  guarded(during, [&] {
+    if (thrown) std::rethrow_exception(thrown);
+    during == direction::reading ? on_decrypted(done) : on_sent(done);
+  });
+  if (is_read_deferred_) guarded(direction::reading, [this] { on_readable(); });
+  if (is_flush_deferred_) guarded(direction::writing, [this] { flush(); });
 }
 
 void connection::pass_time(std::chrono::microseconds passed, std::chrono::microseconds silence_max) {
@@ -213,6 +305,7 @@ void connection::pass_time(std::chrono::microseconds passed, std::chrono::micros
   age_ += passed;
   silence_ += passed;
   // The other side is not judged by what this side has not read yet.
+  if (is_lent_) return;
   if (silence_ > silence_max && has_begun_) guarded(direction::reading, [this] { receive(); });
   if (silence_ > silence_max || (is_shaking_hands() && age_ > handshake_time_max))
     fail({errc::unreachable, "it does not respond"});
@@ -229,6 +322,7 @@ void connection::linger(const result<store_id>& outcome) {
 }
 
 void connection::carry(lane& frames, traffic& counted) {
+  plain_ = std::make_unique_for_overwrite<plain_buffer>();
   phase_ = phase::carrying;
   lane_ = &frames;
   counted_ = &counted;
@@ -241,7 +335,12 @@ void connection::close() {
   lane_ = nullptr;
   counted_ = nullptr;
   boost::system::error_code ignored;
-  socket_.close(ignored);
+  // The number of the descriptor must not be reused while a link thread has it.
+  if (is_lent_) {
+    socket_.shutdown(tcp::socket::shutdown_both, ignored);
+  } else {
+    socket_.close(ignored);
+  }
 }
 
 void connection::fail(const error& why) {

@@ -10,13 +10,16 @@
 //
 // Ownership   shared with its pending socket operations. It does not call its owner after `linger` or
 //             `close`.
-// Threads     the cluster's.
+// Threads     the cluster's. For a large transfer, it lends its socket and TLS state to a link thread, which
+//             encrypts and sends, or receives and decrypts. It touches neither until they are returned.
 #pragma once
 
 #include "cluster/links/address.hpp"
 #include "cluster/links/dial_errors.hpp"
 #include "cluster/links/handshake_message.hpp"
 #include "cluster/links/tls_stream.hpp"
+
+#include <boost/asio/thread_pool.hpp>
 
 namespace posthorn::cluster::linking {
 
@@ -49,6 +52,7 @@ struct connection_context {
   connection_owner& owner;
   std::vector<std::byte> wire = std::vector<std::byte>(transfer_size);
   std::array<std::byte, tls_stream::record_size_max> plain{};
+  std::unique_ptr<boost::asio::thread_pool> link_threads{};  // if null, all transfers run inline
 };
 
 struct traffic {
@@ -89,16 +93,35 @@ public:
 private:
   enum class phase : std::uint8_t { securing, agreeing, lingering, carrying, closed };
 
+  // The outcome of one read or write of the socket.
+  struct transferred {
+    std::size_t wire_size = 0, plain_size = 0;
+    bool is_broken = false;
+    result<void> tls{};
+  };
+  // A read may complete a record that an earlier one began, and needs space for another to find that there is none.
+  using plain_buffer =
+      std::array<std::byte, connection_context::transfer_size + 2 * tls_stream::record_size_max>;
+
   template <class Work>
   void guarded(direction during, Work&& work);
   void on_connected(const tcp::endpoint& to, boost::system::error_code failure);
   void begin_handshake();
   void wait_for_octets();
+  void on_readable();
   void receive();
+  void on_decrypted(const transferred& done);
+  void hand_on(const result<void>& decoded);
   bool turns_stranger_away(std::span<const std::byte> first);
   result<void> decode(std::span<const std::byte> wire);
   result<void> read_greetings(std::span<const std::byte> plain);
   void flush();
+  void on_sent(const transferred& done);
+  void lend(direction during, std::size_t plain_size);
+  void take_back(direction during, const transferred& done, const std::exception_ptr& thrown);
+  // These two may run on a link thread.
+  transferred receive_and_decrypt(int descriptor);
+  transferred encrypt_and_send(int descriptor, std::size_t plain_size);
   void tell(const result<store_id>& outcome);
   void fail(const error& why);
 
@@ -111,6 +134,11 @@ private:
   std::chrono::microseconds age_{0}, silence_{0};
   bool has_begun_ = false, will_flush_ = false;
   std::size_t output_sent_ = 0;
+
+  std::unique_ptr<plain_buffer> plain_;  // null until it carries a lane
+  bool is_lent_ = false, is_read_deferred_ = false, is_flush_deferred_ = false;
+  unsigned size_checks_left_ =
+      0;  // after a large read, this many further ones first ask the socket for their size
 
   std::size_t handshake_size_ = 0;
   std::string greetings_in_, greetings_out_;

@@ -2,16 +2,19 @@
 
 #include "base/exception_text.hpp"
 #include "base/fault_injection.hpp"
+#include "base/processors.hpp"
 #include "base/readable_text.hpp"
 #include "cluster/links/dialer.hpp"
 #include "cluster/links/link.capnp.h"
 #include "cluster/links/link_listener.hpp"
 #include "cluster/links/peers.hpp"
 
+#include <pthread.h>
 #include <boost/asio/ip/host_name.hpp>
 
 #include <algorithm>
 #include <atomic>
+#include <future>
 #include <random>
 
 namespace posthorn::cluster {
@@ -37,6 +40,19 @@ bool tolerates_loss(topic which) {
 std::uint64_t draw_process() {
   std::random_device chance;
   return std::uint64_t{chance()} << 32U | chance() | 1U;
+}
+
+// Each connection uses one thread at a time, and each peer has two connections. On two cores, link threads cost a
+// tenth more CPU time and gain nothing.
+std::unique_ptr<boost::asio::thread_pool> start_link_threads(unsigned count) {
+  if (const auto cores = processors_at_hand(); count == 0 && cores >= 4) count = std::min(cores / 2, 8U);
+  if (count == 0) return nullptr;
+  // A thread inherits the name of the one that starts it.
+  const auto start = [count] {
+    ::pthread_setname_np(::pthread_self(), "cluster-link");
+    return std::make_unique<boost::asio::thread_pool>(count);
+  };
+  return std::async(std::launch::async, start).get();
 }
 
 // Adds to the sessions of `peers` what members need: numbers, topics, and the agreement that both sides serve.
@@ -80,6 +96,7 @@ public:
     if (told->is_any()) told->host = boost::asio::ip::host_name();
     if (told->port == 0) told->port = *port;
     self_.node.address = told->text();
+    link_thread_count_ = settings.link_threads;
     return {};
   }
 
@@ -97,6 +114,7 @@ public:
   }
 
   void start() override {
+    context_.link_threads = start_link_threads(link_thread_count_);
     beat(time_since_boot());
     loop_.start([this] { on_work_lost(); });
   }
@@ -105,6 +123,7 @@ public:
     const std::lock_guard lock{stop_mutex_};
     loop_.post([this] { take_leave(); });
     loop_.join();
+    if (context_.link_threads) context_.link_threads->join();
     door_.close();
     dialer_.close();
   }
@@ -393,6 +412,7 @@ private:
   std::map<topic, listener> listeners_;
   std::vector<numbered_store> members_;
   std::map<node_number, peer*> up_;
+  unsigned link_thread_count_ = 0;
   bool is_serving_ = false, is_stopping_ = false;
   std::mutex stop_mutex_;
 };

@@ -176,7 +176,7 @@ error tls_stream::failure() {
   if (alert == SSL_AD_INSUFFICIENT_SECURITY)
     return refused(
         "one of the two nodes has a secret file and the other a certificate: give all nodes the same kind");
-  if (proof_.shared_key) {
+  if (uses_secret_) {
     if (code == SSL_R_BINDER_DOES_NOT_VERIFY || alert == SSL_AD_ILLEGAL_PARAMETER ||
         alert == SSL_AD_DECRYPT_ERROR)
       return refused("it has a different secret: copy the same --cluster-secret-file to all nodes");

@@ -41,7 +41,8 @@ private:
   result<std::size_t> decrypt(std::span<std::byte> plain);
   error failure();
 
-  const credentials& proof_;
+  const credentials& proof_;  // is read only during the handshake, since a reload replaces it
+  const bool uses_secret_ = proof_.shared_key.has_value();
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
   std::span<const std::byte> input_;
   std::string output_;

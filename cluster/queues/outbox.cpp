@@ -79,6 +79,8 @@ public:
     }
     journal_batch batch;
     batch.erasures = std::exchange(taken_, {});
+    // The next message comes with a batch of the same journal, which then takes these erasures along.
+    if (waiting_.empty() && !expects_messages()) return writer_.write_lingering(std::move(batch));
     writer_.write(std::move(batch));
   }
 
@@ -88,6 +90,11 @@ private:
   // Senders wait through a stall of this many milliseconds, which covers a change of leader.
   static constexpr std::int64_t watched_stall_max = 1000;
   static constexpr std::uint64_t unknown = outbox_relay::no_receipt;
+
+  [[nodiscard]] bool expects_messages() const {
+    const std::lock_guard guard{port_.reserved_mutex};
+    return port_.reserved_count != 0;
+  }
 
   template <class Other>
   void handle(Other&) {}

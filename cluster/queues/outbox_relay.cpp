@@ -147,6 +147,13 @@ void outbox_relay::on(node_number from, const parcel& come) {
   for (std::size_t i = 0; i < count; ++i) sequences.add({come.letters[i].at, come.letters[i].at});
   const receipt next{key.second, key.first, std::max(last.number, first_receipt_in(node, group)) + 1,
                      sequences.ranges()};
+  // The mailboxes of clients end with this process, so their receipts need not outlast it. That saves an `ask` a commit.
+  if (!lead && is_outbox_for_actors(come.to.id) && is_name_of_client(come.to.name)) {
+    expects(taken->writes.transfers.empty(), "the mailbox of a client stores nothing");
+    client_receipts_[key] = next;
+    taken->hand_over();
+    return answer(next);
+  }
   auto mailbox = come.to.id;
   if (lead) {
     auto& record = taken->writes.records.emplace_back(record_for(key.second, key.first, group));
@@ -165,6 +172,7 @@ void outbox_relay::on(node_number from, const parcel& come) {
 
 // A mailbox that was not always replicated may have its last receipt in the table of its first leader.
 receipt outbox_relay::last_receipt(const route& key, const journal& in) const {
+  if (const auto found = client_receipts_.find(key); found != client_receipts_.end()) return found->second;
   const auto& store = way_.node.store;
   const auto& [from, to] = key;
   const auto wanted = record_for(to, from, in.group());

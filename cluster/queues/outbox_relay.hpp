@@ -73,6 +73,8 @@ private:
   // The routes whose next receipt is being written, each with the journal that writes it: a leader's or the
   // node's own.
   std::map<route, std::shared_ptr<journal>> writing_;
+  std::map<route, receipt>
+      client_receipts_;  // has one for each journal that has replied to a client of this node
 };
 
 }  // namespace posthorn::cluster

@@ -97,6 +97,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.discovery_password_file",
                                                                 "threads.io",
                                                                 "threads.actors",
+                                                                "threads.links",
                                                                 "otlp.endpoint",
                                                                 "otlp.headers_file",
                                                                 "otlp.ca_file",

@@ -113,6 +113,7 @@ std::optional<cluster_settings> cluster_settings_of(const settings& chosen) {
   wanted.keeps_queues = chosen.cluster_keeps_queues;
   wanted.is_standby = chosen.cluster_standby;
   wanted.groups_per_node = static_cast<unsigned>(chosen.cluster_groups_per_node);
+  wanted.link_threads = static_cast<unsigned>(chosen.threads_links);
   if (chosen.cluster_zone != "none") wanted.zone = chosen.cluster_zone;
   wanted.spreads = chosen.cluster_spread;
   wanted.spread_after = chosen.cluster_spread_after;

@@ -148,6 +148,8 @@ std::span<const setting> setting_table() {
        1024},
       {"threads", "actors", "--threads-actors", "N", "0", "actor threads (0: by CPU count)",
        &settings::threads_actors, 0, 1024},
+      {"threads", "links", "--threads-links", "N", "0", "link threads (0: by CPU count)",
+       &settings::threads_links, 0, 64},
       {"otlp", "endpoint", "--otlp-endpoint", "URL", "none", "OpenTelemetry collector for spans",
        &settings::otlp_endpoint},
       {"otlp", "headers_file", "--otlp-headers-file", "FILE", "none", "file with headers for the collector",

@@ -197,6 +197,7 @@ struct settings {
 
   std::uint64_t threads_io = 0;
   std::uint64_t threads_actors = 0;
+  std::uint64_t threads_links = 0;
 
   collector_url otlp_endpoint;
   std::optional<std::filesystem::path> otlp_headers_file, otlp_ca_file;

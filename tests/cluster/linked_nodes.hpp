@@ -59,12 +59,14 @@ struct linked_node {
 
   explicit linked_node(const node_plan& plan) : other{3 - plan.store} {
     const secret_file file{plan.secret};
-    auto opened =
-        tcp_links::open({.listen = "127.0.0.1:0", .secret_file = file.path, .down_after = plan.down_after},
-                        {"mq" + std::to_string(plan.store), "", {plan.store}, 1, {plan.cluster}},
-                        [this](severity level, const std::string& line) {
-                          if (level >= severity::warning) log += line + '\n';
-                        });
+    auto opened = tcp_links::open({.listen = "127.0.0.1:0",
+                                   .secret_file = file.path,
+                                   .down_after = plan.down_after,
+                                   .link_threads = plan.store == 1 ? 2U : 0U},
+                                  {"mq" + std::to_string(plan.store), "", {plan.store}, 1, {plan.cluster}},
+                                  [this](severity level, const std::string& line) {
+                                    if (level >= severity::warning) log += line + '\n';
+                                  });
     net = std::move(opened.value());
     net->listen_to_peers({[this](const node_identity&) { events += '('; },
                           [this](store_id) { events += ')'; }, [this](store_id, frame) { ++from_peers; },

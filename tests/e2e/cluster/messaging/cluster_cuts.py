@@ -29,7 +29,7 @@ def cut_and_mend(t, group, kind, one_way, is_silent):
 
 
 def test_a_link_is_cut_and_mended_under_load(t):
-    mq1, mq2 = group = cluster(t, 2, down_after=DOWN_AFTER, relayed=True)
+    mq1, mq2 = group = cluster(t, 2, ["--threads-links", "2"], down_after=DOWN_AFTER, relayed=True)
     flows = [flow(t, mq1, declare("classic", mq2, mq1)), flow(t, mq2, declare("quorum", mq1, mq2, **{"x-queue-type": "quorum"}))]
     cuts = [SILENT[n // 10 % 4] if n % 10 == 0 else BRIEF[(n - n // 10) % 4] for n in range(t.rounds(0))] or SILENT + 2 * BRIEF
     count = len(cuts)
