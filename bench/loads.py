@@ -42,6 +42,16 @@ def bare_syncs(count: int, pause: float = 0) -> list[float]:
     return sorted(times)
 
 
+def synced_bytes_per_second(seconds: float) -> float:
+    """Appends to a new file, and syncs after every 4 MiB."""
+    block, size, began = os.urandom(4 * MIB), 0, time.monotonic()
+    with tempfile.TemporaryFile(buffering=0) as file:
+        while time.monotonic() - began < seconds:
+            size += os.write(file.fileno(), block)
+            os.fdatasync(file.fileno())
+        return size / (time.monotonic() - began)
+
+
 def ask(broker: Broker, method: str, requests: list[dict[str, Any]]) -> None:
     with broker.node.connect() as connection:
         pipelined(connection.channel(), method, requests)

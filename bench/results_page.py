@@ -8,13 +8,15 @@ import re
 import statistics
 from collections.abc import Iterable, Sequence
 
-OWN, OLD, PEER = "Posthorn", "old", "peer"
+from threads import SINGLE_THREADS
+
+OWN, OLD, PEER, BASELINE = "Posthorn", "old", "peer", "baseline"
 BEGIN, END = "<!-- figures: begin -->", "<!-- figures: end -->"
 
 
 @dataclasses.dataclass
 class Results:
-    """Everything that one run measured. `samples` and `failures` are indexed by case, then by side: OWN, OLD or PEER."""
+    """Everything that one run measured. `samples` and `failures` are indexed by case, then by side, such as OWN."""
     command: str
     date: str
     machine: str
@@ -35,17 +37,22 @@ class Row:
 
 
 CONFIRMS, DELIVERIES = ("confirm p50", "confirm p99"), ("delivery p50", "delivery p99")
+REPLIES = ("reply p50", "reply p99")
 TABLES = {
     "One node, one queue": [
         Row("Throughput, 1 KiB, confirm window 1,000", "1k"),
         Row("Throughput, 100 bytes, confirm window 10,000", "100b-wide"),
         Row("Throughput, 1 KiB, confirm window 10,000, no consumer", "no-consumer"),
+        Row("Throughput, 100 bytes, confirm window 10,000, no consumer", "100b-stored"),
         Row("Throughput, 1 KiB, one publish at a time, no consumer", "one-at-a-time"),
         Row("Delivery latency at 2,000/s, p50 / p99", "latency", DELIVERIES),
         Row("Confirm latency at 2,000/s, p50 / p99", "latency", CONFIRMS)],
     "CPU time per message of 100 bytes": [
         Row("1 queue", "cpu-1-queue", ("cpu",)),
-        Row("1,000 queues", "cpu-1000-queues", ("cpu",))],
+        Row("1,000 queues", "cpu-1000-queues", ("cpu",)),
+        Row("10,000 queues", "cpu-10000-queues", ("cpu",)),
+        Row("A topic into 1,000 queues, per delivery", "cpu-topic", ("cpu",)),
+        Row("200 publishers, queues and consumers, at 2,000/s in total", "200-clients", ("cpu",))],
     "Resident memory": [
         Row("Empty node", "memory", ("empty",)),
         Row("Per idle connection with one channel", "memory", ("connection",)),
@@ -54,13 +61,31 @@ TABLES = {
         Row("Quorum queue on three nodes: throughput, confirm window 1,000", "replicated"),
         Row("Quorum queue: CPU time per message, all nodes together", "replicated", ("cpu",)),
         Row("Quorum queue: confirm latency at 1,000/s, p50 / p99", "replicated-latency", CONFIRMS),
+        Row("Quorum queue: one publish at a time, no consumer", "replicated-one"),
         Row("Quorum queue: pause after `kill -9` of the leader", "failover", ("pause",)),
         Row("Classic queue on another node: throughput, confirm window 1,000", "link")],
-    "1,000 durable actors": [
-        Row("Turns, with messages sent from outside", "turns"),
-        Row("Turns, when each turn sends to another actor", "turns-passed")],
-    "The disk, without a broker": [Row("One write and sync, p50", "disk", ("sync p50",))],
+    "Durable actors": [
+        Row("Turns of 1,000 actors, with messages sent from outside", "turns"),
+        Row("The same, replicated on three nodes", "turns-replicated"),
+        Row("Turns of 1,000 actors, when each turn sends to another actor", "turns-passed"),
+        Row("One `ask` at a time, p50 / p99", "ask", REPLIES),
+        Row("The same, replicated on three nodes", "ask-replicated", REPLIES),
+        Row("A million actors, each created by its first message", "created")],
+    "The disk, without a broker": [
+        Row("One write and sync, p50", "disk", ("sync p50",)),
+        Row("KiB appended, with a sync after every 4 MiB", "disk-stream")],
 }
+# The label, the case, and the prefix of its metrics: see threads.py.
+THREAD_ROWS = [
+    ("Standalone, 1 KiB with a consumer", "1k", ""),
+    ("Standalone, 1 KiB without a consumer", "no-consumer", ""),
+    ("Quorum queue, 1 KiB: leader", "replicated", ""),
+    ("Quorum queue, 1 KiB: follower", "replicated", "follower "),
+    ("The same with link threads: leader", "replicated-links", ""),
+    ("The same with link threads: follower", "replicated-links", "follower "),
+    ("Replicated turns: leader", "turns-replicated", ""),
+    ("Replicated turns: follower", "turns-replicated", "follower "),
+]
 HEADLINES = [
     Row("Persistent 1 KiB messages with confirms (those acked before their commit are never written)", "1k"),
     Row("The same without a consumer, so every message is written", "no-consumer"),
@@ -73,7 +98,7 @@ HEADLINES = [
     Row("Turns of durable actors", "turns"),
     Row("Memory of an empty node", "memory", ("empty",)),
 ]
-MANUAL_CASES = {row.case for rows in (*TABLES.values(), HEADLINES) for row in rows}
+MANUAL_CASES = {row.case for rows in (*TABLES.values(), HEADLINES) for row in rows} | {case for _, case, _ in THREAD_ROWS}
 
 
 def today() -> str:
@@ -95,6 +120,8 @@ def three_digits(value: float) -> str:
 def formatted(metric: str, value: float) -> str:
     if metric == "rate":
         return three_digits(value) + "/s"
+    if metric.endswith("share"):
+        return f"{value * 100:.0f} %"
     if metric in ("empty", "connection", "queue"):
         if value <= 0:
             return "no growth"  # A garbage collector can free more than the load allocates.
@@ -112,18 +139,34 @@ def cell(results: Results, row: Row, side: str) -> str:
 def run_counts(results: Results, row: Row, sides: Iterable[str]) -> str:
     counts = [f"{len(results.values(row.case, side, row.metrics[0]))}"
               + (" (one or more failed)" if side in results.failures.get(row.case, {}) else "") for side in sides]
+    counts = [each for each in counts if each != "0"] or ["0"]
     return counts[0] if len(set(counts)) == 1 else " and ".join(counts)
 
 
-def table(results: Results, title: str, rows: Sequence[Row], with_runs: bool = True) -> str:
+def markdown(lines: Iterable[Sequence[str]]) -> str:
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def thread_table(results: Results) -> str:
+    lines = [["CPU time per message, and share of its node", *(f"`{name}`" for name in SINGLE_THREADS), "The busiest fills a core at"],
+             ["---", *["---:"] * (len(SINGLE_THREADS) + 1)]]
+    for label, case, prefix in THREAD_ROWS:
+        costs = {name: statistics.median(values) for name in SINGLE_THREADS if (values := results.values(case, OWN, f"{prefix}{name} cpu"))}
+        cells = [cell(results, Row(label, case, (f"{prefix}{name} cpu", f"{prefix}{name} share")), OWN) if name in costs else ""
+                 for name in SINGLE_THREADS]
+        lines.append([label, *cells, formatted("rate", 1e6 / max(costs.values())) if costs else "not measured"])
+    return markdown(lines)
+
+
+def table(results: Results, title: str, rows: Sequence[Row], with_runs: bool = True, others: Sequence[str] = (PEER,)) -> str:
     def took_part(side: str) -> bool:
         return any(side in results.samples.get(row.case, {}) or side in results.failures.get(row.case, {}) for row in rows)
 
-    sides = [OWN, *filter(took_part, (OLD, PEER))]
+    sides = [OWN, *filter(took_part, others)]
     lines = [[title, *(results.versions.get(side, side) if side == PEER else side for side in sides), "Runs"],
              ["---", *["---:"] * (len(sides) + 1)]]
     lines += [[row.label, *(cell(results, row, side) for side in sides), run_counts(results, row, sides)] for row in rows]
-    return "\n".join(f"| {' | '.join(line if with_runs else line[:-1])} |" for line in lines)
+    return markdown(line if with_runs else line[:-1] for line in lines)
 
 
 def all_metrics(results: Results) -> str:
@@ -132,7 +175,7 @@ def all_metrics(results: Results) -> str:
     for case in results.samples | results.failures:
         metrics = dict.fromkeys(metric for samples in results.samples.get(case, {}).values() for each in samples for metric in each)
         rows += [Row(f"{case}: {metric}", case, (metric,)) for metric in metrics] or [Row(case, case)]
-    return table(results, "Case", rows)
+    return table(results, "Case", rows, others=(OLD, PEER, BASELINE))
 
 
 def origin(results: Results) -> str:
@@ -141,7 +184,8 @@ def origin(results: Results) -> str:
 
 def manual_block(results: Results) -> str:
     return "\n\n".join([f"{origin(results)} Each result is the median of its runs; a timed run lasts {results.seconds:g} s.",
-                        f"```sh\n{results.command}\n```", *(table(results, title, rows) for title, rows in TABLES.items())])
+                        f"```sh\n{results.command}\n```", *(table(results, title, rows) for title, rows in TABLES.items()),
+                        thread_table(results)])
 
 
 def readme_block(results: Results) -> str:

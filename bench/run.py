@@ -4,6 +4,7 @@
     bench/run.py --list
     bench/run.py --posthornd PATH --bench PATH [--only CASE,CASE] [--old PATH] [--peer PORT --peer-pid PID]
     bench/run.py --manual --posthornd PATH --bench PATH [--actors PATH] [--peer PORT --peer-pid PID]
+                 [--peer-cluster PORT] [--old PATH --old-actors PATH] [--baseline PATH]
     bench/run.py STUDY [OPTIONS]
 
 A case that fails is reported, and the others still run. The exit code is then 1.
@@ -23,11 +24,13 @@ from collections.abc import Iterator
 
 import launcher
 import results_page
-from cases import CASES, Case, Run, Sample
-from results_page import OLD, OWN, PEER, Results
+import targets
+from cases import CASES, Case, Run, Sample, traffic
+from results_page import BASELINE, OLD, OWN, PEER, Results
 
 HERE = pathlib.Path(__file__).resolve().parent
-MANUAL_SECONDS_MAX = 310
+MANUAL_SECONDS_MAX = 1800
+LONG_CASE_FACTOR = 8
 # Longer experiments, each with options and a report of its own. Each is the script of that name in this folder.
 STUDIES = ("compare", "versions", "instructions", "few", "across", "replicated", "shards", "everywhere", "curves", "lists", "watched",
            "answers_under_load")
@@ -53,13 +56,18 @@ def time_limit(seconds: float) -> Iterator[None]:
 def measure(chosen: argparse.Namespace, results: Results, case: Case, side: str, seconds_max: float) -> Sample:
     with contextlib.ExitStack() as running, time_limit(seconds_max):
         broker = None
-        if side == PEER:
+        posthornd, actors = (chosen.old, chosen.old_actors) if side == OLD else (chosen.posthornd, chosen.actors)
+        if side == PEER and case.launch is launcher.replicated:
+            broker = dataclasses.replace(launcher.peer(chosen.peer_cluster, [], chosen.bench), queue_type="quorum")
+        elif side == PEER:
             broker = launcher.peer(chosen.peer, [chosen.peer_pid] if chosen.peer_pid else [], chosen.bench)
+        elif side == BASELINE:
+            broker = running.enter_context(launcher.other_program(lambda *place: [chosen.baseline, *place, "elide"], chosen.bench))
         elif case.launch:
-            broker = running.enter_context(case.launch(chosen.old if side == OLD else chosen.posthornd, chosen.bench))
-        if broker and side not in results.versions:
+            broker = running.enter_context(case.launch(posthornd, chosen.bench))
+        if broker and side not in (*results.versions, BASELINE):
             results.versions[side] = launcher.version_of(broker.node.port)
-        sample = case.measure(Run(broker, case.options.split(), chosen.seconds, chosen.actors))
+        sample = case.measure(Run(broker, case.options.split(), chosen.seconds, actors, posthornd))
         if broker and broker.pids and side == PEER:
             broker.cpu_at_rest()  # Its cleanup must not slow down the next measurement.
     return sample
@@ -69,13 +77,17 @@ def schedule(chosen: argparse.Namespace) -> Iterator[tuple[str, str]]:
     """Yields case and side. Each round covers all cases, so a time limit costs repetitions before it costs a case."""
     for number in range(chosen.rounds):
         for name, case in CASES.items():
-            if name not in chosen.only:
+            if name not in chosen.only or (case.is_long and number > 0):
                 continue
             sides = [OWN]
-            if chosen.old and case.launch:
+            if chosen.old and not case.skips_old and (case.launch or case.runs_actors and chosen.old_actors):
                 sides.append(OLD)
             if chosen.peer and case.runs_on_peer and not (case.needs_fresh_broker and number > 0):
                 sides.append(PEER)
+            if chosen.peer_cluster and case.launch is launcher.replicated and case.measure is traffic:
+                sides.append(PEER)
+            if chosen.baseline and name == "1k":
+                sides.append(BASELINE)
             yield from ((name, side) for side in (reversed(sides) if number % 2 else sides))
 
 
@@ -89,7 +101,8 @@ def run_cases(chosen: argparse.Namespace, results: Results) -> None:
             continue
         timed_out = False
         try:
-            sample = measure(chosen, results, CASES[name], side, min(chosen.case_limit, deadline - began))
+            limit = chosen.case_limit * (LONG_CASE_FACTOR if CASES[name].is_long else 1)
+            sample = measure(chosen, results, CASES[name], side, min(limit, deadline - began))
             if sample:
                 results.samples.setdefault(name, {}).setdefault(side, []).append(sample)
             outcome = ", ".join(f"{metric} {results_page.formatted(metric, value)}" for metric, value in sample.items()) or "not measured"
@@ -104,7 +117,7 @@ def run_cases(chosen: argparse.Namespace, results: Results) -> None:
 
 
 def write_manual(root: pathlib.Path, results: Results) -> bool:
-    if not any(OWN in sides for name, sides in results.samples.items() if name != "disk"):
+    if not any(OWN in sides for name, sides in results.samples.items() if not name.startswith("disk")):
         print("no case has a result for Posthorn, so the manual is unchanged", file=sys.stderr)
         return False
     is_written = True
@@ -120,11 +133,13 @@ def write_manual(root: pathlib.Path, results: Results) -> bool:
 def command_line(chosen: argparse.Namespace) -> str:
     """Returns the command that repeats this run, without the paths and process ids of this machine."""
     words = ["bench/run.py", *(["--manual"] if chosen.manual else ["--only", ",".join(chosen.only)])]
-    for option in ("posthornd", "old", "bench", "actors"):
+    for option in ("posthornd", "bench", "actors", "old", "old_actors", "baseline"):
         if path := getattr(chosen, option):
-            words += [f"--{option}", pathlib.Path(path).name]
+            words += ["--" + option.replace("_", "-"), ("OLD/" if option.startswith("old") else "") + pathlib.Path(path).name]
     if chosen.peer:
         words += ["--peer", str(chosen.peer), *(["--peer-pid", "PID"] if chosen.peer_pid else [])]
+    if chosen.peer_cluster:
+        words += ["--peer-cluster", str(chosen.peer_cluster)]
     return shlex.join([*words, "--rounds", str(chosen.rounds), "--seconds", f"{chosen.seconds:g}"])
 
 
@@ -136,6 +151,9 @@ def parse_options() -> argparse.Namespace:
     add("--bench", metavar="PATH", help="the program `posthorn`, which generates the load")
     add("--actors", metavar="PATH", help="the program `bench_actors`; without it, durable actors are not measured")
     add("--old", metavar="PATH", help="another build of posthornd to compare with")
+    add("--old-actors", metavar="PATH", help="`bench_actors` with the library of that build")
+    add("--baseline", metavar="PATH", help="a minimal broker for the case 1k, which is started as `PATH PORT DIR elide`")
+    add("--peer-cluster", type=int, metavar="PORT", help="one of three nodes of the peer on 127.0.0.1, for the cases with quorum queues")
     add("--peer", type=int, metavar="PORT", help="a freshly started broker on 127.0.0.1 to compare with")
     add("--peer-pid", type=int, metavar="PID", help="the peer's process, to measure its CPU time and memory")
     add("--only", type=lambda text: text.split(","), metavar="CASES", help="comma-separated names from --list (default: all)")
@@ -150,8 +168,10 @@ def parse_options() -> argparse.Namespace:
     chosen = parser.parse_args()
     if not (chosen.list or chosen.load or chosen.posthornd and chosen.bench):
         parser.error("--posthornd and --bench are required")
-    if chosen.manual and (chosen.only or chosen.old):
-        parser.error("--manual measures a fixed set of cases on one build: omit --only and --old")
+    if chosen.manual and chosen.only:
+        parser.error("--manual measures a fixed set of cases: omit --only")
+    if chosen.old_actors and not chosen.old:
+        parser.error("--old-actors needs --old")
     chosen.only = chosen.only or [name for name in CASES if not chosen.manual or name in results_page.MANUAL_CASES]
     if unknown := [name for name in chosen.only if name not in CASES]:
         parser.error(f"unknown case {', '.join(unknown)}: see --list")
@@ -182,6 +202,7 @@ def main() -> int:
             print(results_page.all_metrics(results))
             return 130
     print(results_page.manual_block(results) if chosen.manual else results_page.all_metrics(results))
+    print("\n" + targets.report(results))
     is_written = not chosen.manual or write_manual(chosen.root, results)
     return 0 if is_written and not results.failures else 1
 

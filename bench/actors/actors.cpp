@@ -1,9 +1,14 @@
 // How fast the actors are: durable turns, plain sends, restarts, and a great many that sleep. Prints a table.
 //
-// Everything runs in this one process, so a figure has the cost of whoever feeds the actors in it.
-#include "broker/actor_registry.hpp"
+// Everything runs in this one process, so a figure has the cost of whoever feeds the actors in it. The file also
+// compiles with the release 113004a, for comparisons: see bench/README.md.
 #include "counter.capnp.h"
 #include "posthorn/node.hpp"
+#if __has_include("broker/actor_registry.hpp")
+#include "broker/actor_registry.hpp"
+#else
+#include "actors/durable/actor_registry.hpp"
+#endif
 
 #include <caf/all.hpp>
 
@@ -20,6 +25,8 @@
 #include <fstream>
 #include <functional>
 #include <future>
+#include <iostream>
+#include <limits>
 #include <memory>
 #include <mutex>
 #include <random>
@@ -39,6 +46,7 @@ struct settings {
   unsigned seconds = 5;
   std::uint32_t actors = 1000, sleepers = 1'000'000, feeders = 2;
   std::size_t window = 4000;
+  posthorn::cluster_settings cluster;  // without `listen`, the node is standalone
 };
 
 double seconds_since(steady::time_point then) {
@@ -107,6 +115,9 @@ auto counters(counters_state& seen, std::chrono::milliseconds idle_after) {
       .supervision(rules);
 }
 
+// In a cluster, the runner sends a line when all replicas are there, and another when it has read the CPU times.
+void await_runner() { std::cin.ignore(std::numeric_limits<std::streamsize>::max(), '\n'); }
+
 // A node on a new directory, which goes with it.
 struct bench_node {
   bench_node(const settings& s, const char* label, std::chrono::milliseconds idle_after = 0ms)
@@ -114,11 +125,17 @@ struct bench_node {
     std::filesystem::remove_all(directory);
     std::filesystem::create_directories(directory);
     seen.actors = s.actors;
-    auto started = posthorn::node::start({.data_directory = directory});
+    auto started = s.cluster.listen.empty() ? posthorn::node::start({.data_directory = directory}) : join(s);
     if (!started) throw std::runtime_error{started.error().text};
     node = std::move(*started);
     if (auto added = node->add(counters(seen, idle_after)); !added)
       throw std::runtime_error{added.error().text};
+    if (!s.cluster.listen.empty()) await_runner();
+  }
+  [[nodiscard]] posthorn::result<std::unique_ptr<posthorn::node>> join(const settings& s) const {
+    posthorn::broker_settings own{.data_directory = directory};
+    own.node_name = "actors";
+    return posthorn::node::start(own, s.cluster);
   }
   ~bench_node() {
     node.reset();
@@ -164,9 +181,21 @@ void turns(const settings& s) {
   const auto since = steady::now();
   std::this_thread::sleep_for(std::chrono::seconds{s.seconds});
   const auto rate = static_cast<double>(b.seen.turns.load() - before) / seconds_since(since);
-  over = true;
-  feeders.clear();
   row("durable turns, fed by 2 threads with 4,000 in flight each", text("%.0f/s", rate));
+  if (!s.cluster.listen.empty()) await_runner();
+  over = true;
+}
+
+void asks(const settings& s) {
+  bench_node b{s, "asks"};
+  std::vector<double> took;
+  for (const auto began = steady::now(); seconds_since(began) < s.seconds;) {
+    const auto since = steady::now();
+    if (!b.ask(1)) throw std::runtime_error{"an ask got no reply"};
+    took.push_back(seconds_since(since) * 1e6);
+  }
+  row("one ask at a time", text("%.0f us median, %.0f us p99", median(took), at_99_percent(took)));
+  if (!s.cluster.listen.empty()) await_runner();
 }
 
 // Each turn sends to the next actor: ten messages for each actor go round for ever.
@@ -312,7 +341,7 @@ void restarts(const settings& s) {
       text("%.3f ms median, %.3f ms p99", median(durable), at_99_percent(durable)));
 }
 
-void sleepers(const settings& s) {
+void sleepers(const settings& s, bool only_creates) {
   bench_node b{s, "sleepers", 500ms};
   const auto rss_before = memory("RssAnon");
   const auto began = steady::now();
@@ -328,6 +357,8 @@ void sleepers(const settings& s) {
   }
   for (auto& each : waiting) must(each);
   const auto made = seconds_since(began);
+  row("actors created", text("%.0f/s", s.sleepers / made));
+  if (only_creates) return;
   const auto awake = [&] {
     std::size_t count = 0;
     b.node->broker().context().actors->each_awake(
@@ -363,12 +394,16 @@ int main(int argc, char** argv) {
   CLI::App app{"Measures actors."};
   app.add_option("--data-dir", s.directory, "a directory for the stores, on the disk to be measured")
       ->required();
-  app.add_option("--case", s.cases, "turns, passed, sends, restarts, sleepers")->delimiter(',');
+  app.add_option("--case", s.cases, "turns, passed, asks, sends, restarts, created, sleepers")
+      ->delimiter(',');
   app.add_option("--seconds", s.seconds, "of each rate")->capture_default_str();
   app.add_option("--actors", s.actors)->capture_default_str();
   app.add_option("--sleepers", s.sleepers)->capture_default_str();
   app.add_option("--window", s.window)->capture_default_str();
   app.add_option("--feeders", s.feeders)->capture_default_str();
+  app.add_option("--cluster", s.cluster.listen, "HOST:PORT for the other nodes; bench/run.py starts them");
+  app.add_option("--cluster-nodes", s.cluster.nodes)->delimiter(',');
+  app.add_option("--cluster-secret-file", s.cluster.secret_file);
   CLI11_PARSE(app, argc, argv);
   try {
     for (const auto& each : s.cases) {
@@ -376,7 +411,8 @@ int main(int argc, char** argv) {
       if (each == "passed") passed(s);
       if (each == "sends") sends(s);
       if (each == "restarts") restarts(s);
-      if (each == "sleepers") sleepers(s);
+      if (each == "asks") asks(s);
+      if (each == "sleepers" || each == "created") sleepers(s, each == "created");
     }
   } catch (const std::exception& e) {
     std::fprintf(stderr, "bench_actors: %s\n", e.what());

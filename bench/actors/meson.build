@@ -3,8 +3,10 @@ bench_actors_capnp = custom_target('counter.capnp', input: 'counter.capnp',
 bench_actors_schema = static_library('bench_actors_schema', bench_actors_capnp, dependencies: capnp_dep,
   build_by_default: false,
   override_options: warnings_off, cpp_args: '-w')
+# The same allocator as in a service from `posthorn new`. A sanitizer brings its own.
+bench_allocator = get_option('sanitize') == 'none' ? dependency('jemalloc', required: false) : declare_dependency()
 executable('bench_actors', 'actors.cpp', build_by_default: false,
-  dependencies: [posthorn_api_dep, cli11_dep, caf_dep, boost_dep,
+  dependencies: [bench_allocator, posthorn_api_dep, cli11_dep, caf_dep, boost_dep,
     declare_dependency(link_with: bench_actors_schema, sources: bench_actors_capnp[1],
       include_directories: include_directories('.', is_system: true))])
 executable('shard_node', 'shard_node.cpp', build_by_default: false,
