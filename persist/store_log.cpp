@@ -158,6 +158,13 @@ bool store::write_into_log(const commit_request& request) {
     --flood_commits_left_;
     if (request.mailboxes.size() == 1) return false;
   }
+  // Tests of programs crash a turn at these points, and expect that nothing of it is kept.
+  if (settings_.at_point &&
+      std::ranges::any_of(request.mailboxes, [](const auto& m) { return m.with != nullptr; })) {
+    for (const auto* point : {"commit.topology_written", "commit.messages_written", "commit.actors_written",
+                              "commit.all_written"})
+      settings_.at_point(point);
+  }
   const bool is_written = log_.write(request.mailboxes, settings_.at_point);
   const std::lock_guard guard{recent_mutex_};
   if (!is_written) {

@@ -214,6 +214,7 @@ TEST_CASE("wrong use of a test cluster fails with a reason, and leaves it usable
   c.crash(1);
   CHECK_THROWS_WITH(c.add(accounts()), ContainsSubstring("call repair() first"));
   c.repair();
+  c.run();  // A confirmed message is durable, but its turn may still be to come.
   CHECK(balance_of(c, "account/anna") == 3);
 }
 
