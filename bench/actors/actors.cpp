@@ -1,6 +1,6 @@
 // How fast the actors are: durable turns, plain sends, restarts, and a great many that sleep. Prints a table.
 //
-// Everything runs in this one process, so a figure has the cost of whoever feeds the actors in it. The file also
+// Everything runs in this one process, so each result includes the cost of the senders. The file also
 // compiles with the release 113004a, for comparisons: see bench/README.md.
 #include "counter.capnp.h"
 #include "posthorn/node.hpp"
