@@ -67,11 +67,12 @@ list_test_packages() {
   if wants package; then packages+=(debootstrap iproute2 lintian); fi
   # pylint, too, reads pika.
   if wants checks smoke install dashboard e2e cluster suites; then packages+=(amqp-tools python3-pika); fi
+  if wants checks e2e cluster; then packages+=(python3-paho-mqtt python3-stomp python3-websocket); fi
   if wants install; then packages+=(curl); fi
   if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants e2e cluster; then
-    packages+=(btrfs-progs fish iproute2 nftables prometheus python3-prometheus-client zsh)
+    packages+=(btrfs-progs fish iproute2 mosquitto-clients nftables prometheus python3-prometheus-client zsh)
     packages+=(librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
@@ -129,6 +130,7 @@ check_foreign_system() {
     if wants tidy; then tools+=(clang-tidy); fi
     if wants smoke dashboard e2e cluster suites; then tools+=(amqp-publish) modules+=(pika); fi
     if wants dashboard e2e cluster suites; then tools+=(node npm); fi
+    if wants e2e cluster; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket); fi
     if wants suites; then modules+=(celery kombu gevent tornado); fi
     for tool in "${tools[@]}"; do
       command -v "$tool" >/dev/null || missing+=("$tool")

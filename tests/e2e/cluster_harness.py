@@ -123,16 +123,17 @@ def disagreement(names, views):
 
 
 class cluster:
-    """Nodes mq1, mq2, … that have each other in their lists. `options` and `environment` go to each."""
+    """Nodes mq1, mq2, … that have each other in their lists. `options`, `environment` and `listeners` go to each."""
 
     member_type = member
 
-    def __init__(self, t, count=3, options=(), environment=None, down_after=None, relayed=False, start=True, label="cluster"):
+    def __init__(self, t, count=3, options=(), environment=None, down_after=None, relayed=False, start=True, label="cluster", listeners=()):
         if t.suite.peer:
             raise skip("needs nodes of its own")
         self.t, self.directory, self.nodes = t, os.path.join(t.directory, label), []
         self.options = [*options, *(["--cluster-down-after", f"{round(down_after * 1000)}ms"] if down_after else [])]
         self.environment, self.secret_file = environment, write_secret(self.directory)
+        self.listeners = listeners
         self.relays = relays(t.random.random()) if relayed else None
         if relayed:
             t.on_exit(self.relays.close)
@@ -153,7 +154,7 @@ class cluster:
         """Makes one more node, whose list has all so far and itself. It is not started."""
         folder = f"mq{len(self.nodes) + 1}"
         made = self.member_type(binary or self.t.suite.posthornd, os.path.join(self.directory, folder), name or folder, self.secret_file,
-                                options=[*self.options, *options], environment=self.environment)
+                                options=[*self.options, *options], environment=self.environment, listeners=self.listeners)
         made.installed_command = os.path.join(os.path.dirname(self.t.suite.posthornd), "posthorn")
         if self.relays:
             made.address = f"127.0.0.1:{self.relays.before(made)}"

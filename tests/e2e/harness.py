@@ -61,11 +61,14 @@ def closes(code, text, kind="channel", within=None):
 
 
 class node:
-    """One posthornd process on its own data directory and ports."""
+    """One posthornd process on its own data directory and ports.
+
+    `listeners` names further ports by their flags, such as "mqtt" or "web-stomps"; `ports` maps each name to its number.
+    """
 
     layers = {}  # The environment of every node has these, unless its test preloads another layer.
 
-    def __init__(self, binary, directory, environment=None, options=(), amqp_host="127.0.0.1", command_prefix=()):
+    def __init__(self, binary, directory, environment=None, options=(), amqp_host="127.0.0.1", command_prefix=(), listeners=()):
         self.binary, self.directory = binary, directory
         self.data_dir = os.path.join(directory, "data")
         self.log_path = os.path.join(directory, "node.log")
@@ -73,6 +76,7 @@ class node:
         self.command_prefix = list(command_prefix)
         self.amqp_host = amqp_host
         self.port, self.http_port = free_port(), free_port()
+        self.ports = {name: free_port() for name in listeners}
         self.process = None
         self.front = self.home = self  # Clients are on the one, and queues on the other; they differ in pairs.py.
         self.all = [self]  # These are the processes that it stands for.
@@ -80,9 +84,10 @@ class node:
 
     def command(self):
         host = f"[{self.amqp_host}]" if ":" in self.amqp_host else self.amqp_host
+        listeners = [word for name, port in self.ports.items() for word in (f"--{name}", f"127.0.0.1:{port}")]
         return self.command_prefix + [self.binary, "--amqp", f"{host}:{self.port}", "--http",
                                       f"127.0.0.1:{self.http_port}", "--data-dir", self.data_dir, "--log-level",
-                                      "info", *self.options]
+                                      "info", *listeners, *self.options]
 
     def spawn(self):
         with open(self.log_path, "ab") as log:

@@ -56,6 +56,7 @@ class pair(harness.node):
     def spawn(self):
         self.home.stop()  # It still runs if the front has ended by itself.
         self.front.port, self.front.http_port, self.home.data_dir = self.port, self.http_port, self.data_dir
+        self.front.ports = self.ports
         self.front.options, self.home.options = [*self.options, *self.front_options], without_own_ports(self.options)
         for each in (self.home, self.front):
             each.environment, each.command_prefix = self.environment, self.command_prefix

@@ -27,6 +27,7 @@ class trio(harness.node):
     def spawn(self):
         self.stop()  # The others still run if the first has ended by itself.
         self.front.port, self.front.http_port, self.front.data_dir = self.port, self.http_port, self.data_dir
+        self.front.ports = self.ports
         for each in self.all:
             each.options = self.options if each is self.front else [*without_own_ports(self.options), *self.other_options]
             each.environment, each.command_prefix = self.environment, self.command_prefix
