@@ -56,6 +56,10 @@ node_counters::node_counters(caf::actor_system& system) {
   }
   ack_waits_expired = counter("store-ack-waits-expired",
                               "Times that a queue deferred a write for an ack that came too late.");
+  scanned =
+      counter("messages-scanned", "Messages that queues and streams examined for selectors and browsers.");
+  browsed = counter("messages-browsed", "Copies of messages that were sent to browsers.");
+  scheduled = counter("messages-scheduled", "Publishes with the header x-scheduled-delay.");
   bytes_written = counter("store-written", "Bytes of messages written to the store.", "bytes");
   constexpr double bounds[] = {0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0};
   commit_seconds = registry.histogram_singleton<double>(

@@ -265,7 +265,8 @@ struct consumer_cancelled {
   bool took_too_long = false;
   // The queue's node is down: all that the consumer holds went back, and its answers count for nothing.
   bool is_lost = false;
-  bool may_return = false;  // the queue has a new port, at which its connection enters the consumer again
+  bool may_return = false;     // the queue has a new port, at which its connection enters the consumer again
+  bool is_browse_end = false;  // The consumer is a browser, and has received its last message.
 };
 struct close_connection {
   std::string reason;

@@ -1,10 +1,21 @@
 #include "broker/node_context.hpp"
 
 #include "actors/simulation.hpp"
+#include "broker/schema_log.hpp"
 
 #include <cstdlib>
 
 namespace posthorn {
+
+bool node_context::members_support_gateways() const noexcept {
+  constexpr std::uint16_t gateways_protocol = 7;
+  return schema == nullptr || schema->protocol() >= gateways_protocol;
+}
+
+refusal node_context::needs_upgrade(std::string_view feature) {
+  return {refusal::kind::precondition_failed,
+          std::string{feature} + " is not available until all members of the cluster are upgraded"};
+}
 
 void node_context::at_fault_point(std::string_view point) {
   if (simulated != nullptr) return simulated->reached(point);

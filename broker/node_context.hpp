@@ -64,6 +64,10 @@ struct node_counters {
   caf::telemetry::dbl_histogram* commit_seconds;
   caf::telemetry::int_counter* actor_events[8];  // by supervisor_effects::event_kind
   caf::telemetry::int_counter* ack_waits_expired;
+  caf::telemetry::int_counter*
+      scanned;  // messages that queues and streams examined for selectors and browsers
+  caf::telemetry::int_counter* browsed;
+  caf::telemetry::int_counter* scheduled;
 
   void count(supervisor_effects::event_kind kind) noexcept {
     actor_events[static_cast<std::size_t>(kind)]->inc();
@@ -153,6 +157,11 @@ struct node_context {
   [[nodiscard]] bool is_home(mailbox_id id) const noexcept {
     return others == nullptr || home_of(id) == number;
   }
+  // Returns true if every member supports MQTT, STOMP, selectors, browsing and scheduled delivery. That is always
+  // so on a standalone node, and once true it stays true.
+  [[nodiscard]] bool members_support_gateways() const noexcept;
+  // The reason to give a client that asks for one of these, such as "MQTT", too early.
+  [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 
   // Users, permissions and policies: broker/access_registry.hpp. Fixed before the first actor.
   std::shared_ptr<access_port> access;

@@ -16,4 +16,9 @@ struct Envelope {
   byKeyAlone @7 :Bool;  # its keys were replaced by one: what CC and BCC name does not count any more
   failures @8 :UInt16;  # deliveries that failed in the queues that gave it up
   fanOut @9 :UInt32;  # not 0: it goes to several mailboxes. Messages of about the same time have numbers near each other
+  text @10 :Bool;  # the body is UTF-8 text
+  origin @11 :UInt8;  # the publisher's protocol: `message_origin` in mailbox/message/envelope.hpp
+  # The metadata in the encoding of that protocol's gateway. Its bytes precede those of the body. An envelope without it
+  # has only four pointers.
+  native @12 :Data;
 }

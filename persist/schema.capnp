@@ -32,6 +32,7 @@ struct BindingRecord {  # stands under its id
   toExchange @3 :Bool;
   routingKey @4 :Data;
   arguments @5 :Data;
+  selects @6 :Bool;  # the argument x-selector applies; before format 13 it was ignored
 }
 
 struct StateRecord {  # a durable actor after its last turn; stands under its path

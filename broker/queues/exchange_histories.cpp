@@ -29,6 +29,7 @@ void exchange_histories::replay(const binding_definition& to, const topology& wh
   const auto messages = history->second.messages();  // a copy: they may pass the same exchange once more
   std::map<std::shared_ptr<queue_port>, arrived> parcels;
   for (const auto& message : messages) {
+    if (to.selector && !to.selector->matches(message->properties())) continue;
     std::vector<queue_ptr> targets;
     std::vector<std::string_view> passed;
     if (next != nullptr) {

@@ -376,6 +376,22 @@ void mailbox_actor::load() {
 
 void mailbox_actor::dispatch(std::int64_t now) {
   limits_.take_room();
+  if (box_.has_selectors()) [[unlikely]]
+    return dispatch_with_selectors(now);
+  dispatch_plain(now);
+}
+
+void mailbox_actor::dispatch_with_selectors(std::int64_t now) {
+  if (!letters_.some_wait()) box_.forget_selected();
+  scan_budget budget;
+  const auto read = reader();
+  box_.select(mailbox::select_pass::before_dispatch, budget, read, fx(), now);
+  dispatch_plain(now);
+  box_.select(mailbox::select_pass::after_dispatch, budget, read, fx(), now);
+  node_.counters.scanned->inc(static_cast<std::int64_t>(budget.count));
+}
+
+void mailbox_actor::dispatch_plain(std::int64_t now) {
   box_.dispatch(fx(), now);
   while (fx().load) {
     load();

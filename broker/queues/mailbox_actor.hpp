@@ -118,6 +118,9 @@ protected:
   void publish_counts(std::int64_t now);
 
   void load();
+  [[nodiscard]] mailbox::store_reader reader() const {
+    return [this](const load_request& request) { return writer_.load(request); };
+  }
   queue_peers::peer& peer_of(connection_id id, const connection_actor& handle) {
     return peers_.at(self_, id, handle, watches_peers_);
   }
@@ -172,6 +175,8 @@ private:
   void release_noted(std::uint64_t batch) {
     if (noted_.release(fx(), batch)) hand_over();
   }
+  void dispatch_plain(std::int64_t now);
+  void dispatch_with_selectors(std::int64_t now);
   [[nodiscard]] bool lingers();
   [[nodiscard]] bool defers_write();
   [[nodiscard]] bool only_publishers_wait() const noexcept;

@@ -10,6 +10,7 @@
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
+#include "mailbox/queue/browser.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <algorithm>
@@ -107,14 +108,17 @@ private:
     }
   }
 
-  void end_run(std::int64_t) override {
+  void end_run(std::int64_t now) override {
+    if (!browsers_.empty()) [[unlikely]]
+      serve_browsers(now);
     // They hear of it behind all that they still got.
     if (!late_.empty()) [[unlikely]] {
       for (const auto id : std::exchange(late_, {})) tell_timeout(id);
     }
     constexpr std::uint64_t few = 8;
     const bool hands_out_little = box_.ready_count() <= few || box_.consumer_count() == 0;
-    port_.is_brief.store(hands_out_little && !box_.may_load(), std::memory_order_relaxed);
+    port_.is_brief.store(hands_out_little && !box_.may_load() && browsers_.empty(),
+                         std::memory_order_relaxed);
   }
 
   void export_deliveries() {
@@ -161,6 +165,9 @@ private:
     }
     fault_site("mailbox.answered", port_.described);
     for (const auto& g : message.grants) box_.grant(g.to, g.bytes);
+    for (auto& one : browsers_) {
+      for (const auto& g : message.grants) one.spec.credit += g.to == one.spec.id ? g.bytes : 0;
+    }
     run();
   }
 
@@ -256,6 +263,10 @@ private:
 
   // False: the queue is in exclusive use.
   bool enter(consume& request) {
+    if (request.consumer.browses()) {
+      add_browser(request);
+      return true;
+    }
     const bool exclusive = request.exclusive && !port_.is_quorum;  // a quorum queue ignores it [amqp 38]
     const bool taken =
         exclusive_consumer_ || (exclusive && (box_.consumer_count() > 0 || rules_->single_active));
@@ -333,6 +344,7 @@ private:
   }
 
   void forget_consumer(consumer_id id) {
+    std::erase_if(browsers_, [id](const queue_browser& one) { return one.spec.id == id; });
     if (watched_.by == id) watched_ = {};
     last_used_ = node_.now();
     if (exclusive_consumer_ == id) exclusive_consumer_.reset();
@@ -345,6 +357,39 @@ private:
   void tell_timeout(consumer_id id) {
     node_.counters.consumer_timeouts->inc();
     if (const auto* found = peers_.find(id)) self_->send(found->of->handle, consumer_cancelled{id, true});
+    forget_consumer(id);
+  }
+
+  // --- browsers, which the mailbox does not count as consumers ---
+
+  void add_browser(const consume& request) {
+    peers_.enter(self_, request).acknowledges = false;
+    sequence last{port_.last_sequence.load(std::memory_order_relaxed)};
+    if (records_) last = std::min(last, {box_.first_unwritten().value - 1});
+    browsers_.push_back({request.consumer, last});
+  }
+
+  void serve_browsers(std::int64_t now) {
+    scan_budget budget;
+    std::vector<consumer_id> ended;
+    for (auto& one : browsers_) {
+      const auto* known = peers_.find(one.spec.id);
+      if (known == nullptr) continue;  // The queue is removed.
+      auto copies = one.read(box_, reader(), budget, now);
+      node_.counters.browsed->inc(static_cast<std::int64_t>(copies.size()));
+      if (!copies.empty()) self_->send(known->of->handle, deliver{std::move(copies)});
+      known->request->consumer = one.spec;  // A rebuilt queue continues from here.
+      if (one.is_done()) ended.push_back(one.spec.id);
+    }
+    std::rotate(browsers_.begin(), browsers_.begin() + 1, browsers_.end());
+    for (const auto id : ended) end_browser(id, /*is_complete=*/true);
+    node_.counters.scanned->inc(static_cast<std::int64_t>(budget.count));
+    if (budget.is_spent()) arm_expiry(now, now);
+  }
+
+  void end_browser(consumer_id id, bool is_complete) {
+    self_->send(peers_.find(id)->of->handle,
+                consumer_cancelled{.consumer = id, .is_browse_end = is_complete});
     forget_consumer(id);
   }
 
@@ -417,6 +462,8 @@ private:
   [[nodiscard]] bool is_retiring() const noexcept { return port_.retires != queue_port::retirement::none; }
 
   void retire() {
+    // A browser would start from the beginning at the new port, so it is cancelled instead.
+    while (!browsers_.empty()) end_browser(browsers_.back().spec.id, /*is_complete=*/false);
     const auto consumers = peers_.consumer_ids();
     noted_.give_all_back(box_);
     for (const auto id : consumers) box_.cancel_consumer(id);
@@ -495,8 +542,7 @@ private:
   }
 
   void claim(consumer_id holder, const std::vector<sequence_range>& which) {
-    box_.claim(
-        holder, which, [this](const load_request& request) { return writer_.load(request); }, node_.now());
+    box_.claim(holder, which, reader(), node_.now());
   }
 
   // The node's bin lists the entries of the queues that it leads.
@@ -527,7 +573,8 @@ private:
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
   std::optional<consumer_id> exclusive_consumer_;
-  std::vector<consumer_id> late_;  // whose time for an answer is over, in this run
+  std::vector<consumer_id> late_;        // whose time for an answer is over, in this run
+  std::vector<queue_browser> browsers_;  // in the order of their turns
   bool had_consumer_ = false, has_listed_bin_ = false;
   struct watched_delivery {
     consumer_id by{};  // none: nothing is watched

@@ -12,6 +12,7 @@
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/removed_queue.hpp"
 #include "broker/queues/salvaged_state.hpp"
+#include "broker/queues/scheduled_delivery.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/target_capacity.hpp"
 #include "broker/queues/vhost.hpp"
@@ -266,14 +267,17 @@ private:
     std::vector<std::string_view> histories;
   };
 
-  // The queues that it goes to from here; each of them with the port that takes it.
-  destinations targets_of(const envelope_ptr& message) {
+  // The queues that it goes to from here; each of them with the port that takes it. A scheduled message
+  // starts from the exchange to which it was published.
+  destinations targets_of(const envelope_ptr& message, bool was_scheduled = false) {
     destinations out;
     const auto vhost = origin_.vhost.lock();
     if (!vhost) return out;
     const auto& where = out.where = vhost->snapshot();
     const auto* exchange = where->find_exchange(origin_.name);
     if (exchange == nullptr || exchange->definition.id != port_.id) return out;
+    if (was_scheduled) exchange = where->find_exchange(message->exchange());
+    if (exchange == nullptr) return out;
     std::vector<queue_ptr> queues;
     where->route(*exchange, message->routing_key(), message->properties(), queues,
                  {.chance = node_.next_chance(),
@@ -288,6 +292,9 @@ private:
         out.without_kind = queue->name;
       }
     }
+    // The default exchange leads to durable actors, too.
+    if (queues.empty() && exchange->definition.name.empty() && node_.actors_vhost.lock() == vhost)
+      out.ports = node_.actors->route(*where, *message, {});
     return out;
   }
 
@@ -386,11 +393,16 @@ private:
       return;
     }
     (*next)->set_trace_mark(message->trace_mark());
-    const auto to = targets_of(*next);
+    const auto to = targets_of(*next, is_scheduler(*port_.exchange) && is_scheduled(message->properties()));
     const auto size = (*next)->body().size();
     if (const auto full = blocker_of(id, to, size)) {
       waiting_.block(id, full->id);
       if (waiting_.first_blocked_by(full->id) == id) blockers_[full->id] = {full, to.where, id, size};
+      return;
+    }
+    if (to.ports.empty() && may_be_for_unknown_kind(**next, now)) {
+      waiting_.block(id, port_.id);
+      blockers_.try_emplace(port_.id);
       return;
     }
     waiting_.take(id, fx_);
@@ -400,6 +412,12 @@ private:
                     "' are dropped, because this program lacks its kind: add the kind, or unbind the actor");
     }
     send_on(*next, to, true, now);
+  }
+
+  // A scheduled message can name an actor without a binding, which `waits_for_kinds` does not see.
+  [[nodiscard]] bool may_be_for_unknown_kind(const envelope& message, std::int64_t now) const {
+    return now < started_at_ + kinds_wait_max && message.exchange().empty() &&
+           message.routing_key().find('/') != std::string_view::npos;
   }
 
   // Returns a target that is full or that an earlier message waits for, or null if the message can go on.
@@ -851,7 +869,8 @@ private:
   bool is_going_on_ = false;    // a tick goes on with what an operator cancels
   bool is_polling_ = false;     // A `poll_tick` will come.
   bool has_taken_over_ = false, is_removed_ = false, is_gone_ = false;
-  std::int64_t waits_for_kinds_until_ = node_.now() + kinds_wait_max, next_look_ = 0;
+  const std::int64_t started_at_ = node_.now();
+  std::int64_t waits_for_kinds_until_ = started_at_ + kinds_wait_max, next_look_ = 0;
   bool has_told_of_kind_ = false;
 };
 

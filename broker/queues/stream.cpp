@@ -395,7 +395,9 @@ private:
       load();
       log_.dispatch(out_);
     }
-    if (!out_.load) return;
+    const auto scanned = std::exchange(log_.budget(), {});
+    if (scanned.count != 0) node_.counters.scanned->inc(static_cast<std::int64_t>(scanned.count));
+    if (!out_.load && !scanned.is_spent()) return;
     // It asks again when its turn comes.
     out_.load.reset();
     if (!std::exchange(going_on_, true)) self_->send(self_, tick{next_chunk_tick});

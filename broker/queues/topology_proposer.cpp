@@ -17,6 +17,22 @@ constexpr std::size_t imported_at_once_max = 128;
 
 refusal undecided(const error& why) { return {refusal::kind::resource_error, why.text}; }
 
+// An older member would route by a new binding without its selector.
+std::optional<refusal> enable_selector(topology_command& command, const node_context& node,
+                                       const vhost_port& vhost) {
+  auto* binding = std::get_if<bind>(&command);
+  if (binding == nullptr || binding->arguments.find(selector_argument) == std::string::npos)
+    return std::nullopt;
+  binding->selects = true;
+  if (node.members_support_gateways()) return std::nullopt;
+  topology trial{*vhost.snapshot()};
+  topology::changes changes;
+  if (auto no = trial.on(*binding, changes)) return no;
+  binding->selects = false;
+  if (changes.empty() || !std::get<binding_added>(changes.back()).binding->selector) return std::nullopt;
+  return node_context::needs_upgrade(selector_argument);
+}
+
 void reply_to_asker(const connection_actor& asker, reply what) {
   if (asker) caf::anon_send(asker, std::move(what));
 }
@@ -56,6 +72,7 @@ std::optional<vhost_message> topology_proposer::take_interrupted() {
 
 void topology_proposer::on(topology_request asked) {
   name_actor(asked.command);
+  if (auto no = enable_selector(asked.command, node_, port_)) return answer(asked, {std::move(no)});
   fault_site("vhost.proposing", port_.name());
   if (!askers_.contains(asked.from) && !is_about_a_leaving_queue(asked.command)) {
     if (const auto outcome = try_out(asked.command); !outcome.has_changed) {
@@ -199,6 +216,10 @@ void topology_proposer::go_on(running_import& import) {
     auto& command = commands[import.next];
     if (is_there(*port_.snapshot(), command)) continue;
     name_actor(command);
+    if (const auto no = enable_selector(command, node_, port_)) {
+      import.refused.push_back(described(command) + ": " + no->text);
+      continue;
+    }
     if (what.commands.empty()) {
       const auto outcome = try_out(command);
       if (outcome.refused) import.refused.push_back(described(command) + ": " + outcome.refused->text);

@@ -250,6 +250,7 @@ private:
       if (const auto actor = actor_named(declare->name)) declare->actor = actor->id;
     } else if (auto* binding = std::get_if<bind>(&command)) {
       binding->id = node_context::next_id<binding_id>(node_.last_binding);
+      binding->selects = true;
       if (binding->kind == destination_kind::queue) binding->actor = actor_named(binding->destination);
     }
   }

@@ -55,6 +55,7 @@ public:
   std::shared_ptr<supervisor> queues;      // fixed before anyone else knows the port
   std::shared_ptr<supervisor> exchanges;   // the same; of those that keep something
   std::shared_ptr<quota_account> account;  // the same
+  queue_ptr scheduler;                     // the same; see scheduled_delivery.hpp
 
 private:
   std::string name_;

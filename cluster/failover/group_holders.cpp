@@ -35,8 +35,9 @@ void group_holders::share(holder& one, const std::shared_ptr<channel_limit>& lim
 
 void group_holders::on_request(const port_ptr& to, call_message& request) {
   if (auto* wish = std::get_if<consume>(&request)) {
-    // A stream refuses a reader that does not acknowledge.
-    if (!to->stream) wish->consumer.is_answered_by_proxy = !std::exchange(wish->consumer.acknowledges, true);
+    // A stream refuses a reader that does not acknowledge, and a browser gets only copies.
+    if (!to->stream && !wish->consumer.browses())
+      wish->consumer.is_answered_by_proxy = !std::exchange(wish->consumer.acknowledges, true);
     auto& one = enter(to, *wish);
     if (wish->limit) share(one, wish->limit);
   } else if (auto* fetch = std::get_if<fetch_message>(&request)) {
@@ -165,7 +166,13 @@ void group_holders::on(deliver& message) {
     auto* to = find(first->to);
     if (to == nullptr) continue;  // its channel is closed, and the queue will hear of that
     const sequence_range which{first->at, std::prev(end)->at};
-    to->messages.add(which);
+    if (!to->as.consumer.browses()) {
+      to->messages.add(which);
+    } else if (to->consumes) {
+      to->as.consumer.browse_from = {which.last.value + 1};
+    } else {
+      continue;
+    }
     to->as.consumer.credit -= static_cast<std::int64_t>(size);
     if (to->queue->stream) to->next_offset = offset_of(which.last) + 1;
     if (!to->consumes || to->as.consumer.is_answered_by_proxy) {

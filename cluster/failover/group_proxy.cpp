@@ -216,6 +216,7 @@ void group_proxy::on_news(traffic& come) {
     if (const auto* told = std::get_if<settled>(&news->what)) {
       on_settled(told->settlements);
     } else {
+      shift_expiries(news->what, -way_.node.clock.cluster_ahead());
       unpermitted_.push_back(std::move(*news));
     }
   }

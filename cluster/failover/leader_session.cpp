@@ -145,6 +145,7 @@ void leader_session::tell(client_news news) {
   if (const auto* told = std::get_if<settled>(&news.what)) {
     settlements_.insert(settlements_.end(), told->settlements.begin(), told->settlements.end());
   } else {
+    shift_expiries(news.what, way_.node.clock.cluster_ahead());
     news_.emplace_back(std::move(news));
   }
 }

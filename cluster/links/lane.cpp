@@ -8,7 +8,7 @@ namespace {
 
 // A larger body follows its envelope, so that the receiver copies it as it comes and never all at once.
 constexpr std::size_t inner_body_size_max = std::size_t{32} << 10U;
-constexpr std::size_t envelope_size_max = inner_body_size_max + envelope::properties_size_max + 1024;
+constexpr std::size_t envelope_size_max = inner_body_size_max + envelope::metadata_size_max;
 constexpr std::size_t envelope_count_max = (std::size_t{1} << 24U) - 1;
 
 // A frame has its sizes and its head. An envelope has its sizes, itself, and a body that follows it.
@@ -19,12 +19,6 @@ std::size_t weight_of(const frame& one) {
   std::size_t weight = 96 + one.head.size() * sizeof(capnp::word);
   for (const auto& carried : one.envelopes) weight += carried->footprint();
   return weight;
-}
-
-envelope_builder builder_like(const envelope& model, std::size_t body_size) {
-  return {model.exchange(),   model.routing_key(),
-          model.properties(), model.persistent(),
-          body_size,          {model.dead_lettered(), model.by_key_alone(), model.failures()}};
 }
 
 std::span<const std::byte> take_front(std::span<const std::byte>& octets, std::size_t size_max) {
@@ -63,7 +57,7 @@ std::span<const std::byte> frame_writer::part(const addressed_frame& from) {
   switch ((part_ - frame_parts) % envelope_parts) {
     case 0:
       if (!is_large) return sizes(one.bytes().size(), 0);
-      bodiless_ = builder_like(one, 0).finish();
+      bodiless_ = envelope_builder{one, 0}.finish();
       return sizes(bodiless_->bytes().size(), one.body().size());
     case 1: return is_large ? bodiless_->bytes() : one.bytes();
     default: return is_large ? one.body() : std::span<const std::byte>{};
@@ -144,7 +138,7 @@ result<bool> frame_reader::read_envelope(std::span<const std::byte>& octets) {
     made_.content.envelopes.push_back(std::move(*one));
     return expect_next_envelope();
   }
-  large_ = builder_like(**one, body_size);
+  large_ = envelope_builder{**one, body_size};
   next_ = expecting::body;
   return true;
 }

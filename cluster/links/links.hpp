@@ -50,7 +50,8 @@ enum class topic : std::uint8_t {
   copies = 10,
   standby = 14,
   clocks = 20,
-  crashes = 37
+  crashes = 37,
+  gateways = 44
 };
 
 // Topics that are not bulk use the connection for small frames.

@@ -107,6 +107,18 @@ void receive_call(queue_call& call, const connection_actor& from, connection_id 
       call.what);
 }
 
+void shift_expiries(news_message& news, std::int64_t by) {
+  const auto shift = [by](delivery& one) {
+    if (one.expires_at != 0 && __builtin_add_overflow(one.expires_at, by, &one.expires_at))
+      one.expires_at = INT64_MAX;
+  };
+  if (auto* some = std::get_if<deliver>(&news)) {
+    for (auto& one : some->deliveries) shift(one);
+  } else if (auto* answer = std::get_if<reply>(&news)) {
+    if (auto* got = std::get_if<fetched>(&answer->what); got != nullptr && got->message) shift(*got->message);
+  }
+}
+
 std::string home_is_down(node_number home, const queue_port& proxy) {
   return "home node " + quoted_name(proxy.origin->node.others->name_of(home)) + " of " +
          (proxy.durable ? "durable " : "") + proxy.described + " is down or inaccessible";

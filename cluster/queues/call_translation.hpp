@@ -47,6 +47,10 @@ void end_stand_in(const connection_actor& handle);
 void receive_call(queue_call& call, const connection_actor& from, connection_id by, limit_copies& limits,
                   const node_clock& clock);
 
+// Expiry times of deliveries travel in cluster time: the sender adds its `cluster_ahead`, and the receiver subtracts
+// its own.
+void shift_expiries(news_message& news, std::int64_t by);
+
 // Returns the error message that rejects a request to a single-replica queue whose owner node is down.
 [[nodiscard]] std::string home_is_down(node_number home, const queue_port& proxy);
 

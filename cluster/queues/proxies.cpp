@@ -123,6 +123,7 @@ void proxies::on_gone(client_key key) {
 void proxies::on(node_number from, client_news& news) {
   const auto found = clients_.find(news.client);
   if (found == clients_.end()) return;
+  shift_expiries(news.what, -way_.node.clock.cluster_ahead());
   if (auto* some = std::get_if<deliver>(&news.what)) {
     holders_.let_through(some->deliveries);
   } else if (const auto* told = std::get_if<settled>(&news.what)) {

@@ -69,6 +69,7 @@ void remote_clients::pass_on(node_number to, connection_id heard_by, client_news
   const auto& clients = nodes_[to].clients;
   const auto found = clients.find(news.client);
   if (found == clients.end() || found->second.id != heard_by) return;
+  shift_expiries(news.what, way_.node.clock.cluster_ahead());
   if (auto* told = std::get_if<settled>(&news.what)) {
     for (auto& one : told->settlements) one.by = of_connection(found->second.client, one.by);
   }

@@ -129,6 +129,8 @@ struct Traffic {
     exclusive @7 :Bool;
     reading @8 :Reading;  # of a stream
     answeredByProxy @9 :Bool;
+    selector @10 :Data;
+    browseFrom @11 :UInt64;  # 0 unless it is a browser
   }
   struct Reading {
     from @0 :UInt8;  # 0: first, 1: last, 2: next, 3: offset, 4: time
@@ -147,6 +149,7 @@ struct Traffic {
         consumer @4 :UInt64;
         tookTooLong @5 :Bool;
         mayReturn @14 :Bool;
+        browseEnd @17 :Bool;
       }
       done @6 :Void;
       refused :group {
@@ -173,6 +176,7 @@ struct Traffic {
     redelivered @3 :Bool;
     attempts @4 :UInt16;
     returns @5 :UInt16;
+    expiresAt @6 :Int64;  # in cluster time; 0 if it never expires
   }
   struct Settlement {
     publisher @0 :UInt64;

@@ -64,8 +64,14 @@ private:
             {all<std::string>(r.getFilter()), r.getUnfiltered()}};
   }
   delivery get(Traffic::Delivery::Reader r) {
-    return {{r.getTo()},        {r.getAt()},     message_at(r.getMessage()),
-            r.getRedelivered(), r.getAttempts(), r.getReturns()};
+    return {{r.getTo()},
+            {r.getAt()},
+            message_at(r.getMessage()),
+            r.getRedelivered(),
+            r.getAttempts(),
+            r.getReturns(),
+            false,
+            r.getExpiresAt()};
   }
   settlement get(Traffic::Settlement::Reader r) {
     if (r.getLast() < r.getFirst()) fault_ = "a range that ends before it begins";
@@ -84,6 +90,12 @@ private:
         r.getExclusive()};
     if (r.getTimeout() >= 0) out.consumer.timeout = std::chrono::milliseconds{r.getTimeout()};
     out.consumer.is_answered_by_proxy = r.getAnsweredByProxy();
+    out.consumer.browse_from = {r.getBrowseFrom()};
+    if (auto selector = message_selector::parse(text_of(r.getSelector()))) {
+      out.consumer.selector = std::move(*selector);
+    } else {
+      fault_ = "an invalid selector";
+    }
     if (r.hasReading()) out.reading = std::make_shared<const stream_reading>(get(r.getReading()));
     return out;
   }
@@ -125,8 +137,11 @@ private:
       case News::CANCELLED: {
         // A queue that gets a new port takes back all that is held.
         const auto told = r.getCancelled();
-        return consumer_cancelled{
-            {told.getConsumer()}, told.getTookTooLong(), told.getMayReturn(), told.getMayReturn()};
+        return consumer_cancelled{{told.getConsumer()},
+                                  told.getTookTooLong(),
+                                  told.getMayReturn(),
+                                  told.getMayReturn(),
+                                  told.getBrowseEnd()};
       }
       case News::DONE: return reply{token, done{}, r.getFirstOffset()};
       case News::REFUSED:

@@ -99,6 +99,7 @@ private:
     to.setRedelivered(one.redelivered);
     to.setAttempts(one.attempts);
     to.setReturns(one.returns);
+    to.setExpiresAt(one.expires_at);
   }
   static void put(Traffic::Settlement::Builder to, const settlement& one) {
     to.setPublisher(one.by.value);
@@ -136,6 +137,8 @@ private:
     if (m.consumer.timeout) consumer.setTimeout(m.consumer.timeout->count());
     consumer.setExclusive(m.exclusive);
     consumer.setAnsweredByProxy(m.consumer.is_answered_by_proxy);
+    if (m.consumer.selector) consumer.setSelector(as_data(m.consumer.selector->text()));
+    consumer.setBrowseFrom(m.consumer.browse_from.value);
     if (m.reading) put(consumer.initReading(), *m.reading);
   }
   static void put(Call to, const cancel_consumer& m) { to.setCancel(m.consumer.value); }
@@ -169,6 +172,7 @@ private:
     cancelled.setConsumer(m.consumer.value);
     cancelled.setTookTooLong(m.took_too_long);
     cancelled.setMayReturn(m.may_return);
+    cancelled.setBrowseEnd(m.is_browse_end);
   }
   void put(News to, const reply& m) {
     to.setToken(m.token);

@@ -3,6 +3,7 @@
 #include "cluster/links/frame.hpp"
 #include "cluster/schema/shared_schema.capnp.h"
 #include "cluster/schema/topology_difference.hpp"
+#include "mailbox/routing/binding_arguments.hpp"
 
 #include <kj/debug.h>
 
@@ -76,6 +77,7 @@ void put_command(wire::SharedCommand::Builder to, const topology_command& comman
     to.setNamesActor(queue->actor.value != 0);
   } else if (const auto* binding = std::get_if<bind>(&command)) {
     put_binding(to.initBind(), *binding);
+    to.getBind().setSelects(binding->selects);
     to.setConnection(binding->by.value);
     to.setNamesActor(binding->actor != nullptr);
   } else {
@@ -100,6 +102,7 @@ void put_shared_vhost(wire::SharedImage::Vhost::Builder to, const shared_vhost& 
   put_each(to.initBindings(length_of(bindings)), bindings, [](auto one, const auto& binding) {
     put_binding(one, *binding);
     one.setDurable(binding->durable);
+    one.setSelects(binding->selector != nullptr);
     one.setId(binding->id.value);
   });
   put_each(to.initTransients(length_of(vhost.transients)), vhost.transients, [](auto one, const auto& named) {
@@ -281,6 +284,7 @@ topology_command command_in(wire::SharedCommand::Reader from) {
   }
   if (from.isBind()) {
     auto out = binding_in<bind>(from.getBind());
+    out.selects = from.getBind().getSelects();
     out.by = {from.getConnection()};
     if (from.getNamesActor())
       out.actor = std::make_shared<const queue_definition>(actor_placeholder(out.destination));
@@ -311,6 +315,7 @@ shared_vhost vhost_in(wire::SharedImage::Vhost::Reader from) {
   for (const auto one : from.getBindings()) {
     auto binding = std::make_shared<binding_definition>(binding_in<binding_definition>(one));
     binding->durable = one.getDurable();
+    if (one.getSelects()) binding->selector = stored_selector(binding->arguments);
     binding->id = {one.getId()};
     topology::changes made;
     out.where.follow(binding_added{std::move(binding)}, made);

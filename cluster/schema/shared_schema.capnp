@@ -34,6 +34,7 @@ struct SharedBinding {
   arguments @4 :Data;
   durable @5 :Bool;  # false in a command
   id @6 :UInt64;     # 0 in a command
+  selects @7 :Bool;  # the argument x-selector applies; never set before the members' protocol 7
 }
 
 struct SharedRecord {

@@ -10,11 +10,6 @@ namespace {
 // A length of 0 says that the real one follows in two octets.
 constexpr std::size_t address_at = 3, long_address_at = 5;
 
-envelope_ptr same_but_for(std::span<const std::byte> properties, const envelope& message) {
-  return make_envelope(message.exchange(), message.routing_key(), properties, message.persistent(),
-                       message.body(), {message.dead_lettered(), message.by_key_alone(), message.failures()});
-}
-
 }  // namespace
 
 envelope_ptr with_address(std::string_view to, const envelope& message) {
@@ -24,7 +19,7 @@ envelope_ptr with_address(std::string_view to, const envelope& message) {
   if (is_long) big_endian::append(properties, static_cast<std::uint16_t>(to.size()));
   properties += to;
   properties.append(reinterpret_cast<const char*>(message.properties().data()), message.properties().size());
-  return same_but_for(std::as_bytes(std::span{properties}), message);
+  return copy_envelope(message, {.properties = std::as_bytes(std::span{properties})});
 }
 
 result<addressed_message> take_address(const envelope& addressed) {
@@ -37,7 +32,7 @@ result<addressed_message> take_address(const envelope& addressed) {
   }
   if (size == 0 || all.size() < at + size) return corrupted("a message has no destination");
   return addressed_message{{reinterpret_cast<const char*>(all.data()) + at, size},
-                           same_but_for(all.subspan(at + size), addressed)};
+                           copy_envelope(addressed, {.properties = all.subspan(at + size)})};
 }
 
 }  // namespace posthorn

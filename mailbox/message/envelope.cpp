@@ -29,6 +29,10 @@ std::span<const std::byte> as_bytes(std::string_view text) noexcept {
 
 // This root pointer says: one word of data and four pointers follow at once.
 constexpr std::uint64_t own_root = std::uint64_t{4} << 48U | std::uint64_t{1} << 32U;
+// With native metadata, a fifth pointer follows.
+constexpr std::uint64_t native_root = own_root + (std::uint64_t{1} << 48U);
+constexpr std::size_t native_field = 4;
+constexpr unsigned origin_mask = 0x1FU;
 
 // Every envelope begins with these seven words of Cap'n Proto's encoding, and the bytes of its fields follow in their order.
 // The library reads them but does not write them: its builder took 6 % of a busy node's time. A test holds both to the same bytes.
@@ -44,9 +48,10 @@ constexpr std::size_t fixed_size = sizeof(head);
 static_assert(fixed_size == 7 * word_size);
 
 // The bit of a Bool is its place among the Bools of envelope.capnp.
-std::uint16_t flags_of(bool persistent, const envelope_marks& marks) noexcept {
+std::uint16_t flags_of(bool persistent, const envelope_marks& marks, const envelope_source& source) noexcept {
   return static_cast<std::uint16_t>((persistent ? 1U : 0U) | (marks.dead_lettered ? 2U : 0U) |
-                                    (marks.by_key_alone ? 8U : 0U));
+                                    (marks.by_key_alone ? 8U : 0U) | (source.text ? 16U : 0U) |
+                                    static_cast<unsigned>(source.origin) << 8U);
 }
 
 // The pointer of a field to `size` bytes, which stand `offset` bytes behind the beginning of the head.
@@ -59,7 +64,8 @@ std::uint64_t pointer_to_bytes(std::size_t field, std::size_t offset, std::size_
 bool has_own_layout(std::span<const std::byte> bytes) noexcept {
   constexpr std::uint32_t one_segment = 0;
   return std::memcmp(bytes.data(), &one_segment, sizeof one_segment) == 0 &&
-         std::memcmp(bytes.data() + word_size, &own_root, word_size) == 0;
+         (std::memcmp(bytes.data() + word_size, &own_root, word_size) == 0 ||
+          std::memcmp(bytes.data() + word_size, &native_root, word_size) == 0);
 }
 
 }  // namespace
@@ -75,9 +81,17 @@ void envelope::destroy(const envelope* e) noexcept {
   ::operator delete(const_cast<envelope*>(e));
 }
 
+envelope::part envelope::native_part() const noexcept {
+  std::uint64_t pointer = 0;
+  std::memcpy(&pointer, words() + fixed_size, word_size);
+  const auto words_between = (pointer & 0xFFFF'FFFFU) >> 2U;
+  return {static_cast<std::uint32_t>(fixed_size + (words_between + 1) * word_size),
+          static_cast<std::uint32_t>(pointer >> 35U)};
+}
+
 result<envelope_ptr> envelope::read(std::span<const std::byte> stored) {
   if (stored.size() < fixed_size || stored.size() % word_size != 0 ||
-      stored.size() > body_size_max + properties_size_max + 1024) {
+      stored.size() > body_size_max + metadata_size_max) {
     return corrupted("an envelope cannot have " + std::to_string(stored.size()) + " bytes");
   }
   boost::intrusive_ptr<envelope> made{allocate(stored.size())};
@@ -104,6 +118,17 @@ result<envelope_ptr> envelope::read(std::span<const std::byte> stored) {
     made->is_fanned_out_ = fields.getFanOut() != 0;
     made->marks_ = {fields.getDeadLettered(), fields.getByKeyAlone(),
                     std::max<std::uint16_t>(fields.getFailures(), fields.getDeliveredBefore() ? 1 : 0)};
+    if (fields.getOrigin() > static_cast<std::uint8_t>(message_origin::stomp))
+      return corrupted("an envelope has an unknown origin");
+    made->origin_ = fields.getOrigin() & origin_mask;
+    made->is_text_ = fields.getText();
+    if (fields.hasNative()) {
+      const auto native = part_of(fields.getNative());
+      if (stored.size() == fixed_size || native.size > native_size_max ||
+          made->native_part().offset != native.offset || made->native_part().size != native.size)
+        return corrupted("an envelope's native metadata is misplaced or too large");
+      made->has_native_ = true;
+    }
   } catch (const kj::Exception& e) {
     return corrupted(std::string{"not an envelope: "} + e.getDescription().cStr());
   }
@@ -120,15 +145,20 @@ std::uint32_t envelope::fan_out_number() const {
   return reader.getRoot<wire::Envelope>().getFanOut();
 }
 
-envelope_builder::envelope_builder(std::string_view exchange, std::string_view routing_key,
-                                   std::span<const std::byte> properties, bool persistent,
-                                   std::size_t body_size, const envelope_marks& marks)
-    : missing_{body_size} {
+// It is inlined, so that the constructor without a source pays nothing for one.
+[[gnu::always_inline]] inline void envelope_builder::begin(std::string_view exchange,
+                                                           std::string_view routing_key,
+                                                           std::span<const std::byte> properties,
+                                                           bool persistent, const envelope_marks& marks,
+                                                           const envelope_source& source) {
+  const auto body_size = missing_;
   expects(exchange.size() <= envelope::name_size_max && routing_key.size() <= envelope::name_size_max &&
-              properties.size() <= envelope::properties_size_max && body_size <= envelope::body_size_max,
+              properties.size() <= envelope::properties_size_max && body_size <= envelope::body_size_max &&
+              source.native.size() <= envelope::native_size_max,
           "an envelope's parts are within their limits");
-  const std::size_t body_offset = fixed_size + rounded_up(exchange.size()) + rounded_up(routing_key.size()) +
-                                  rounded_up(properties.size());
+  std::size_t offset = source.native.empty() ? fixed_size : fixed_size + word_size;
+  const std::size_t body_offset = offset + rounded_up(exchange.size()) + rounded_up(routing_key.size()) +
+                                  rounded_up(properties.size()) + rounded_up(source.native.size());
   const std::size_t size = body_offset + rounded_up(body_size);
   made_.reset(envelope::allocate(size));
   auto& made = *made_;
@@ -138,9 +168,8 @@ envelope_builder::envelope_builder(std::string_view exchange, std::string_view r
   if (body_size % word_size != 0) std::memset(words + size - word_size, 0, word_size);
 
   head first{.segment_words = static_cast<std::uint32_t>(size / word_size - 1),
-             .flags = flags_of(persistent, marks),
+             .flags = flags_of(persistent, marks, source),
              .failures = marks.failures};
-  std::size_t offset = fixed_size;
   const auto reserve = [&](std::size_t field, std::size_t field_size) -> envelope::part {
     if (field_size == 0) return {};
     first.fields[field] = pointer_to_bytes(field, offset, field_size);
@@ -155,12 +184,48 @@ envelope_builder::envelope_builder(std::string_view exchange, std::string_view r
   made.exchange_ = write(0, as_bytes(exchange));
   made.routing_key_ = write(1, as_bytes(routing_key));
   made.properties_ = write(2, properties);
+  if (!source.native.empty()) {
+    first.root = native_root;
+    const auto pointer = pointer_to_bytes(native_field, offset, source.native.size());
+    std::memcpy(words + fixed_size, &pointer, word_size);
+    std::memcpy(words + offset, source.native.data(), source.native.size());
+    offset = body_offset;
+    made.has_native_ = true;
+  }
+  if (source.text) made.is_text_ = true;
+  if (source.origin != message_origin::amqp091)
+    made.origin_ = static_cast<unsigned>(source.origin) & origin_mask;
   made.body_ = reserve(3, body_size);
   made.persistent_ = persistent;
   made.marks_ = marks;
   std::memcpy(words, &first, sizeof first);
   next_ = words + made.body_.offset;
 }
+
+envelope_builder::envelope_builder(std::string_view exchange, std::string_view routing_key,
+                                   std::span<const std::byte> properties, bool persistent,
+                                   std::size_t body_size, const envelope_marks& marks)
+    : missing_{body_size} {
+  begin(exchange, routing_key, properties, persistent, marks, {});
+}
+
+envelope_builder::envelope_builder(std::string_view exchange, std::string_view routing_key,
+                                   std::span<const std::byte> properties, bool persistent,
+                                   std::size_t body_size, const envelope_marks& marks,
+                                   const envelope_source& source)
+    : missing_{body_size} {
+  begin(exchange, routing_key, properties, persistent, marks, source);
+}
+
+envelope_builder::envelope_builder(const envelope& model, std::size_t body_size,
+                                   const envelope_changes& changes)
+    : envelope_builder{changes.exchange.value_or(model.exchange()),
+                       changes.routing_key.value_or(model.routing_key()),
+                       changes.properties.value_or(model.properties()),
+                       changes.persistent.value_or(model.persistent()),
+                       body_size,
+                       changes.marks.value_or(model.marks()),
+                       changes.source.value_or(model.source())} {}
 
 void envelope_builder::append_body(std::span<const std::byte> piece) {
   expects(piece.size() <= missing_, "no more of a body comes than was announced");
@@ -177,8 +242,16 @@ envelope_ptr envelope_builder::finish() {
 
 envelope_ptr make_envelope(std::string_view exchange, std::string_view routing_key,
                            std::span<const std::byte> properties, bool persistent,
-                           std::span<const std::byte> body, const envelope_marks& marks) {
-  envelope_builder builder{exchange, routing_key, properties, persistent, body.size(), marks};
+                           std::span<const std::byte> body, const envelope_marks& marks,
+                           const envelope_source& source) {
+  envelope_builder builder{exchange, routing_key, properties, persistent, body.size(), marks, source};
+  builder.append_body(body);
+  return builder.finish();
+}
+
+envelope_ptr copy_envelope(const envelope& model, const envelope_changes& changes) {
+  const auto body = changes.body.value_or(model.body());
+  envelope_builder builder{model, body.size(), changes};
   builder.append_body(body);
   return builder.finish();
 }
@@ -186,8 +259,7 @@ envelope_ptr make_envelope(std::string_view exchange, std::string_view routing_k
 envelope_ptr fanned_out(envelope_ptr message, std::uint32_t number) {
   if (message->is_fanned_out_) return message;
   if (message->references_.load(std::memory_order_acquire) != 1 || !has_own_layout(message->bytes())) {
-    const auto copy = make_envelope(message->exchange(), message->routing_key(), message->properties(),
-                                    message->persistent_, message->body(), message->marks_);
+    const auto copy = copy_envelope(*message);
     copy->set_trace_mark(message->trace_mark());
     message = copy;
   }

@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -30,6 +31,16 @@ struct envelope_marks {
   std::uint16_t failures = 0;
 };
 
+// The protocol in which a message was published. The values are stored.
+enum class message_origin : std::uint8_t { amqp091 = 0, amqp10 = 1, mqtt = 2, stomp = 3 };
+
+// What an envelope keeps of the original message, beside the AMQP 0-9-1 properties that the broker reads.
+struct envelope_source {
+  message_origin origin = message_origin::amqp091;
+  std::span<const std::byte> native{};  // the original metadata; only the origin's gateway decodes it
+  bool text = false;                    // the body is UTF-8 text
+};
+
 using envelope_ptr = boost::intrusive_ptr<const envelope>;
 
 class alignas(8) envelope {
@@ -40,6 +51,9 @@ public:
   // The longest exchange name and routing key (AMQP 0-9-1 short strings), and property list, in bytes.
   static constexpr std::size_t name_size_max = 255;
   static constexpr std::size_t properties_size_max = std::size_t{16} << 20;
+  static constexpr std::size_t native_size_max = std::size_t{17} << 20;
+  // An upper bound for everything in `bytes()` except the body.
+  static constexpr std::size_t metadata_size_max = properties_size_max + native_size_max + 1024;
 
   // Reads what `bytes()` gave once, from wherever it was kept. Copies, so `stored` needs no alignment and may vanish
   // afterwards. Anything that is not an envelope is an error (`corrupted`), never a crash.
@@ -48,14 +62,23 @@ public:
   envelope(const envelope&) = delete;
   envelope& operator=(const envelope&) = delete;
 
-  [[nodiscard]] std::string_view exchange() const noexcept { return text(exchange_); }
-  [[nodiscard]] std::string_view routing_key() const noexcept { return text(routing_key_); }
+  [[nodiscard]] std::string_view exchange() const noexcept { return chars(exchange_); }
+  [[nodiscard]] std::string_view routing_key() const noexcept { return chars(routing_key_); }
   [[nodiscard]] std::span<const std::byte> properties() const noexcept { return view(properties_); }
   [[nodiscard]] std::span<const std::byte> body() const noexcept { return view(body_); }
   [[nodiscard]] bool persistent() const noexcept { return persistent_; }
   [[nodiscard]] bool dead_lettered() const noexcept { return marks_.dead_lettered; }
   [[nodiscard]] std::uint16_t failures() const noexcept { return marks_.failures; }
   [[nodiscard]] bool by_key_alone() const noexcept { return marks_.by_key_alone; }
+  [[nodiscard]] const envelope_marks& marks() const noexcept { return marks_; }
+
+  [[nodiscard]] message_origin origin() const noexcept { return static_cast<message_origin>(origin_); }
+  // Empty if there is none, as after an operator's edit. The gateway then converts the properties.
+  [[nodiscard]] std::span<const std::byte> native() const noexcept {
+    return has_native_ ? view(native_part()) : std::span<const std::byte>{};
+  }
+  [[nodiscard]] bool text() const noexcept { return is_text_; }
+  [[nodiscard]] envelope_source source() const noexcept { return {origin(), native(), text()}; }
 
   // The message goes to several mailboxes, and a store keeps it once for all of them: see `fanned_out`.
   [[nodiscard]] bool is_fanned_out() const noexcept { return is_fanned_out_; }
@@ -91,6 +114,8 @@ private:
   explicit envelope(std::size_t size) noexcept : size_{static_cast<std::uint32_t>(size)} {}
   static envelope* allocate(std::size_t size);
   static void destroy(const envelope* e) noexcept;
+  // Decodes the pointer each time, so that envelopes without one take no more memory.
+  [[nodiscard]] part native_part() const noexcept;
 
   [[nodiscard]] const std::byte* words() const noexcept {
     return reinterpret_cast<const std::byte*>(this + 1);
@@ -99,16 +124,28 @@ private:
   [[nodiscard]] std::span<const std::byte> view(part p) const noexcept {
     return {words() + p.offset, p.size};
   }
-  [[nodiscard]] std::string_view text(part p) const noexcept {
+  [[nodiscard]] std::string_view chars(part p) const noexcept {
     return {reinterpret_cast<const char*>(words()) + p.offset, p.size};
   }
 
   mutable std::atomic<std::uint32_t> references_{0};
   std::uint32_t size_;
   part exchange_, routing_key_, properties_, body_;
-  bool persistent_ = false, is_fanned_out_ = false;
+  bool persistent_ = false;
+  bool is_fanned_out_ : 1 = false, has_native_ : 1 = false, is_text_ : 1 = false;
+  std::uint8_t origin_ : 5 = 0;
   envelope_marks marks_;
   mutable std::atomic<std::uint16_t> trace_mark_{0};  // takes the two octets that alignment leaves
+};
+
+// How a copy differs from its model. Every field that is nullopt is copied.
+struct envelope_changes {
+  std::optional<std::string_view> exchange{}, routing_key{};
+  std::optional<std::span<const std::byte>> properties{};
+  std::optional<bool> persistent{};
+  std::optional<envelope_marks> marks{};
+  std::optional<envelope_source> source{};
+  std::optional<std::span<const std::byte>> body{};
 };
 
 // Builds one envelope whose body may come in pieces. The sizes were checked by the caller against the limits above.
@@ -118,6 +155,11 @@ public:
   envelope_builder(std::string_view exchange, std::string_view routing_key,
                    std::span<const std::byte> properties, bool persistent, std::size_t body_size,
                    const envelope_marks& marks = {});
+  envelope_builder(std::string_view exchange, std::string_view routing_key,
+                   std::span<const std::byte> properties, bool persistent, std::size_t body_size,
+                   const envelope_marks& marks, const envelope_source& source);
+  // Begins a copy of `model` whose body the caller appends: see `copy_envelope`.
+  envelope_builder(const envelope& model, std::size_t body_size, const envelope_changes& changes = {});
 
   // Appends the next piece of the body. More than was announced is a bug of the caller.
   void append_body(std::span<const std::byte> piece);
@@ -127,6 +169,9 @@ public:
   [[nodiscard]] envelope_ptr finish();
 
 private:
+  void begin(std::string_view exchange, std::string_view routing_key, std::span<const std::byte> properties,
+             bool persistent, const envelope_marks& marks, const envelope_source& source);
+
   boost::intrusive_ptr<envelope> made_;
   std::byte* next_ = nullptr;
   std::size_t missing_ = 0;
@@ -135,7 +180,12 @@ private:
 // The whole envelope at once, for those that have the whole body.
 [[nodiscard]] envelope_ptr make_envelope(std::string_view exchange, std::string_view routing_key,
                                          std::span<const std::byte> properties, bool persistent,
-                                         std::span<const std::byte> body, const envelope_marks& marks = {});
+                                         std::span<const std::byte> body, const envelope_marks& marks = {},
+                                         const envelope_source& source = {});
+
+// Derives one envelope from another. Use it instead of `make_envelope`, so that no field is lost. The copy is
+// neither fanned out nor traced.
+[[nodiscard]] envelope_ptr copy_envelope(const envelope& model, const envelope_changes& changes = {});
 
 // Gives the same message with the mark that it goes to several mailboxes. `number` counts such messages. An envelope that
 // somebody else has, too, is copied.

@@ -88,6 +88,8 @@ public:
 
   // The single active consumer. None: there is no consumer, or it is not that kind of queue.
   [[nodiscard]] std::optional<consumer_id> active() const noexcept { return active_; }
+  // Returns true if the active consumer gets nothing new, because one of a higher priority waits.
+  [[nodiscard]] bool gives_way() const noexcept { return gives_way_; }
 
 private:
   struct member {

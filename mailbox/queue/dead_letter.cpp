@@ -139,12 +139,13 @@ result<envelope_ptr> make_dead_letter(const envelope& message, const death& even
     return refused("dead letter of queue '" + std::string{event.queue} + "': its properties have grown to " +
                    std::to_string(properties.size()) + " bytes");
   }
-  return make_envelope(event.exchange, key,
-                       {reinterpret_cast<const std::byte*>(properties.data()), properties.size()},
-                       message.persistent(), message.body(),
-                       {.dead_lettered = true,
-                        .by_key_alone = event.routing_key.has_value() || message.by_key_alone(),
-                        .failures = event.failures});
+  return copy_envelope(message, {.exchange = event.exchange,
+                                 .routing_key = key,
+                                 .properties = std::as_bytes(std::span{properties}),
+                                 .marks = envelope_marks{
+                                     .dead_lettered = true,
+                                     .by_key_alone = event.routing_key.has_value() || message.by_key_alone(),
+                                     .failures = event.failures}});
 }
 
 std::optional<std::string> last_queue_of(const envelope& dead_letter) {
@@ -156,8 +157,9 @@ std::optional<std::string> last_queue_of(const envelope& dead_letter) {
 }
 
 envelope_ptr make_returned_letter(const envelope& dead_letter, std::string_view queue) {
-  return make_envelope("", queue, dead_letter.properties(), dead_letter.persistent(), dead_letter.body(),
-                       {.dead_lettered = true, .by_key_alone = true, .failures = 0});
+  return copy_envelope(dead_letter, {.exchange = "",
+                                     .routing_key = queue,
+                                     .marks = envelope_marks{.dead_lettered = true, .by_key_alone = true}});
 }
 
 bool would_cycle(const envelope& dead_letter, std::string_view queue, death_reason reason) {

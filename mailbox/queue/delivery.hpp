@@ -19,6 +19,7 @@ struct delivery {
   std::uint16_t returns = 0;
   // The delivery waits until the next batch, which records it as delivered, has been written or has failed.
   bool waits_for_note = false;
+  std::int64_t expires_at = 0;  // in milliseconds, by this node's clock for durations; 0 if it never expires
 };
 
 }  // namespace posthorn

@@ -2,6 +2,7 @@
 
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/deduplication.hpp"
+#include "mailbox/queue/mailbox_selection.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -186,7 +187,7 @@ void mailbox::publish(std::span<arrival> messages, effects& out, std::int64_t no
     } else {
       its.tail.push_back(std::move(e));
     }
-    if (levels_ && ready_count() == 1) [[unlikely]] {
+    if (levels_ && ready_count() == 1 && !selection_) [[unlikely]] {
       // A consumer that waits gets the message before one of a higher priority comes that was sent later.
       dispatch(out, now);
       out.load.reset();
@@ -327,6 +328,8 @@ void mailbox::arrive(std::span<loaded_message> messages) {
     const auto at = m.at;
     fresh_ = std::min(fresh_, at);
     take_given(at);
+    if (selection_) [[unlikely]]
+      selection_->rewind_to(at);
     if (book_ && book_->kept) [[unlikely]] {
       if (is_there(m)) continue;
       remember(at, *m.message);

@@ -44,7 +44,7 @@
 // The code stands in parts: mailbox.cpp has how a mailbox begins and how messages come in; _dispatch how they go out;
 // _holders has consumers, their answers, and how long they may take; _aside has messages that are neither ready nor held;
 // _journal what becomes durable; _memory what is only in the store for want of memory; _repair what operators do;
-// _replicated what only the leader of a replicated mailbox does.
+// _replicated what only the leader of a replicated mailbox does; _selection serves consumers with a selector.
 //
 // Time      is told by the caller, in milliseconds since 1970. A message that expires in the very millisecond in which it
 //           comes reaches a consumer that waits for it; nobody gets it later, in that millisecond or after it.
@@ -175,6 +175,16 @@ public:
   using store_reader = std::function<std::vector<loaded_message>(const load_request&)>;
   void claim(consumer_id id, std::span<const sequence_range> which, const store_reader& read,
              std::int64_t now);
+
+  // `dispatch` skips consumers with a selector. While there are any, the owner calls `select` before and after it.
+  // The first call skips those that a plain consumer outranks. If work is left, `next_expiry` is in the past.
+  [[nodiscard]] bool has_selectors() const noexcept { return selection_ != nullptr; }
+  enum class select_pass : bool { before_dispatch, after_dispatch };
+  void select(select_pass pass, scan_budget& budget, const store_reader& read, effects& out,
+              std::int64_t now);
+  // Occasionally frees the record of which messages selectors have taken. The store must have applied all
+  // erasures of the committed batches.
+  void forget_selected();
 
   // Messages that the holder does not hold (any more) are skipped.
   void acknowledge(consumer_id holder, std::span<const sequence_range> which, effects& out);
@@ -374,6 +384,7 @@ private:
     bool consuming = false;  // false: cancelled, or never more than a fetcher
     bool in_turn = false;    // stands in turns_
     bool fetches = false;    // was never a consumer
+    bool selects = false;    // has a cursor in selection_ instead of a turn
   };
   // The part of the ready messages of one lane that is only in the store: contiguous in order, between head and tail.
   // Messages of other levels, and what became of them, may lie between them.
@@ -446,14 +457,20 @@ private:
     std::uint32_t suspects = 0;        // so many deliveries of what stood here before a crash are noted
     std::uint32_t prefetch_later = 0;  // without suspects, of the consumer that may end the node
     // The store has these, perhaps within the range of a hole, which does not count them: the messages in the bin, and
-    // others that an operator's work has left between ready ones.
+    // others that selectors or an operator's work have left between ready ones.
     sequence_set binned, skipped;
   };
+
+  class selection;  // mailbox_selection.hpp
 
   void give_away(sequence end);
   void take_given(sequence at);
   [[nodiscard]] bool given(sequence at) const noexcept;
   [[nodiscard]] bool able(const holder& h) const noexcept;
+  [[nodiscard]] static bool has_capacity(const holder& h) noexcept {
+    return h.consuming && h.spec.credit > 0 && (h.spec.prefetch == 0 || h.held_count < h.spec.prefetch) &&
+           (h.group == nullptr || h.group->room != 0);
+  }
   void join_turns(holder& h);
   void make_order();
   void change_order();
@@ -608,6 +625,7 @@ private:
   std::map<std::uint32_t, holder_group> groups_;
   ring<holder*> turns_;                    // consumers that may be able to take more, in turn
   std::unique_ptr<consumer_order> order_;  // null: nobody asked for more than turns
+  std::shared_ptr<selection> selection_;   // null if no consumer has a selector; never shared
   std::uint64_t held_count_ = 0, held_size_ = 0;
   std::size_t consumer_count_ = 0;
 
@@ -652,6 +670,13 @@ void mailbox::for_each_lane(Each each) const {
   std::size_t index = h.held.size();
   while (index > 0 && e.at < h.held[index - 1].at) --index;
   h.held.insert(index, std::move(e));
+}
+
+// Returns why a message must not be delivered although it is its turn, or nullopt if it may be.
+inline std::optional<death_reason> mailbox::end_of(const entry& e, std::int64_t now) const {
+  if (e.expires_at != 0 && is_too_late(e, now)) return death_reason::expired;
+  if (e.counted && return_counts_.at(e.at).over_limit) return death_reason::delivery_limit;
+  return std::nullopt;
 }
 
 inline bool mailbox::stored(const entry& e) const noexcept {

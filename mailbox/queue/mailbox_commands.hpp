@@ -3,8 +3,10 @@
 
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/ids.hpp"
+#include "mailbox/message/selector.hpp"
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 
@@ -33,6 +35,25 @@ struct consumer_spec {
   // ended the node is handed out one by one.
   bool may_end_node = false;
   bool is_answered_by_proxy = false;  // its client does not acknowledge, and it is shown and counted so
+  selector_ptr selector{};            // It gets only matching messages; null if it takes all.
+  // A browser gets copies of the ready messages from this sequence on, and never acknowledges. 0 for a consumer.
+  sequence browse_from{};
+
+  [[nodiscard]] bool browses() const noexcept { return browse_from != sequence{}; }
+};
+
+// Limits how many messages one step of an actor examines for selectors and browsers.
+struct scan_budget {
+  static constexpr std::size_t count_max = 1000, size_max = std::size_t{4} << 20;
+
+  std::size_t count = 0, size = 0;  // so far; the size is that of the bytes that were read or decoded
+
+  void spend(std::size_t bytes) noexcept {
+    ++count;
+    size += bytes;
+  }
+  [[nodiscard]] bool is_spent() const noexcept { return count >= count_max || size >= size_max; }
+  [[nodiscard]] std::size_t count_left() const noexcept { return is_spent() ? 0 : count_max - count; }
 };
 
 // A message read back from the store.

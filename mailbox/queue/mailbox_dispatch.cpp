@@ -5,6 +5,7 @@
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/consumer_order.hpp"
+#include "mailbox/queue/mailbox_selection.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -33,10 +34,7 @@ inline bool mailbox::returned_first() const noexcept {
   return true;
 }
 
-bool mailbox::able(const holder& h) const noexcept {
-  return h.consuming && h.spec.credit > 0 && (h.spec.prefetch == 0 || h.held_count < h.spec.prefetch) &&
-         (h.group == nullptr || h.group->room != 0);
-}
+bool mailbox::able(const holder& h) const noexcept { return !h.selects && has_capacity(h); }
 
 void mailbox::join_turns(holder& h) {
   if (order_) [[unlikely]] {
@@ -49,6 +47,10 @@ void mailbox::join_turns(holder& h) {
 }
 
 void mailbox::leave_turns(holder& h) {
+  if (std::exchange(h.selects, false)) {
+    selection_->remove(h);
+    if (selection_->empty()) selection_.reset();
+  }
   if (order_) return order_->remove(h.spec.id);
   if (!h.in_turn) return;
   h.in_turn = false;
@@ -74,7 +76,7 @@ void mailbox::make_order() {
   };
   for (; !turns_.empty(); turns_.pop_front()) enter(*turns_.front());
   for (auto& [id, h] : holders_) {
-    if (h->consuming && !h->in_turn) enter(*h);
+    if (h->consuming && !h->in_turn && !h->selects) enter(*h);
     h->in_turn = false;
   }
 }
@@ -270,16 +272,10 @@ bool mailbox::is_too_late(const entry& e, std::int64_t now) const noexcept {
   return e.at < fresh_ ? e.expires_at <= now : e.expires_at < now && hands_out_unwritten_;
 }
 
-// The reason why nobody may have a message any more, although it is its turn; nothing: somebody may.
-inline std::optional<death_reason> mailbox::end_of(const entry& e, std::int64_t now) const {
-  if (e.expires_at != 0 && is_too_late(e, now)) return death_reason::expired;
-  if (e.counted && return_counts_.at(e.at).over_limit) return death_reason::delivery_limit;
-  return std::nullopt;
-}
-
 std::optional<std::int64_t> mailbox::next_expiry() const {
   auto due = head_expiry();
   if (!book_) return due;
+  if (selection_ && selection_->is_unfinished()) return 0;
   if (!book_->wakes.empty()) due = std::min(due.value_or(INT64_MAX), book_->wakes.begin()->first);
   if (book_->look != 0) due = std::min(due.value_or(INT64_MAX), book_->look);
   return due;
@@ -428,7 +424,7 @@ void mailbox::inherit_counts(entry& e) {
 
 void mailbox::hand_out(holder& h, entry&& e, effects& out, std::int64_t now) {
   const auto footprint = e.message->footprint();
-  out.deliveries.push_back({h.spec.id, e.at, e.message, e.redelivered});
+  out.deliveries.push_back({h.spec.id, e.at, e.message, e.redelivered, 0, 0, false, e.expires_at});
   inherit_counts(e);
   if (e.counted) [[unlikely]] {
     const auto counts = return_counts_.at(e.at);

@@ -2,6 +2,8 @@
 // for it.
 #include "mailbox/queue/mailbox.hpp"
 
+#include "mailbox/queue/mailbox_selection.hpp"
+
 #include <algorithm>
 #include <limits>
 #include <tuple>
@@ -48,6 +50,13 @@ void mailbox::add_consumer(const consumer_spec& spec) {
   }
   if (spec.group != 0 && spec.acknowledges && !spec.is_answered_by_proxy) enter_group(h, spec.group);
   ++consumer_count_;
+  if (spec.selector) {
+    if (!book_) book_ = std::make_unique<rule_book>();
+    if (!selection_) selection_ = std::make_shared<selection>();
+    selection_->add(h);
+    h.selects = true;
+    if (!book_->rules.single_active) return;  // The order only has to elect the active consumer.
+  }
   if (!order_ && spec.priority != 0) {
     h.consuming = false;
     make_order();
@@ -264,6 +273,7 @@ std::uint64_t mailbox::wanted_room(std::uint32_t group, std::uint64_t coming) co
   std::uint64_t wanted = 0;
   for (const auto* h : found->second.members) {
     if (!h->consuming || h->spec.credit <= 0) continue;
+    if (h->selects && coming == 0 && selection_->has_seen_all(*h, next_)) continue;
     if (h->spec.prefetch == 0) return most;
     if (h->held_count < h->spec.prefetch) wanted += h->spec.prefetch - h->held_count;
   }
@@ -454,6 +464,7 @@ void mailbox::put_ready(entry e) {
       position.below_top = std::numeric_limits<std::uint8_t>::max() - e.level;
     }
   }
+  if (selection_) selection_->rewind_to(position);
   returned_.emplace(position, std::move(e));
 }
 

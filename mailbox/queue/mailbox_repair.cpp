@@ -3,6 +3,7 @@
 #include "mailbox/queue/mailbox.hpp"
 
 #include "mailbox/queue/deduplication.hpp"
+#include "mailbox/queue/mailbox_selection.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -10,21 +11,6 @@
 namespace posthorn {
 
 namespace {
-
-// The index of the first entry that has this sequence or a higher one.
-template <class Entry>
-std::size_t index_from(const ring<Entry>& sorted, sequence at) {
-  std::size_t low = 0, high = sorted.size();
-  while (low < high) {
-    const auto middle = (low + high) / 2;
-    if (sorted[middle].at < at) {
-      low = middle + 1;
-    } else {
-      high = middle;
-    }
-  }
-  return low;
-}
 
 // Moves the wanted entries to `taken`. Those in front of them close the gaps, because an operator works from the front.
 template <class Entry>
@@ -71,7 +57,7 @@ message_page mailbox::look(sequence from, std::size_t count_max, const store_rea
 
 seen_message mailbox::seen_as(const entry& e, message_state state, consumer_id by) const {
   const auto failures = e.counted ? return_counts_.at(e.at).attempts : std::uint16_t{0};
-  return {e.at, e.message, state, by, failures, e.redelivered};
+  return {e.at, e.message, state, by, failures, e.redelivered, 0, e.expires_at};
 }
 
 // The first messages from this sequence on that stand in no hole, in order. Some have no body.
@@ -321,6 +307,7 @@ bool mailbox::restore_from_bin(const sequence_set& which, const recovered_mailbo
   if (counted.count == 0) return true;
   for_each_lane([&](lane& its) { fold_up_to(its, last); });
   add_stored(counted);
+  if (selection_) selection_->rewind_to(counted.first);
   return true;
 }
 

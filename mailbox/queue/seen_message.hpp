@@ -25,7 +25,8 @@ struct seen_message {
   consumer_id holder{};
   std::uint16_t failures = 0;  // deliveries that failed in this mailbox
   bool redelivered = false;
-  std::int64_t came_at = 0;  // arrival time in milliseconds, set by the mailbox's actor; 0 if unknown
+  std::int64_t came_at = 0;     // arrival time in milliseconds, set by the mailbox's actor; 0 if unknown
+  std::int64_t expires_at = 0;  // 0 if it never expires
 
   // Returns true if an operator may remove the message.
   [[nodiscard]] bool waits() const noexcept {

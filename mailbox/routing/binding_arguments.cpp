@@ -36,6 +36,13 @@ std::variant<header_match, refusal> header_match_of(const field_table& arguments
   return match;
 }
 
+selector_ptr stored_selector(std::string_view arguments) {
+  const auto table = decode_arguments(arguments);
+  if (!table) return nullptr;
+  const auto selector = selector_in(*table);
+  return selector ? *selector : nullptr;
+}
+
 std::variant<std::uint32_t, refusal> weight_of(std::string_view routing_key) {
   const auto invalid = [](std::string text) {
     return refusal{kind::precondition_failed, "The binding key must " + std::move(text)};

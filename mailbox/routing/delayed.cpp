@@ -34,8 +34,8 @@ std::optional<std::int64_t> number_in(std::string_view text) noexcept {
   return value;
 }
 
-std::optional<std::int64_t> delay_in(const field_table& headers) {
-  const auto* value = headers.find(delay_header);
+std::optional<std::int64_t> delay_in(const field_table& headers, std::string_view name) {
+  const auto* value = headers.find(name);
   if (value == nullptr) return std::nullopt;
   if (const auto number = as_integer(*value)) return number;
   switch (value->type) {
@@ -50,11 +50,14 @@ std::optional<std::int64_t> delay_in(const field_table& headers) {
   }
 }
 
-// Most messages have no such header: they are not decoded.
-bool may_have_delay(std::span<const std::byte> properties) noexcept {
-  const auto headers = headers_of(properties);
-  const std::string_view octets{reinterpret_cast<const char*>(headers.data()), headers.size()};
-  return octets.find(delay_header) != std::string_view::npos;
+std::int64_t positive_delay(std::span<const std::byte> properties, std::string_view name) {
+  const auto encoded = headers_of(properties);
+  // Most messages have no such header: they are not decoded.
+  const std::string_view bytes{reinterpret_cast<const char*>(encoded.data()), encoded.size()};
+  if (bytes.find(name) == std::string_view::npos) return 0;
+  const auto headers = decode_table(encoded);
+  const auto delay = headers ? delay_in(*headers, name) : std::nullopt;
+  return std::max<std::int64_t>(delay.value_or(0), 0);
 }
 
 }  // namespace
@@ -69,10 +72,12 @@ std::variant<exchange_type, std::string> delayed_type_of(const field_table& argu
 }
 
 std::int64_t delay_of(std::span<const std::byte> properties) {
-  if (!may_have_delay(properties)) return 0;
-  const auto headers = decode_table(headers_of(properties));
-  const auto delay = headers ? delay_in(*headers) : std::nullopt;
-  return std::max<std::int64_t>(delay.value_or(0), 0);
+  const auto scheduled = scheduled_delay_of(properties);
+  return scheduled != 0 ? scheduled : positive_delay(properties, delay_header);
+}
+
+std::int64_t scheduled_delay_of(std::span<const std::byte> properties) {
+  return positive_delay(properties, scheduled_delay_header);
 }
 
 std::int64_t due_time_of(const envelope& message, std::int64_t now) {
@@ -83,21 +88,19 @@ std::int64_t due_time_of(const envelope& message, std::int64_t now) {
 result<envelope_ptr> released(const envelope& message) {
   auto headers = decode_table(headers_of(message.properties()));
   if (!headers) return headers.error();
-  const auto delay = delay_in(*headers).value_or(0);
+  const auto name = delay_in(*headers, scheduled_delay_header) > 0 ? scheduled_delay_header : delay_header;
+  const auto delay = delay_in(*headers, name).value_or(0);
   const auto negative = delay > 0 ? -delay : delay;
   constexpr auto least = std::numeric_limits<std::int32_t>::min();
-  headers->erase(delay_header);
-  headers->add(std::string{delay_header}, negative >= least
-                                              ? field_value::of_int(static_cast<std::int32_t>(negative))
-                                              : field_value::of_long(negative));
+  headers->erase(name);
+  headers->add(std::string{name}, negative >= least ? field_value::of_int(static_cast<std::int32_t>(negative))
+                                                    : field_value::of_long(negative));
   std::string properties;
   if (auto written = rewrite_properties(message.properties(), {.headers = &*headers}, properties); !written)
     return written.error();
-  return make_envelope(message.exchange(), message.routing_key(), std::as_bytes(std::span{properties}),
-                       message.persistent(), message.body(),
-                       {.dead_lettered = message.dead_lettered(),
-                        .by_key_alone = message.by_key_alone(),
-                        .failures = message.failures()});
+  if (properties.size() > envelope::properties_size_max)
+    return refused("its properties have grown too large");
+  return copy_envelope(message, {.properties = std::as_bytes(std::span{properties})});
 }
 
 std::string to_string(const delayed_id& id) {

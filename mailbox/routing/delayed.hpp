@@ -63,6 +63,11 @@ inline constexpr std::string_view delayed_exchange_type = "x-delayed-message";
 // any type, and a number that is a text or has a fraction, as with the plugin; what is not a number is no delay.
 [[nodiscard]] std::int64_t delay_of(std::span<const std::byte> properties);
 
+// The same for the header of scheduled delivery, which works with any exchange. While it is positive, it takes
+// the place of x-delay in the other functions here.
+inline constexpr std::string_view scheduled_delay_header = "x-scheduled-delay";
+[[nodiscard]] std::int64_t scheduled_delay_of(std::span<const std::byte> properties);
+
 // The time at which a message is due if it comes now; the end of time if it would be later.
 [[nodiscard]] std::int64_t due_time_of(const envelope& message, std::int64_t now);
 

@@ -221,6 +221,15 @@ std::optional<refusal> topology::add_binding(const bind& c, changes& out) {
   }
   const auto key = key_of(c.kind, c.destination, c.routing_key, c.arguments);
   if (source->bindings.find(key) != nullptr) return std::nullopt;  // [amqp 15]
+  // With x-match all-with-x or any-with-x, the argument is a header to match.
+  if (c.selects && !made.headers.with_x) {
+    auto selector = selector_in(*arguments);
+    if (!selector) {
+      return refusal{kind::precondition_failed, "invalid arg 'x-selector' for a binding of exchange " +
+                                                    quoted_name(c.source) + ": " + selector.error().text};
+    }
+    made.selector = std::move(*selector);
+  }
   made.id = c.id;
   made.source = c.source;
   made.kind = c.kind;
@@ -258,6 +267,7 @@ void topology::add_binding(const binding_ptr& binding, const std::string& key) {
   expects(find_exchange(binding->source) != nullptr, "the source of a binding exists");
   auto& source = exchanges_.edit(binding->source);
   source.bindings.set(key, binding);
+  if (binding->selector) ++source.selector_count;
   if (binding->kind == destination_kind::exchange) source.leads_to_exchanges = true;
   switch (source.routes_as) {
     case exchange_type::direct: source.by_key.edit(binding->routing_key).set(key, binding); break;
@@ -319,6 +329,7 @@ bool topology::remove_binding(const binding_ptr& binding, const std::string& key
   expects(find_exchange(binding->source) != nullptr, "the source of a binding exists");
   auto& source = exchanges_.edit(binding->source);
   source.bindings.erase(key);
+  if (binding->selector) --source.selector_count;
   switch (source.routes_as) {
     case exchange_type::direct: {
       auto& set = source.by_key.edit(binding->routing_key);

@@ -13,12 +13,14 @@
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/message/refusal.hpp"
+#include "mailbox/message/selector.hpp"
 #include "mailbox/queue/trash_entry.hpp"
 #include "mailbox/routing/binding_choice.hpp"
 #include "mailbox/routing/exchange_arguments.hpp"
 #include "mailbox/routing/exchange_stats.hpp"
 #include "mailbox/routing/exchange_type.hpp"
 #include "mailbox/routing/headers_index.hpp"
+#include "mailbox/routing/live_subscriptions.hpp"
 #include "mailbox/routing/topic_patterns.hpp"
 
 #include <cstdint>
@@ -75,6 +77,8 @@ struct binding_definition {
   bool durable = false;   // both ends are
 
   header_match headers;  // what a headers exchange matches on, decoded once
+  // Only matching messages follow the binding. Null if all do, as in a binding from before selectors existed.
+  selector_ptr selector{};
 };
 
 struct exchange_state {
@@ -92,6 +96,7 @@ struct exchange_state {
   headers_index headers;                    // headers
   binding_choice choice;                    // consistent hash, modulus hash, random, local random
   std::shared_ptr<exchange_stats> figures;  // whoever routes a message counts it here; never null
+  std::size_t selector_count = 0;           // the number of bindings that have a selector
 
   // Whether messages with the same routing keys go the same way from here, and leave no trace: as long as nothing is
   // bound or unbound, and no other exchange stands behind it, a caller may route one of them and send others after it.
@@ -146,6 +151,8 @@ struct bind {
   std::string source, destination, routing_key, arguments;
   connection_id by{};
   queue_ptr actor{};  // the durable actor of the destination's name, if there is one
+  // The argument x-selector applies. The virtual host sets this if every member supports selectors.
+  bool selects = false;
 };
 struct unbind {
   destination_kind kind = destination_kind::queue;
@@ -224,6 +231,10 @@ public:
   // Tells published snapshots apart; never 0. Its owner counts it up before it publishes.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_; }
   void count_version() noexcept { ++version_; }
+  // A cached route is valid while this number stays the same. Read it before calling `route`.
+  [[nodiscard]] std::uint64_t route_version() const noexcept { return version_ + live_->change_count(); }
+  // `route` asks these subscriptions at every topic exchange, with the routing key only. Never null.
+  [[nodiscard]] const std::shared_ptr<live_slot>& live() const noexcept { return live_; }
 
   [[nodiscard]] const std::string& vhost() const noexcept { return vhost_; }
   // Null when there is none. Valid as long as this value, or a copy that was not changed since, lives.
@@ -315,6 +326,7 @@ private:
   std::size_t binding_count_ = 0;
   std::uint64_t version_ = 1;
   std::optional<node_number> preferred_home_;
+  std::shared_ptr<live_slot> live_ = std::make_shared<live_slot>();
 };
 
 // Stands for the durable actor of this name where nothing is sent to it: it has no port.

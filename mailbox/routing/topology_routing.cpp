@@ -13,7 +13,7 @@
 namespace posthorn {
 
 bool exchange_state::key_decides() const noexcept {
-  if (delays || remembers) return false;
+  if (delays || remembers || selector_count != 0) return false;
   switch (routes_as) {
     case exchange_type::direct:
     case exchange_type::fanout:
@@ -121,6 +121,11 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
   };
   const std::size_t begin = out.size();
   std::optional<field_table> headers;
+  const auto decoded_headers = [&]() -> const field_table& {
+    if (headers) return *headers;
+    auto decoded = decode_table(headers_of(properties));
+    return headers.emplace(decoded ? std::move(*decoded) : field_table{});
+  };
   std::vector<const exchange_state*> to_visit, visited;
   if (start.definition.name.empty()) {
     // Every queue is bound to the default exchange by its name: [amqp 14].
@@ -143,6 +148,7 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
     }
     bool routed = false;
     const auto follow = [&](const binding_ptr& b) {
+      if (b->selector && !b->selector->matches(properties, decoded_headers())) return;
       routed = true;
       if (b->kind == destination_kind::queue) {
         if (const auto* queue = queues_.find(b->destination)) out.push_back(*queue);
@@ -160,13 +166,13 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
       case exchange_type::fanout: exchange->bindings.for_each(follow_each); break;
       case exchange_type::topic:
         for_each_key([&](std::string_view key) { exchange->patterns.for_each_match(key, follow); });
+        if (auto subscribers = live_->route(exchange->definition.name, routing_key)) {
+          routed = true;
+          out.push_back(std::move(subscribers));
+        }
         break;
       case exchange_type::headers:
-        if (!headers) {
-          auto decoded = decode_table(headers_of(properties));
-          headers = decoded ? std::move(*decoded) : field_table{};
-        }
-        exchange->headers.for_each_candidate(*headers, [&](const binding_ptr& b) {
+        exchange->headers.for_each_candidate(decoded_headers(), [&](const binding_ptr& b) {
           if (headers_match(b->headers, *headers)) follow(b);
         });
         break;

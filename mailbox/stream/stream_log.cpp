@@ -380,6 +380,7 @@ void stream_log::dispatch(effects& out) {
     reading_.pop_front();
     if (done == outcome_of_turn::waits_behind) {
       reading_.push_back(&r);
+      if (pauses(r)) break;
     } else {
       r.stands = turn::none;
       take_turn(r);  // it may still wait
@@ -390,6 +391,7 @@ void stream_log::dispatch(effects& out) {
 
 stream_log::outcome_of_turn stream_log::read(reader& r, effects& out) {
   while (able(r) && has_more(r)) {
+    if (pauses(r)) return outcome_of_turn::waits_behind;
     if (r.looking) {
       if (!search_on(r, out)) return outcome_of_turn::asks;
       continue;
@@ -416,7 +418,8 @@ void stream_log::ask(reader& r, sequence_range where, bool searches, effects& ou
     out.load = load_request{where, 1, 0};
     return;
   }
-  const auto room = r.filter.takes_all() ? std::size_t{room_of(r)} : load_request::count_most;
+  const auto room =
+      r.filter.takes_all() && !r.spec.selector ? std::size_t{room_of(r)} : load_request::count_most;
   const auto credit = static_cast<std::size_t>(std::max<std::int64_t>(r.spec.credit, 1));
   out.load = load_request{where, std::min(load_request::count_most, room),
                           std::min(load_request::size_most, credit)};
@@ -439,11 +442,11 @@ void stream_log::read_chunk(reader& r, effects& out) {
   const auto& messages = chunk_->messages;
   auto m = std::lower_bound(messages.begin(), messages.end(), r.next,
                             [](const loaded_message& l, sequence at) { return l.at < at; });
-  for (; m != messages.end() && able(r); ++m) offer(r, m->at, m->message, out);
+  for (; m != messages.end() && able(r) && !pauses(r); ++m) offer(r, m->at, m->message, out);
 }
 
 void stream_log::read_tail(reader& r, effects& out) {
-  for (auto index = tail_index(r.next); index < seen_ && able(r); ++index) {
+  for (auto index = tail_index(r.next); index < seen_ && able(r) && !pauses(r); ++index) {
     offer(r, tail_[index].at, tail_[index].message, out);
   }
 }
@@ -451,6 +454,10 @@ void stream_log::read_tail(reader& r, effects& out) {
 void stream_log::offer(reader& r, sequence at, const envelope_ptr& message, effects& out) {
   r.next = behind(at);
   if (hidden(at) || !r.filter.takes(message->properties())) return;
+  if (r.spec.selector) [[unlikely]] {
+    budget_.spend(message->properties().size());
+    if (!r.spec.selector->matches(message->properties())) return;
+  }
   hold(r, {at, at});
   r.spec.credit -= static_cast<std::int64_t>(message->footprint());
   delivery d;

@@ -83,6 +83,8 @@ public:
   // Hands out what readers can take and is in memory. When the next in turn needs what is only in the store, it stops and
   // asks for it in `out.load`; the caller answers with `on_loaded`, and calls again.
   void dispatch(effects& out);
+  // `dispatch` also stops when readers with a selector have spent this budget. The owner renews it for each step.
+  [[nodiscard]] scan_budget& budget() noexcept { return budget_; }
   void on_loaded(std::span<loaded_message> messages);
 
   // Drops the oldest messages as long as there are more, or older ones, than may be.
@@ -152,6 +154,7 @@ private:
 
   [[nodiscard]] static bool able(const reader& r) noexcept;
   [[nodiscard]] static std::uint32_t room_of(const reader& r) noexcept;
+  [[nodiscard]] bool pauses(const reader& r) const noexcept { return r.spec.selector && budget_.is_spent(); }
   [[nodiscard]] bool has_more(const reader& r) const noexcept;
   [[nodiscard]] reader* find(consumer_id id) const;
   [[nodiscard]] std::size_t tail_index(sequence at) const noexcept;
@@ -205,6 +208,7 @@ private:
   ring<reader*> reading_;
   std::vector<reader*> waiting_;
   std::uint64_t held_count_ = 0;
+  scan_budget budget_;
 
   // The chunk that was asked for, and for whom; empty between two calls of the owner.
   struct chunk {

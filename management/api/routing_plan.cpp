@@ -16,7 +16,7 @@ class fitting_bindings {
 public:
   fitting_bindings(const topology& where, std::string_view key, std::span<const std::byte> properties,
                    const std::vector<queue_ptr>& reached)
-      : where_{where}, keys_{copy_keys(properties)}, reached_{reached} {
+      : where_{where}, keys_{copy_keys(properties)}, reached_{reached}, properties_{properties} {
     keys_.insert(keys_.begin(), std::string{key});
     if (auto decoded = decode_table(headers_of(properties))) headers_ = std::move(*decoded);
   }
@@ -24,6 +24,7 @@ public:
   [[nodiscard]] std::vector<binding_ptr> of(const exchange_state& exchange) const {
     std::vector<binding_ptr> out;
     const auto add = [&](const binding_ptr& one) {
+      if (one->selector && !one->selector->matches(properties_, headers_)) return;
       if (std::find(out.begin(), out.end(), one) == out.end()) out.push_back(one);
     };
     const auto add_if = [&](auto fits) {
@@ -67,6 +68,7 @@ private:
   const topology& where_;
   std::vector<std::string> keys_;
   const std::vector<queue_ptr>& reached_;
+  std::span<const std::byte> properties_;
   field_table headers_;
 };
 
@@ -77,7 +79,10 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
   std::string encoded;
   // A delayed message waits in its exchange first; the plan says where it goes from there.
   auto when_due = properties;
-  if (when_due.headers) when_due.headers->erase("x-delay");
+  if (when_due.headers) {
+    when_due.headers->erase("x-delay");
+    when_due.headers->erase("x-scheduled-delay");
+  }
   encode_properties(when_due, encoded);
   const auto octets = std::as_bytes(std::span{encoded});
   routing_plan out;
@@ -100,7 +105,9 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
       if (const auto* const next = where.find_exchange(one->destination)) to_visit.push_back(next);
     }
     const bool is_default = at->definition.name.empty();  // to which every queue is bound by its name
-    if (!bindings.empty() || is_default || at->alternate.empty()) continue;
+    const bool has_subscribers =
+        at->routes_as == exchange_type::topic && where.live()->route(at->definition.name, routing_key);
+    if (!bindings.empty() || has_subscribers || is_default || at->alternate.empty()) continue;
     if (const auto* const next = where.find_exchange(at->alternate)) {
       out.alternates.push_back(at->alternate);
       to_visit.push_back(next);

@@ -70,10 +70,13 @@ result<envelope_ptr> make_moved_copy(const envelope& original, const copy_order&
       encoded.size() > original.properties().size())
     return refused(
         "its headers would no longer fit an AMQP frame: set smaller ones, or raise amqp.frame_max");
-  return make_envelope(order.exchange, order.routing_key, std::as_bytes(std::span{encoded}),
-                       original.persistent(),
-                       changes_body ? std::as_bytes(std::span{*changed}) : original.body(),
-                       {.dead_lettered = original.dead_lettered(), .by_key_alone = true});
+  envelope_changes copy{order.exchange, order.routing_key, std::as_bytes(std::span{encoded})};
+  copy.marks = {.dead_lettered = original.dead_lettered(), .by_key_alone = true};
+  if (changes_body) copy.body = std::as_bytes(std::span{*changed});
+  // The native metadata would hide the edit from consumers of the original protocol.
+  if (changes_body || !order.changes.set_headers.empty() || !order.changes.remove_headers.empty())
+    copy.source = {.origin = original.origin(), .text = original.text() && !order.changes.body};
+  return copy_envelope(original, copy);
 }
 
 }  // namespace posthorn

@@ -1,5 +1,6 @@
 #include "persist/tables/definitions.hpp"
 
+#include "mailbox/routing/binding_arguments.hpp"
 #include "persist/lmdb/flat_message.hpp"
 #include "persist/schema.capnp.h"
 
@@ -74,6 +75,7 @@ record_bytes encode(std::string_view vhost, const binding_definition& binding) {
     fields.setToExchange(binding.kind == destination_kind::exchange);
     fields.setRoutingKey(as_data(binding.routing_key));
     fields.setArguments(as_data(binding.arguments));
+    fields.setSelects(binding.selector != nullptr);
   });
 }
 
@@ -112,6 +114,7 @@ result<std::pair<std::string, binding_definition>> decode_binding(std::span<cons
     value.kind = fields.getToExchange() ? destination_kind::exchange : destination_kind::queue;
     value.routing_key = as_string(fields.getRoutingKey());
     value.arguments = as_string(fields.getArguments());
+    if (fields.getSelects()) value.selector = stored_selector(value.arguments);
     value.durable = true;
   });
 }

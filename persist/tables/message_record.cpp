@@ -57,8 +57,7 @@ result<own_record> read_own(std::span<const std::byte> value, mailbox_id mailbox
   out.total.emplace();
   std::memcpy(&*out.total, out.bytes.data(), total_size);
   out.bytes = out.bytes.subspan(total_size);
-  if (*out.total <= out.bytes.size() ||
-      *out.total > envelope::body_size_max + envelope::properties_size_max + 1024) {
+  if (*out.total <= out.bytes.size() || *out.total > envelope::body_size_max + envelope::metadata_size_max) {
     return corrupted("a message in parts cannot have " + std::to_string(*out.total) + " bytes");
   }
   return out;

@@ -1,0 +1,32 @@
+// Scheduled delivery: a publish with the header `x-scheduled-delay` waits in its virtual host's scheduler, and is
+// routed through its own exchange when it is due. The scheduler is a delayed exchange (stateful_exchange.hpp) that
+// the first such publish declares.
+//
+// Threads   any.
+#pragma once
+
+#include "broker/queues/vhost.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/routing/delayed.hpp"
+
+#include <optional>
+#include <vector>
+
+namespace posthorn {
+
+inline constexpr std::string_view scheduler_exchange = "posthorn.scheduled";
+// Returns false for another kind of exchange that a client has declared under that name.
+[[nodiscard]] bool is_scheduler(const exchange_definition& exchange) noexcept;
+
+[[nodiscard]] inline bool is_scheduled(std::span<const std::byte> properties) {
+  return has_headers(properties) && scheduled_delay_of(properties) > 0;
+}
+
+// Replaces routing for a publish that `is_scheduled`: appends the one destination that takes its `publish_batch`.
+[[nodiscard]] std::optional<refusal> route_scheduled(const node_context& node, const vhost_port& vhost,
+                                                     std::vector<queue_ptr>& out);
+
+// Makes that destination, a pseudo queue with a forwarding port.
+[[nodiscard]] queue_ptr make_scheduler_entry(node_context& node, const std::shared_ptr<vhost_port>& vhost);
+
+}  // namespace posthorn

@@ -1,0 +1,245 @@
+#include "mailbox/message/selector.hpp"
+
+#include "mailbox/message/properties.hpp"
+#include "mailbox/message/selector_syntax.hpp"
+
+#include <cmath>
+#include <compare>
+#include <optional>
+#include <utility>
+
+namespace posthorn {
+
+namespace {
+
+// Evaluates a tree for one message, in SQL's three-valued logic.
+class selector_evaluation {
+  using node_kind = selector_node::kind;
+  using value = selector_value;
+
+public:
+  selector_evaluation(std::span<const std::byte> properties, const field_table& headers)
+      : properties_{properties}, headers_{headers} {}
+
+  bool holds(const selector_node& root) { return to_boolean(of(root)) == value{true}; }
+
+private:
+  static bool is_null(const value& given) noexcept { return std::holds_alternative<std::monostate>(given); }
+
+  // STOMP and MQTT have only text headers, so a string converts to the type that its context needs.
+  static value to_boolean(const value& given) noexcept {
+    if (const auto* text = std::get_if<std::string_view>(&given)) {
+      if (is_selector_keyword(*text, "TRUE")) return true;
+      if (is_selector_keyword(*text, "FALSE")) return false;
+    }
+    return std::holds_alternative<bool>(given) ? given : value{};
+  }
+  static value to_number(const value& given) noexcept {
+    if (const auto* text = std::get_if<std::string_view>(&given)) return selector_number(*text);
+    return std::holds_alternative<bool>(given) ? value{} : given;
+  }
+  static double to_real(const value& number) {
+    const auto* whole = std::get_if<std::int64_t>(&number);
+    return whole != nullptr ? static_cast<double>(*whole) : std::get<double>(number);
+  }
+  template <class Type>
+  static bool both_are(const value& a, const value& b) noexcept {
+    return std::holds_alternative<Type>(a) && std::holds_alternative<Type>(b);
+  }
+
+  static std::partial_ordering order_of(const value& a, const value& b) {
+    if (both_are<std::string_view>(a, b))
+      return std::get<std::string_view>(a) <=> std::get<std::string_view>(b);
+    if (const auto p = to_boolean(a), q = to_boolean(b); both_are<bool>(p, q))
+      return std::get<bool>(p) <=> std::get<bool>(q);
+    const auto x = to_number(a), y = to_number(b);
+    if (is_null(x) || is_null(y)) return std::partial_ordering::unordered;
+    if (both_are<std::int64_t>(x, y)) return std::get<std::int64_t>(x) <=> std::get<std::int64_t>(y);
+    return to_real(x) <=> to_real(y);
+  }
+
+  // Each character of the operator names an order that satisfies it. Values of unlike types satisfy none.
+  static value compare(const value& a, std::string_view symbol, const value& b) {
+    if (is_null(a) || is_null(b)) return {};
+    const auto order = order_of(a, b);
+    if (order == std::partial_ordering::unordered) return false;
+    return symbol.find(std::is_lt(order) ? '<' : std::is_gt(order) ? '>' : '=') != std::string_view::npos;
+  }
+
+  // Overflow and division by zero give NULL.
+  static value calculate_whole(std::int64_t x, char symbol, std::int64_t y) noexcept {
+    std::int64_t out = 0;
+    if (symbol == '+') return __builtin_add_overflow(x, y, &out) ? value{} : value{out};
+    if (symbol == '-') return __builtin_sub_overflow(x, y, &out) ? value{} : value{out};
+    if (symbol == '*') return __builtin_mul_overflow(x, y, &out) ? value{} : value{out};
+    if (y == 0 || (y == -1 && x == INT64_MIN)) return {};
+    return symbol == '/' ? x / y : x % y;
+  }
+  static value calculate(const value& a, char symbol, const value& b) {
+    if (is_null(a) || is_null(b)) return {};
+    if (both_are<std::int64_t>(a, b))
+      return calculate_whole(std::get<std::int64_t>(a), symbol, std::get<std::int64_t>(b));
+    const auto x = to_real(a), y = to_real(b);
+    if (symbol == '+') return x + y;
+    if (symbol == '-') return x - y;
+    if (symbol == '*') return x * y;
+    if (y == 0) return {};
+    return symbol == '/' ? x / y : std::fmod(x, y);
+  }
+
+  static std::size_t next_character(std::string_view text, std::size_t at) noexcept {
+    const auto last = std::min(text.size(), at + 4);
+    for (++at; at < last && (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U;) ++at;
+    return at;
+  }
+
+  // After a mismatch, only the latest `%` takes one more character.
+  value like(const value& subject, std::string_view pattern) {
+    if (!std::holds_alternative<std::string_view>(subject)) return is_null(subject) ? value{} : value{false};
+    const auto text = std::get<std::string_view>(subject);
+    std::size_t at = 0, in_pattern = 0, retry_at = 0, retry_in_pattern = 0;
+    while (at < text.size()) {
+      if (++like_steps_ > like_steps_max) return {};
+      const auto rest = pattern.substr(in_pattern);
+      const std::size_t width = rest.starts_with('\\') ? 2 : 1;
+      if (rest.starts_with('%')) {
+        retry_in_pattern = ++in_pattern;
+        retry_at = at;
+      } else if (rest.starts_with('_')) {
+        ++in_pattern;
+        at = next_character(text, at);
+      } else if (rest.size() >= width && rest[width - 1] == text[at]) {
+        in_pattern += width;
+        ++at;
+      } else if (retry_in_pattern != 0) {
+        in_pattern = retry_in_pattern;
+        at = retry_at = next_character(text, retry_at);
+      } else {
+        return false;
+      }
+    }
+    return pattern.find_first_not_of('%', in_pattern) == std::string_view::npos;
+  }
+
+  [[nodiscard]] value header(std::string_view name) const {
+    const auto* found = headers_.find(name);
+    if (found == nullptr) return {};
+    if (const auto text = as_string(*found)) return *text;
+    if (const auto truth = as_bool(*found)) return *truth;
+    if (const auto* whole = std::get_if<std::int64_t>(&found->value)) return *whole;
+    if (const auto* real = std::get_if<double>(&found->value)) return *real;
+    if (const auto* real = std::get_if<float>(&found->value)) return double{*real};
+    if (const auto* fixed = std::get_if<decimal>(&found->value))
+      return fixed->mantissa / std::pow(10.0, fixed->scale);
+    return {};
+  }
+
+  [[nodiscard]] value identifier(std::string_view name) const {
+    if (!name.starts_with("JMS")) return header(name);
+    const auto text = [&](property which) {
+      const auto found = text_property(properties_, which);
+      return found ? value{*found} : header(name);
+    };
+    if (name == "JMSMessageID") return text(property::message_id);
+    if (name == "JMSCorrelationID") return text(property::correlation_id);
+    if (name == "JMSType") return text(property::type);
+    if (name == "JMSXUserID") return text(property::user_id);
+    if (name == "JMSXAppID") return text(property::app_id);
+    constexpr std::uint8_t jms_default_priority = 4;
+    if (name == "JMSPriority") return std::int64_t{priority_of(properties_).value_or(jms_default_priority)};
+    if (name == "JMSDeliveryMode")
+      return std::string_view{delivery_mode_of(properties_) == 2 ? "PERSISTENT" : "NON_PERSISTENT"};
+    const auto offsets = name == "JMSTimestamp" ? property_offsets::scan(properties_) : std::nullopt;
+    if (!offsets || !offsets->has(property::timestamp)) return header(name);
+    const auto seconds =
+        big_endian::load<std::uint64_t>(offsets->value(properties_, property::timestamp).data());
+    return calculate_whole(static_cast<std::int64_t>(seconds), '*', 1000);
+  }
+
+  // Combines `test(index)` for the indices from `first` to `end`: with OR if `decisive` is true, else with AND.
+  template <class Test>
+  static value combine(bool decisive, std::size_t first, std::size_t end, const Test& test) {
+    value out = !decisive;
+    for (; first < end; ++first) {
+      const value one = test(first);
+      if (one == value{decisive}) return one;
+      if (is_null(one)) out = one;
+    }
+    return out;
+  }
+
+  value of(const selector_node& node) {
+    const auto count = node.operands.size();
+    const auto operand = [&](std::size_t index) { return of(node.operands[index]); };
+    const auto truth = [&](std::size_t index) { return to_boolean(operand(index)); };
+    switch (node.what) {
+      case node_kind::constant: return node.value;
+      case node_kind::string: return std::string_view{node.text};
+      case node_kind::identifier: return identifier(node.text);
+      case node_kind::any_of: return combine(true, 0, count, truth);
+      case node_kind::all_of: return combine(false, 0, count, truth);
+      case node_kind::negation: return compare(truth(0), "=", false);
+      case node_kind::comparison: return compare(operand(0), node.text, operand(1));
+      case node_kind::between:
+        return combine(false, 1, count, [&, subject = operand(0)](std::size_t index) {
+          return compare(subject, index == 1 ? ">=" : "<=", operand(index));
+        });
+      case node_kind::in:
+        return combine(true, 1, count, [&, subject = operand(0)](std::size_t index) {
+          return compare(subject, "=", operand(index));
+        });
+      case node_kind::like: return like(operand(0), node.text);
+      case node_kind::is_null: return is_null(operand(0));
+      case node_kind::arithmetic: break;
+    }
+    auto out = to_number(operand(0));
+    for (std::size_t index = 1; index < count; ++index)
+      out = calculate(out, node.text[index - 1], to_number(operand(index)));
+    return out;
+  }
+
+  // A pattern can take time proportional to the product of both lengths. Beyond this limit, LIKE is unknown.
+  static constexpr std::size_t like_steps_max = 250'000;
+
+  std::span<const std::byte> properties_;
+  const field_table& headers_;
+  std::size_t like_steps_ = 0;
+};
+
+}  // namespace
+
+result<selector_ptr> message_selector::parse(std::string_view text) {
+  if (text.size() > size_max) {
+    return refused("invalid selector: it has " + std::to_string(text.size()) + " bytes, and the limit is " +
+                   std::to_string(size_max));
+  }
+  // ActiveMQ's clients ask for the conversion of strings, which is always on here.
+  constexpr std::string_view conversion_prefix = "convert_string_expressions:";
+  const auto expression = text.substr(text.starts_with(conversion_prefix) ? conversion_prefix.size() : 0);
+  if (expression.find_first_not_of(" \t\r\n\f") == std::string_view::npos) return selector_ptr{};
+  auto root = parse_selector_tree(expression);
+  if (!root) return root.error();
+  message_selector made;
+  made.text_ = text;
+  made.root_ = std::make_shared<const selector_node>(std::move(*root));
+  return std::make_shared<const message_selector>(std::move(made));
+}
+
+bool message_selector::matches(std::span<const std::byte> properties) const {
+  const auto headers = decode_table(headers_of(properties));
+  return headers ? matches(properties, *headers) : matches(properties, {});
+}
+
+bool message_selector::matches(std::span<const std::byte> properties, const field_table& headers) const {
+  return selector_evaluation{properties, headers}.holds(*root_);
+}
+
+result<selector_ptr> selector_in(const field_table& arguments) {
+  const auto* value = arguments.find(selector_argument);
+  if (value == nullptr) return selector_ptr{};
+  const auto text = as_string(*value);
+  if (!text) return refused("expected longstr, got " + std::string{type_name(value->type)});
+  return message_selector::parse(*text);
+}
+
+}  // namespace posthorn

@@ -1,0 +1,57 @@
+// Subscriptions to topic exchanges that are not bindings, such as MQTT's. They change too often to be part of
+// the topology, so routing asks their owner.
+//
+// Threads   any.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+namespace posthorn {
+
+struct queue_definition;
+using queue_ptr = std::shared_ptr<const queue_definition>;
+
+class live_subscriptions {
+public:
+  live_subscriptions() = default;
+  virtual ~live_subscriptions() = default;
+  live_subscriptions(const live_subscriptions&) = delete;
+  live_subscriptions& operator=(const live_subscriptions&) = delete;
+
+  // Returns a pseudo queue that passes messages to the subscribers, or null if no subscription matches.
+  // The queue is not durable, its port has no origin, and its id differs from those of all real queues.
+  [[nodiscard]] virtual queue_ptr route(std::string_view exchange, std::string_view key) const = 0;
+};
+
+// All copies of a virtual host's topology share one slot.
+class live_slot {
+public:
+  // Null empties the slot.
+  void set(std::shared_ptr<const live_subscriptions> subscriptions) {
+    subscriptions_.store(std::move(subscriptions));
+    was_set_.store(true);
+    changed();
+  }
+  // Invalidates cached routes. Call it after each change that affects the result of `route`.
+  void changed() noexcept { change_count_.fetch_add(1, std::memory_order_release); }
+  [[nodiscard]] std::uint64_t change_count() const noexcept {
+    return change_count_.load(std::memory_order_acquire);
+  }
+
+  [[nodiscard]] queue_ptr route(std::string_view exchange, std::string_view key) const {
+    if (!was_set_.load(std::memory_order_relaxed)) return nullptr;
+    const auto subscriptions = subscriptions_.load();
+    return subscriptions ? subscriptions->route(exchange, key) : nullptr;
+  }
+
+private:
+  std::atomic<bool> was_set_{false};
+  std::atomic<std::uint64_t> change_count_{0};
+  std::atomic<std::shared_ptr<const live_subscriptions>> subscriptions_;
+};
+
+}  // namespace posthorn
