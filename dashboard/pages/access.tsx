@@ -138,7 +138,7 @@ function Users({ access, at }: { access: Access; at: number }) {
     {
       title: 'Tags',
       width: 'minmax(110px, 1fr)',
-      cell: row => tagsOf(row).join(', ') || <span class="muted">none: AMQP only</span>,
+      cell: row => tagsOf(row).join(', ') || <span class="muted">none: messaging only</span>,
     },
     {
       title: 'Permissions in',
@@ -213,7 +213,9 @@ function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
       </header>
       <section>
         <h3>Tags</h3>
-        <p>{own.length > 0 ? own.join(', ') : 'None: this user can use AMQP, but cannot sign in here.'}</p>
+        <p>
+          {own.length > 0 ? own.join(', ') : 'None: this user can use AMQP, MQTT and STOMP, but cannot sign in here.'}
+        </p>
       </section>
       <section>
         <h3>Permissions</h3>

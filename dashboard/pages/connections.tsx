@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { apiPath, ask } from '../app/api';
 import { useOrder } from '../app/orders';
 import { address, go, link, names, setQuery } from '../app/router';
-import { isAdministrator, me } from '../app/session';
+import { isAdministrator, isMonitoring, me } from '../app/session';
 import { usePath } from '../live/polled';
 import type { Rate } from '../live/queue';
 import { useLiveTable } from '../live/table';
@@ -12,18 +12,23 @@ import { Open } from '../parts/act';
 import { figure, figureColumn, rateColumn, Strip } from '../parts/figures';
 import { Filter, filterOf } from '../parts/filter';
 import { onChosenNode, onNode, withNode } from '../parts/node';
+import { QueueLink } from '../parts/queue-link';
 import { Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Answer, Command, Empty, When } from '../parts/states';
 import { type Column, Table } from '../parts/table';
 import { useVhostColumn, VhostChoice, vhostOf } from '../parts/vhost';
 import { bytes, count, counted, duration, printable, rate, shortened } from '../parts/words';
+import { Listeners } from './listeners';
 
 interface Connection {
   name: string;
   node: string;
   user: string;
   vhost: string;
+  protocol: string;
+  /** Only MQTT clients and some STOMP clients have one. */
+  client_id?: string;
   /** Empty: nothing keeps it from going faster. */
   waits_for: string;
   publish_rate: number;
@@ -42,10 +47,10 @@ interface Connection {
   client_properties: Record<string, unknown>;
 }
 
-interface ConnectionRow extends Pick<Connection, 'name' | 'node' | 'user' | 'vhost' | 'waits_for'> {
+interface ConnectionRow extends Pick<Connection, 'name' | 'node' | 'user' | 'vhost' | 'protocol' | 'waits_for'> {
   /** Its address. */
   client: string;
-  /** Its `connection_name`, or else its `product`; empty if it sent neither. */
+  /** Its client id, `connection_name` or `product`; empty if it sent none of them. */
   client_name: string;
   tls: string | null;
   since: number;
@@ -56,9 +61,13 @@ const nameOf = (one: ConnectionRow) => one.client_name || one.client;
 
 /** A client calls itself so. */
 function clientName(one: Connection): string {
-  return String(one.client_properties?.connection_name || one.client_properties?.product || addressOf(one));
+  return String(
+    one.client_id || one.client_properties?.connection_name || one.client_properties?.product || addressOf(one),
+  );
 }
 const addressOf = (one: Connection) => `${one.peer_host}:${one.peer_port}`;
+
+const isAmqp = (one: Connection) => one.protocol.startsWith('AMQP');
 
 const hindrances: Record<string, string> = {
   memory: 'The node is low on memory, and has blocked publishers.',
@@ -76,27 +85,34 @@ const columns: Column<ConnectionRow>[] = [
     width: 'minmax(90px, 2fr)',
     cell: one => <a href={link('connections', one.name)}>{shortened(nameOf(one), 50)}</a>,
   },
+  {
+    title: 'Protocol',
+    sort: 'protocol',
+    width: '112px',
+    from: 760,
+    cell: one => <span class="muted">{one.protocol}</span>,
+  },
   { title: 'User', sort: 'user', width: 'minmax(50px, 1fr)', cell: one => shortened(one.user, 30) },
   {
     title: 'Address',
     sort: 'client',
     width: 'minmax(116px, 1fr)',
-    from: 800,
+    from: 920,
     cell: one => <span class="muted">{one.client}</span>,
   },
-  { title: 'TLS', sort: 'tls', width: '28px', from: 1040, cell: one => <span class="muted">{one.tls && 'yes'}</span> },
+  { title: 'TLS', sort: 'tls', width: '28px', from: 1160, cell: one => <span class="muted">{one.tls && 'yes'}</span> },
   {
     title: 'Since',
     sort: 'since',
     width: 'minmax(64px, 1fr)',
-    from: 940,
+    from: 1060,
     cell: one => (
       <span class="muted">
         <When at={one.since} />
       </span>
     ),
   },
-  figureColumn('Channels', 'channels', 62, count, 1040),
+  figureColumn('Channels', 'channels', 62, count, 1160),
   rateColumn('In/s', 'in'),
   rateColumn('Out/s', 'out'),
   figureColumn('Unacked', 'unacknowledged', 64, count, 640),
@@ -124,7 +140,7 @@ export function Connections() {
     <>
       <div class="bar">
         <h1>Connections</h1>
-        <Filter label="Filter by name, user or address" matching={slice?.matching} total={slice?.total} />
+        <Filter label="Filter by name, user, address or protocol" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
         <span class="muted">
           {slice && !name && counted(slice.total, 'client') + onChosenNode()}
@@ -133,6 +149,11 @@ export function Connections() {
               ? `; ${shortened(nameOf(slowest), 30)} waits for ${slowest.waits_for}`
               : '; none is blocked')}
         </span>
+        {isMonitoring.value && (
+          <span class="end">
+            <Open run={() => openSheet(<Listeners />)}>Listeners…</Open>
+          </span>
+        )}
       </div>
       <Table
         label="Connections"
@@ -151,7 +172,7 @@ export function Connections() {
         })}
         empty={
           <Empty title={`No connections${onChosenNode()}`}>
-            <p>Clients connect with AMQP 0-9-1. To generate some traffic:</p>
+            <p>Clients connect with AMQP 0-9-1, MQTT or STOMP. To generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>
         }
@@ -210,6 +231,7 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
             {connection.user} from {addressOf(connection)}
             {connection.vhost === '/' ? '' : ` in ${shortened(connection.vhost, 40)}`}
             {onNode(connection.node)}, since <When at={connection.connected_at} />
+            {`, ${connection.protocol}`}
             {connection.ssl ? `, ${connection.ssl_protocol || 'TLS'}` : ''}
           </p>
         </div>
@@ -236,11 +258,15 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
           heartbeat: connection.timeout > 0 ? `${connection.timeout} s` : 'off',
         }}
       />
-      <h2 class="above">Channels</h2>
-      <Channels connection={connection} />
-      <h2 class="above">Consumers</h2>
+      {isAmqp(connection) && (
+        <>
+          <h2 class="above">Channels</h2>
+          <Channels connection={connection} />
+        </>
+      )}
+      <h2 class="above">{isAmqp(connection) ? 'Consumers' : 'Subscriptions'}</h2>
       <Consumers connection={connection} />
-      <h2 class="above">Client properties</h2>
+      {properties.length > 0 && <h2 class="above">Client properties</h2>}
       <dl class="facts narrow">
         {properties.map(([key, value]) => (
           <div key={key}>
@@ -328,7 +354,7 @@ function Consumers({ connection }: { connection: Connection }) {
                 {own.map(one => (
                   <tr key={`${one.channel_details.number} ${one.consumer_tag}`}>
                     <td>
-                      <a href={link('queues', one.queue.vhost, one.queue.name)}>{shortened(one.queue.name, 60)}</a>
+                      <QueueLink vhost={one.queue.vhost} name={one.queue.name} />
                     </td>
                     <td class="muted">{shortened(one.consumer_tag, 40)}</td>
                     <td class="number">{one.channel_details.number}</td>

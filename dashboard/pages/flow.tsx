@@ -7,6 +7,7 @@ import { address, link, setQuery } from '../app/router';
 import { chosenNode } from '../app/scope';
 import { usePoll } from '../live/polled';
 import { Filter, filterOf } from '../parts/filter';
+import { mqttSubscribers } from '../parts/queue-link';
 import { Shape } from '../parts/shapes';
 import { Answer, Empty } from '../parts/states';
 import { count, counted, printable, rate, trend } from '../parts/words';
@@ -36,10 +37,12 @@ const keyOf = (box: Box) => [box.role, box.vhost, box.name, box.pattern].join('\
 
 function titleOf({ name, vhost, pattern, role }: Box): string {
   if (pattern === '*') return `Other ${roles[role][0].toLowerCase()}`;
-  return printable(pattern ?? (vhost === '/' ? name! : `${name} (${vhost})`));
+  const title = role === 'queue' && name === mqttSubscribers.name ? mqttSubscribers.title : name;
+  return printable(pattern ?? (vhost === '/' ? title! : `${title} (${vhost})`));
 }
 
 function hrefOf({ role, name, vhost = '/', pattern, stream }: Box): string {
+  if (name === mqttSubscribers.name && role === 'queue') return mqttSubscribers.href;
   if (name && role === 'queue') return link(stream ? 'streams' : 'queues', vhost, name);
   if (name && role === 'exchange') return link('exchanges', vhost, name);
   if (name && role === 'actor') return `/actors${queryOf({ name: `${name}/` })}`;
@@ -72,7 +75,8 @@ const perSecond = (edge: Edge) => (edge.rate > 0 && edge.rate < 0.05 ? '<0.1/s' 
 
 function Facts({ box }: { box: Box }) {
   const trouble = troubleOf(box);
-  const hasBacklog = box.waiting > 0 || box.role === 'queue' || box.role === 'actor';
+  const hasBacklog =
+    box.waiting > 0 || (box.role === 'queue' && box.name !== mqttSubscribers.name) || box.role === 'actor';
   return (
     <>
       {hasBacklog && (

@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { apiPath, ask, reasonOf } from '../app/api';
-import { link } from '../app/router';
+import { QueueLink } from '../parts/queue-link';
 import { shortened } from '../parts/words';
 import { headersOf } from './headers';
 
@@ -137,7 +137,7 @@ export function RoutePicture({ tried }: { tried: Tried }) {
       <ol aria-label="Destination queues">
         {ends.map(name => (
           <li key={name}>
-            <a href={link('queues', tried.vhost, name)}>{shortened(name, 60)}</a>
+            <QueueLink vhost={tried.vhost} name={name} />
           </li>
         ))}
         {ends.length === 0 && (
