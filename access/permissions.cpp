@@ -24,8 +24,11 @@ result<pattern> compiled(const std::string& given, permission which) {
   return out;
 }
 
+constexpr std::string_view client_id_place = "{client_id}";
+
 // In order of their names: a text that was put in is not looked at again.
-std::string expanded(std::string_view text, std::string_view user, std::string_view vhost) {
+std::string expanded(std::string_view text, std::string_view user, std::string_view vhost,
+                     std::string_view client_id = {}) {
   constexpr std::string_view username_place = "{username}", vhost_place = "{vhost}";
   std::string out;
   while (!text.empty()) {
@@ -35,6 +38,9 @@ std::string expanded(std::string_view text, std::string_view user, std::string_v
     } else if (text.starts_with(vhost_place)) {
       out += pattern::quote(vhost);
       text.remove_prefix(vhost_place.size());
+    } else if (!client_id.empty() && text.starts_with(client_id_place)) {
+      out += pattern::quote(client_id);
+      text.remove_prefix(client_id_place.size());
     } else {
       out += text.front();
       text.remove_prefix(1);
@@ -83,6 +89,24 @@ result<void> vhost_permissions::set(std::string_view exchange, topic_permissions
   topics_.insert_or_assign(std::string{exchange},
                            matched_topics{std::move(permissions), std::move(*write), std::move(*read)});
   return {};
+}
+
+std::shared_ptr<const vhost_permissions> vhost_permissions::for_client(std::string_view client_id) const {
+  std::shared_ptr<vhost_permissions> out;
+  const auto expand = [&](const std::string& exchange, const std::string& given,
+                          pattern matched_topics::*which) {
+    if (given.find(client_id_place) == std::string::npos) return;
+    if (!out) out = std::make_shared<vhost_permissions>(*this);
+    auto made = pattern::compile_of_any_length(expanded(given, user_, vhost_, client_id));
+    // A client id that makes the pattern invalid is allowed nothing.
+    if (!made) made = pattern::compile(R"([^\s\S])");
+    out->topics_.at(exchange).*which = std::move(made.value());
+  };
+  for (const auto& [exchange, rules] : topics_) {
+    expand(exchange, rules.given.write, &matched_topics::write);
+    expand(exchange, rules.given.read, &matched_topics::read);
+  }
+  return out;
 }
 
 bool vhost_permissions::clear_topic(std::string_view exchange) {

@@ -101,6 +101,9 @@ public:
     return !topics_.empty() && topics_.find(exchange) != topics_.end();
   }
 
+  // Returns a copy in whose topic patterns {client_id} stands for exactly this text, or null if no pattern has it.
+  [[nodiscard]] std::shared_ptr<const vhost_permissions> for_client(std::string_view client_id) const;
+
   // By exchange, in order.
   template <class Visit>
   void for_each_topic(Visit&& visit) const {

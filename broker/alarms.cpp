@@ -19,6 +19,7 @@ bool resource_alarms::change(Change what) {
   const auto before = reason_now();
   const bool is_news = what();
   auto after = reason_now();
+  is_any_raised_ = !after.empty();
   if (after != before && listener_) listener_(after);
   return is_news;
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -44,6 +45,8 @@ public:
   [[nodiscard]] state of(resource what) const;
   // "", "low on memory", "low on disk" or "low on disk & memory".
   [[nodiscard]] std::string reason() const;
+  // Returns true if there is a reason. It takes no lock.
+  [[nodiscard]] bool is_any_raised() const noexcept { return is_any_raised_.load(std::memory_order_relaxed); }
 
   // Told whenever the reason is another one, and now, if there is one. Null: nobody is told.
   void listen(listener told);
@@ -57,6 +60,7 @@ private:
   std::array<state, all_resources.size()> states_;
   std::array<bool, all_resources.size()> elsewhere_{};
   listener listener_;
+  std::atomic<bool> is_any_raised_{false};
 };
 
 }  // namespace posthorn

@@ -19,13 +19,14 @@ std::chrono::milliseconds steady_now() {
 }  // namespace
 
 password_checker::password_checker(user_source users, password_cost cost, password_hash::scheme how,
-                                   bool with_thread)
+                                   bool with_thread, unsigned thread_count)
     : users_{std::move(users)},
       cost_{cost},
       how_{how},
       with_thread_{with_thread},
       cache_{login_cache::new_key()} {
-  if (with_thread_) thread_ = std::thread{[this] { work(); }};
+  if (!with_thread_) return;
+  while (threads_.size() < std::max(1U, thread_count)) threads_.emplace_back([this] { work(); });
 }
 
 void password_checker::stop() {
@@ -37,7 +38,8 @@ void password_checker::stop() {
     waiting_count_ = 0;
   }
   changed_.notify_all();
-  if (thread_.joinable()) thread_.join();
+  for (auto& thread : threads_) thread.join();
+  threads_.clear();
 }
 
 bool password_checker::is_known(const std::string& user, const secret& password) {

@@ -1,20 +1,21 @@
-// Where passwords are checked and hashed: on one thread of its own, for that takes tens of milliseconds on purpose
+// Where passwords are checked and hashed: on threads of its own, one for every two cores, for that takes tens of milliseconds on purpose
 // (access/password.hpp).
 //
 // A user who has shown the right password lately is let in at once, on the thread that asks; so clients that come back
 // all at once do not wait for a check each.
 //
-// Each client address has its own queue, and the thread serves the queues round-robin, so a flood from one address delays
+// Each client address has its own queue, and the threads serve the queues round-robin, so a flood from one address delays
 // another address by one check. When `waiting_max` checks wait, the longest queue loses its newest. A check whose client has
 // disconnected is dropped if others wait. Every dropped check is answered with `overloaded`.
 //
-// Owns      the thread, and who logged in lately. Never writes a password anywhere.
-// Threads   `check` and `hash` from any; they never wait. Answers come on the thread of the desk, or on the asker's. After
+// Owns      the threads, and who logged in lately. Never writes a password anywhere.
+// Threads   `check` and `hash` from any; they never wait. Answers come on one of its threads, or on the asker's. After
 //           `stop`, nobody is answered any more.
 #pragma once
 
 #include "access/login_origin.hpp"
 #include "access/password.hpp"
+#include "base/processors.hpp"
 #include "broker/access_registry.hpp"
 
 #include <condition_variable>
@@ -42,7 +43,8 @@ public:
 
   // Without a thread, it does everything at once: of a test's node, where nothing runs beside.
   // New passwords are hashed by `how`.
-  password_checker(user_source users, password_cost cost, password_hash::scheme how, bool with_thread);
+  password_checker(user_source users, password_cost cost, password_hash::scheme how, bool with_thread,
+                   unsigned thread_count = processors_at_hand() / 2);
   ~password_checker() { stop(); }
   password_checker(const password_checker&) = delete;
   password_checker& operator=(const password_checker&) = delete;
@@ -90,7 +92,7 @@ private:
   std::string served_last_;
   bool stopping_ = false;
 
-  std::thread thread_;
+  std::vector<std::thread> threads_;
 };
 
 }  // namespace posthorn

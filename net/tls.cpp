@@ -362,7 +362,7 @@ tls_session::step tls_session::handshake() {
   if (done == 1) {
     is_greeted_ = true;
     has_more_ = true;  // perhaps: the client's first octets may have come along
-    find_user();
+    user_ = certificate_name(context_->login_);
     return step::done;
   }
   const int code = SSL_get_error(ssl_, done);
@@ -384,11 +384,11 @@ void tls_session::note_failure(int code) {
   }
 }
 
-void tls_session::find_user() {
+std::string tls_session::certificate_name(tls_login part) const {
   const auto* const certificate = SSL_get0_peer_certificate(ssl_);
-  if (certificate == nullptr || SSL_get_verify_result(ssl_) != X509_V_OK) return;
-  auto name = user_of(certificate, context_->login_);
-  if (may_be_user(name)) user_ = std::move(name);
+  if (certificate == nullptr || SSL_get_verify_result(ssl_) != X509_V_OK) return {};
+  auto name = user_of(certificate, part);
+  return may_be_user(name) ? name : std::string{};
 }
 
 std::size_t tls_session::read_some(std::span<std::byte> into, boost::system::error_code& failed) {

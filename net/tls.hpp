@@ -120,6 +120,8 @@ public:
   [[nodiscard]] std::string description() const;
   // The user that a client's verified certificate names; empty when there is none.
   [[nodiscard]] const std::string& user() const noexcept { return user_; }
+  // That part of the client's verified certificate; empty when there is none.
+  [[nodiscard]] std::string certificate_name(tls_login part) const;
 
 private:
   struct wire;  // reads and writes the socket for OpenSSL
@@ -127,7 +129,6 @@ private:
   friend class tls_context;
   static int on_certificate(int is_sound, void* store);
   void note_failure(int code);
-  void find_user();
 
   std::shared_ptr<const tls_context> context_;
   SSL* ssl_ = nullptr;

@@ -160,6 +160,9 @@ public:
   }
   // The user that the client's verified certificate names; empty when there is none.
   [[nodiscard]] std::string user() const { return tls_ != nullptr ? tls_->user() : std::string{}; }
+  [[nodiscard]] std::string certificate_name(tls_login part) const {
+    return tls_ != nullptr ? tls_->certificate_name(part) : std::string{};
+  }
   [[nodiscard]] boost::asio::any_io_executor get_executor() { return socket_.get_executor(); }
   [[nodiscard]] socket::endpoint_type remote(boost::system::error_code& failed) const {
     return socket_.remote_endpoint(failed);

@@ -5,6 +5,7 @@
 #include "actors/woken_together.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/blocked_publishes.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
@@ -30,6 +31,7 @@ namespace posthorn {
 namespace {
 
 constexpr request_token deadlines_token = 0;  // of a message that the client sends itself
+constexpr request_token unblock_token = 1;    // the same
 
 template <class T>
 std::future<result<T>> at_once(result<T> what) {
@@ -89,12 +91,16 @@ struct client::state : std::enable_shared_from_this<client::state> {
   std::string name;         // "clients/7"
   connection_actor handle;  // hears what becomes of publishes and requests
 
+  blocked_publishes blocked{node, [this](std::chrono::milliseconds delay) {
+                              caf::delayed_anon_send(handle, delay, reply{unblock_token, done{}});
+                            }};
+
   // Numbers go up in each mailbox, so they are assigned and posted under this lock. It is taken before `mutex`.
   std::mutex order_mutex;
 
   std::mutex mutex;  // guards what follows; is never held during a post, which may call back at once
   std::uint64_t last_number = 0, last_question = 0;
-  request_token last_token = deadlines_token;
+  request_token last_token = unblock_token;
   std::unordered_map<std::uint64_t, pending> sending;  // by number
   std::unordered_map<std::string, asked> asking;       // by correlation id
   std::multimap<clock_time, std::string> deadlines;    // of what is asked
@@ -125,56 +131,68 @@ struct client::state : std::enable_shared_from_this<client::state> {
     encode_own_properties(m, reply_to, correlation, properties);
     auto message = make_envelope(
         exchange, key, std::as_bytes(std::span{properties.data(), properties.size()}), true, m.body);
+    pending entry;
+    entry.question = correlation;
+    auto out = entry.sent.get_future();
+    if (const auto vhost = node.context().actors_vhost.lock(); blocked.admit(*vhost)) [[likely]] {
+      send(*vhost, std::move(message), std::move(entry));
+    } else {
+      send_when_unblocked(message, std::move(entry));
+    }
+    return out;
+  }
+
+  void send_when_unblocked(const envelope_ptr& message, pending entry) {
+    const auto kept = std::make_shared<pending>(std::move(entry));
+    blocked.add(message->footprint(), [this, message, kept](const result<void>& verdict) {
+      if (!verdict) return finish(*kept, verdict);
+      const auto vhost = node.context().actors_vhost.lock();
+      if (!vhost || node.context().stopping) return finish(*kept, refused("the node is stopping"));
+      send(*vhost, message, std::move(*kept));
+    });
+  }
+
+  void finish(pending& entry, const result<void>& verdict) {
+    if (!verdict && !entry.question.empty()) answer(entry.question, verdict.error());
+    entry.sent.set_value(verdict);
+  }
+
+  void send(vhost_port& vhost, envelope_ptr message, pending&& entry) {
     // A thread that is woken may preempt this one, which must hold no lock then.
     const woken_together at_the_end;
     auto& context = node.context();
     const auto lease = lease_of(context.schema);
-    const auto where = context.actors_vhost.lock()->snapshot();
-    const auto* source = where->find_exchange(exchange);
+    const auto where = vhost.snapshot();
+    const auto* source = where->find_exchange(message->exchange());
     if (source == nullptr) {
-      return at_once<void>(
-          refused("there is no exchange '" + std::string{exchange} + "' to publish to: declare it first"));
+      return finish(entry, refused("there is no exchange '" + std::string{message->exchange()} +
+                                   "' to publish to: declare it first"));
     }
+    const auto& exchange = source->definition.name;
     if (source->definition.internal) {
-      return at_once<void>(refused("the exchange '" + std::string{exchange} +
-                                   "' is internal: publish to one that is bound to it"));
+      return finish(
+          entry, refused("the exchange '" + exchange + "' is internal: publish to one that is bound to it"));
     }
-    std::vector<std::string_view> histories;
-    const auto targets = context.actors->route(
-        *where, *message, {.chance = exchange.empty() ? 0 : context.next_chance(), .histories = &histories});
-    context.mark_fan_out(message, targets.size());
-    if (!exchange.empty()) source->figures->add(context.now(), 1, targets.size(), targets.empty() ? 1 : 0);
-    if (context.tracer.is_watching()) [[unlikely]]
-      context.tracer.on_published(where->vhost(), *message, targets, "the program");
-    if (context.flows.is_on()) [[unlikely]] {
-      flow_batch sent;
-      sent.add_route(context.flows, where->vhost(), {flow_role::publisher, flow_end::program}, exchange,
-                     targets);
-      sent.commit();
-    }
-    if (!histories.empty()) {
-      remember passed;
-      for (const auto passed_by : histories) passed.passed.push_back({std::string{passed_by}, message});
-      context.actors_vhost.lock()->post(std::move(passed));
-    }
-    if (targets.empty()) {
-      if (exchange.empty()) return at_once<void>(context.actors->why_nowhere(key));
-      context.counters.unroutable->inc();
-      if (lease == lease_state::held) return at_once<void>({});
-      return at_once<void>(
-          overloaded("the message reached no queue, but this node lags or has no majority, and may not know "
-                     "all queues: publish it again"));
-    }
-    return post(message, targets, correlation);
+    publish_path path{{node, vhost, "the program", "", flow_end::program}, publisher_kind::program};
+    publish_route route;
+    const auto chance = exchange.empty() ? 0 : context.next_chance();
+    if (const auto no = path.route(*where, *source, *message, message->routing_key(), chance, route))
+      return finish(entry, refused(no->text));
+    context.mark_fan_out(message, route.queues.size());
+    path.record(*message, route.queues, route.figures, {});
+    path.flush();
+    if (!route.queues.empty()) return post(message, route.queues, std::move(entry));
+    if (exchange.empty()) return finish(entry, context.actors->why_nowhere(message->routing_key()));
+    if (lease == lease_state::held) return finish(entry, {});
+    finish(entry,
+           overloaded("the message reached no queue, but this node lags or has no majority, and may not know "
+                      "all queues: publish it again"));
   }
 
-  std::future<result<void>> post(const envelope_ptr& message,
-                                 const std::vector<std::shared_ptr<queue_port>>& targets,
-                                 std::string_view correlation) {
-    pending entry;
+  void post(const envelope_ptr& message, const std::vector<queue_ptr>& queues, pending&& entry) {
+    boost::container::small_vector<std::shared_ptr<queue_port>, 4> targets;
+    for (const auto& queue : queues) targets.push_back(receiving_port(node.context(), *queue));
     entry.mailboxes = targets.size();
-    entry.question = correlation;
-    auto out = entry.sent.get_future();
     for (const auto& to : targets) {
       entry.is_replicated = entry.is_replicated || to->is_replicated();
       if (to->remote_home && !to->is_replicated()) entry.homes.push_back(*to->remote_home);
@@ -189,7 +207,6 @@ struct client::state : std::enable_shared_from_this<client::state> {
       batch.messages.push_back({message, by, number});
       to->post(std::move(batch));
     }
-    return out;
   }
 
   [[nodiscard]] error why_rejected(const pending& entry) const {
@@ -224,8 +241,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
     held.unlock();
     for (auto& one : complete) {
       auto& entry = one.mapped();
-      if (entry.rejected && !entry.question.empty()) answer(entry.question, why_rejected(entry));
-      entry.sent.set_value(entry.rejected ? result<void>{why_rejected(entry)} : result<void>{});
+      finish(entry, entry.rejected ? result<void>{why_rejected(entry)} : result<void>{});
     }
   }
 
@@ -331,6 +347,7 @@ struct client::state : std::enable_shared_from_this<client::state> {
 
   void on_reply(reply& what) {
     if (what.token == deadlines_token) return on_deadline();
+    if (what.token == unblock_token) return blocked.retry();
     std::function<void(reply&)> take;
     {
       const std::lock_guard guard{mutex};
@@ -381,6 +398,7 @@ client::client(broker& node) : state_{std::make_shared<state>(node)} {
 
 client::~client() {
   auto& s = *state_;
+  s.blocked.release_all();
   auto* const companion = caf::actor_cast<caf::actor_companion*>(s.handle);
   companion->on_exit();  // waits for the callbacks that are running
   companion->cleanup(caf::exit_reason::user_shutdown, s.node.system().dummy_execution_unit());

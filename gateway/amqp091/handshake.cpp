@@ -3,8 +3,6 @@
 #include "access/access_registry.hpp"
 #include "base/readable_text.hpp"
 #include "base/version.hpp"
-#include "broker/broker_events.hpp"
-#include "broker/node_events.hpp"
 #include "gateway/amqp091/connection.hpp"
 #include "mailbox/message/field_table.hpp"
 
@@ -19,25 +17,10 @@ constexpr std::uint32_t frame_min_size = 4096;
 // The mechanism of those whose certificate names a user; offered to them only.
 constexpr std::string_view external = "EXTERNAL";
 
-constexpr request_token no_request = 0;
-
-reply reply_of(broker::login verdict) {
-  switch (verdict) {
-    case broker::login::accepted: return {no_request, done{}};
-    case broker::login::loopback_only:
-      return {no_request, refusal{refusal::kind::access_refused, ", who may log in only from localhost"}};
-    case broker::login::overloaded:
-      return {no_request, refusal{refusal::kind::access_refused, ": too many password checks are pending"}};
-    case broker::login::refused: break;
-  }
-  return {no_request, refusal{refusal::kind::access_refused, ""}};
-}
-
 // Returns the encoded field table without its length.
-std::string current_server_properties(const server_context& server) {
+std::string current_server_properties(const server_context& server, const server_settings& settings) {
   // connection.start has to fit into the smallest frame of the protocol, which has 4,096 bytes.
   constexpr std::size_t name_size_max = 2048;
-  const auto& settings = server.settings;
   const auto given = server.node.access()->cluster_name();
   const std::string cluster_name{
       cut_between_characters(given.empty() ? server.default_cluster_name : given, name_size_max)};
@@ -68,11 +51,12 @@ std::string current_server_properties(const server_context& server) {
 
 void handshake::on_header() {
   step_ = step::start;
-  const auto properties = current_server_properties(connection_.server());
+  const auto properties = current_server_properties(connection_.client().server(), connection_.settings());
   connection_.send(
       0, method::connection_start{
              0, 9, std::as_bytes(std::span{properties}),
-             connection_.socket().user().empty() ? "PLAIN AMQPLAIN" : "PLAIN AMQPLAIN EXTERNAL", "en_US"});
+             connection_.client().certificate_user().empty() ? "PLAIN AMQPLAIN" : "PLAIN AMQPLAIN EXTERNAL",
+             "en_US"});
 }
 
 void handshake::on_frame(const frame& f) {
@@ -128,18 +112,16 @@ void handshake::on(const method::connection_start_ok& m) {
   // For those who look who is there. Nobody needs more of a client that talks much.
   constexpr std::size_t properties_kept_max = 4096;
   if (m.client_properties.size() <= properties_kept_max) {
-    terms_.properties.assign(reinterpret_cast<const char*>(m.client_properties.data()),
-                             m.client_properties.size());
+    properties_.assign(reinterpret_cast<const char*>(m.client_properties.data()), m.client_properties.size());
   }
   log_in(m.mechanism, m.response);
 }
 
 void handshake::log_in(std::string_view mechanism, std::string_view response) {
   std::string user, password;
-  bool understood = false;
-  const bool by_certificate = mechanism == external && !connection_.socket().user().empty();
-  if (by_certificate) {
-    user = connection_.socket().user();
+  auto by = gateway::login_by::malformed;
+  if (mechanism == external && !connection_.client().certificate_user().empty()) {
+    by = gateway::login_by::certificate;
   } else if (mechanism == "PLAIN") {
     // Authorization id, user, password; a zero octet before each of the latter. Nobody acts for somebody else.
     const auto first = response.find('\0');
@@ -147,7 +129,7 @@ void handshake::log_in(std::string_view mechanism, std::string_view response) {
     if (second != std::string_view::npos) {
       user = response.substr(first + 1, second - first - 1);
       password = response.substr(second + 1);
-      understood = first == 0 || response.substr(0, first) == user;
+      if (first == 0 || response.substr(0, first) == user) by = gateway::login_by::password;
     }
   } else if (mechanism == "AMQPLAIN") {
     if (const auto table = decode_table(std::as_bytes(std::span{response}))) {
@@ -156,7 +138,7 @@ void handshake::log_in(std::string_view mechanism, std::string_view response) {
       if (login != nullptr && secret != nullptr) {
         user = as_string(*login).value_or("");
         password = as_string(*secret).value_or("");
-        understood = true;
+        by = gateway::login_by::password;
       }
     }
   } else {
@@ -165,48 +147,19 @@ void handshake::log_in(std::string_view mechanism, std::string_view response) {
                        id_of<method::connection_start_ok>);
     return;
   }
-  terms_.user = std::move(user);
   mechanism_ = mechanism;
-  auto& node = connection_.server().node;
-  if (by_certificate) {
-    return on_login(reply_of(node.authenticate_certified(terms_.user, connection_.is_from_loopback())));
-  }
-  if (!understood) return on_login(reply_of(broker::login::refused));
   step_ = step::login;
-  awaits_login_ = std::make_shared<bool>();
-  const auto& peer = connection_.peer();
-  login_origin from{peer.substr(0, peer.rfind(':')),
-                    [waiting = std::weak_ptr<void>{awaits_login_}] { return waiting.expired(); }};
-  node.authenticate(
-      terms_.user, secret{std::move(password)}, connection_.is_from_loopback(),
-      [to = connection_.self()](broker::login verdict) { caf::anon_send(to, reply_of(verdict)); },
-      std::move(from));
+  connection_.log_in({by, std::move(user), std::move(password), mechanism_});
 }
 
-void handshake::on_login(const reply& message) {
-  const bool is_accepted = std::holds_alternative<done>(message.what);
-  auto& node = connection_.server().node.context();
-  node.figures.amqp_logins.add(is_accepted);
-  if (const auto& peer = connection_.peer(); !is_accepted)
-    keep_refused_login(node, "AMQP", terms_.user, peer.substr(0, peer.rfind(':')));
-  announce(node, is_accepted ? "user.authentication.success" : "user.authentication.failure", [&] {
-    field_table about;
-    about.add("name", field_value::of_string(terms_.user));
-    about.add("connection_name", field_value::of_string(connection_.peer()));
-    about.add("auth_mechanism", field_value::of_string(mechanism_));
-    return about;
-  });
-  if (std::holds_alternative<done>(message.what)) {
-    const auto& offered = connection_.server().settings;
+void handshake::on_login(bool is_accepted) {
+  if (is_accepted) {
+    const auto& offered = connection_.settings();
     step_ = step::tune;
     connection_.send(0, method::connection_tune{offered.channel_max, offered.frame_max,
                                                 static_cast<std::uint16_t>(offered.heartbeat.count())});
     return;
   }
-  const auto* why = std::get_if<refusal>(&message.what);
-  connection_.log(node_context::severity::warning,
-                  "connection " + connection_.peer() + ": login refused for user '" +
-                      terms_.user.substr(0, 64) + "'" + (why != nullptr ? why->text : ""));
   if (!wants_failure_close_) return connection_.on_failed_login();  // [amqp 69]
   connection_.refuse(reply_code::access_refused, login_refused(mechanism_).text);
 }
@@ -214,7 +167,7 @@ void handshake::on_login(const reply& message) {
 // --- limits, and the virtual host -----------------------------------------------------------------------------------
 
 void handshake::on(const method::connection_tune_ok& m) {
-  const auto& offered = connection_.server().settings;
+  const auto& offered = connection_.settings();
   const auto about = id_of<method::connection_tune_ok>;
   const auto too_high = [&](const char* what, std::uint64_t value, std::uint64_t limit) {
     connection_.refuse(reply_code::not_allowed,
@@ -246,29 +199,12 @@ void handshake::on(const method::connection_tune_ok& m) {
 }
 
 void handshake::on(const method::connection_open& m) {
-  constexpr auto about = id_of<method::connection_open>;
-  auto& server = connection_.server();
-  const std::string name{m.virtual_host};
-  const auto refuse_with = [&](const refusal& why) {
-    connection_.refuse(reply_code::not_allowed, why.text, about);  // [amqp 70]
-  };
-  if (const auto& why = server.settings.closed_because; !why.empty())
-    return refuse_with({refusal::kind::access_refused, why});
-  const auto access = server.node.access();
-  const auto entry = access->find_vhost(name);
-  auto vhost = server.node.find_vhost(name);
-  if (!vhost || !entry || entry->closing) return refuse_with(no_vhost(name));
-  client_permissions permissions{*access, terms_.user, name};
-  if (!permissions.may_open()) return refuse_with(vhost_refused(name, terms_.user));
-  if (const auto elsewhere = server.counts.reason_to_turn_away(); !elsewhere.empty()) {
-    connection_.refuse(reply_code::connection_forced, elsewhere, about);
-    return;
-  }
-  if (const auto full = server.counts.enter(name, entry->what.limits, *permissions.who())) {
-    return refuse_with(*full);
-  }
-  terms_.mechanism = mechanism_;
-  connection_.admit({std::move(terms_), std::move(vhost), std::move(permissions)});
+  const auto no = connection_.client().session().open(
+      {.vhost = std::string{m.virtual_host}, .protocol = "AMQP 0-9-1", .properties = std::move(properties_)});
+  if (!no) return connection_.admit(terms_);
+  const bool is_forced = no->why == gateway::open_refusal::kind::use_another_node;
+  connection_.refuse(is_forced ? reply_code::connection_forced : reply_code::not_allowed, no->text,
+                     id_of<method::connection_open>);  // [amqp 70]
 }
 
 }  // namespace posthorn::amqp091

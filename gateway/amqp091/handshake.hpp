@@ -9,39 +9,24 @@
 // Threads   its connection's.
 #pragma once
 
-#include "broker/broker.hpp"
-#include "broker/messages.hpp"
 #include "gateway/amqp091/frame.hpp"
 #include "gateway/amqp091/methods.hpp"
-#include "gateway/core/client_permissions.hpp"
 
 #include <chrono>
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
 
 namespace posthorn::amqp091 {
 
 class connection;
-struct server_context;
 
 // These terms hold from the opening of the virtual host to the end of the connection.
 struct client_terms {
-  std::string user;
   std::uint16_t channel_max = 0;  // 0: no limit
   std::uint32_t frame_max = 0;    // bytes, with the frame's header and end
   std::chrono::milliseconds heartbeat{0};
   bool wants_cancel_notify = false, wants_blocked = false;  // it understands these methods
-  std::string mechanism;                                    // by which it has logged in
-  std::string properties;  // what it says of itself: a field table, encoded without its length
-};
-
-// A client that has opened a virtual host, where it counts as a connection from now on.
-struct admission {
-  client_terms terms;
-  std::shared_ptr<vhost_port> vhost;
-  client_permissions permissions;
 };
 
 class handshake {
@@ -53,8 +38,7 @@ public:
   // It has come, and was understood.
   void on_header();
   void on_frame(const frame& f);
-  // The answer to a login comes as a reply without a request.
-  void on_login(const reply& message);
+  void on_login(bool is_accepted);
 
 private:
   enum class step : std::uint8_t { header, start, login, tune, open };
@@ -69,8 +53,7 @@ private:
   client_terms terms_;
   std::string mechanism_;
   bool wants_failure_close_ = false;  // it understands our close after a login that was refused
-  // This ends with the handshake, which shows the password checker that the client no longer waits.
-  std::shared_ptr<void> awaits_login_;
+  std::string properties_;            // what it says of itself: a field table, encoded without its length
 };
 
 }  // namespace posthorn::amqp091

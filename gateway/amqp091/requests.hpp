@@ -35,11 +35,6 @@ namespace posthorn::amqp091 {
 // The kind of a request decides which others may follow before it is answered: see "Order".
 enum class request_kind : std::uint8_t { alone, of_topology, of_queue };
 
-// A consumer that is entered again without its client's knowledge has its id and this bit as the token.
-inline constexpr request_token entered_again = request_token{1} << 63U;
-// A consumer that is cancelled because its user may no longer read the queue has its id and this bit as the token.
-inline constexpr request_token permission_revoked = request_token{1} << 62U;
-
 // An answer that the client waits for, and what it becomes.
 struct request {
   request_token token = 0;  // one more than that of the request before

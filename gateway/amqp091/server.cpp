@@ -1,446 +1,60 @@
 #include "gateway/amqp091/server.hpp"
 
-#include "actors/run_here.hpp"
-#include "base/exception_text.hpp"
-#include "base/processors.hpp"
-#include "broker/access_registry.hpp"
-#include "broker/connection_failures.hpp"
 #include "gateway/amqp091/connection.hpp"
-#include "gateway/amqp091/protocol_detector.hpp"
-
-#include <boost/asio.hpp>
-#include <caf/actor_companion.hpp>
-
-#include <algorithm>
-#include <atomic>
-#include <thread>
 
 namespace posthorn::amqp091 {
 
 namespace {
 
-using boost::asio::ip::tcp;
+class amqp_gateway final : public gateway::protocol_gateway {
+public:
+  explicit amqp_gateway(const server_settings& settings) : settings_{settings} {}
 
-// A node alone gives its own name, and a cluster that of its oldest member.
-std::string name_of_cluster(const broker& node) {
-  const auto& context = node.context();
-  for (node_number older{}; context.others != nullptr && older < context.number; ++older.value) {
-    if (auto name = context.others->name_of(older); !name.empty()) return name;
+  [[nodiscard]] gateway::protocol_traits traits() const override {
+    return {.name = "amqp091", .title = "AMQP", .detected_as = spoken::amqp, .keeps_buffers = true};
   }
-  return node.node_name();
-}
-
-// Accepting fails when the process has no descriptors left; trying again at once would keep a core busy.
-constexpr auto accept_retry_delay = std::chrono::milliseconds{100};
-constexpr int certificate_days_few = 14;
-
-// An I/O thread. Whom a connection wakes it runs itself, behind each event, unless it had no rest for many events.
-void serve(boost::asio::io_context& io, node_context& node) {
-  // Finding out whether it is idle costs a system call, three for each message under light load. So it asks only
-  // from the tenth event after a rest on.
-  constexpr int unchecked = 10, many = unchecked + 16;
-  for (int without_rest = 0; !io.stopped(); ++without_rest) {
-    const run_here woken{node.system, without_rest < many};
-    try {
-      if (without_rest >= unchecked) {
-        if (io.poll_one() != 0) continue;
-        without_rest = 0;
-      }
-      if (io.run_one() == 0) return;
-    } catch (...) {
-      // Connections catch their own exceptions. This one came from a handler that owned a socket outside of a connection.
-      report_connection_failure(node, "an AMQP connection", current_exception_text());
-    }
+  [[nodiscard]] std::unique_ptr<gateway::protocol> make_protocol(gateway::connection& client) override {
+    return std::make_unique<connection>(client, settings_, oversized_);
   }
+
+private:
+  const server_settings settings_;
+  headers_told oversized_;
+};
+
+gateway::server_settings core_settings_of(const server_settings& given) {
+  constexpr auto fixed = gateway::listen_mode::fixed;
+  gateway::protocol_entry own;
+  own.gateway = std::make_shared<amqp_gateway>(given);
+  own.listen = {fixed, given.host, given.port};
+  if (given.tls_port) own.tls_listen = {fixed, given.tls_host, *given.tls_port};
+  auto protocols = given.protocols;
+  protocols.insert(protocols.begin(), std::move(own));
+  return {.protocols = std::move(protocols),
+          .version = given.version,
+          .message_size_max = given.message_size_max,
+          .connection_max = given.connection_max,
+          .handshake_timeout = given.handshake_timeout,
+          .threads = given.threads,
+          .turn_max = given.turn_max,
+          .tls = given.tls,
+          .proxy_trusted = given.proxy_trusted,
+          .on_http = given.on_http,
+          .on_https = given.on_https,
+          .closed_because = given.closed_because,
+          .anonymous_login_user = given.anonymous_login_user,
+          .anonymous_login_pass = given.anonymous_login_pass};
 }
 
 }  // namespace
 
-struct server::impl {
-  impl(broker& node, const server_settings& settings)
-      : context{node, settings, name_of_cluster(node), {}, {}, {}, {}} {}
-
-  server_context context;
-
-  struct worker {
-    io_worker shared;
-    boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard{shared.io.get_executor()};
-    std::thread thread;
-    std::atomic<bool> is_access_stale{false};  // a pass over the connections is posted and has not begun
-    // Only the thread touches these.
-    std::unordered_map<protocol_detector*, std::shared_ptr<protocol_detector>> detectors;
-    std::unordered_map<connection*, std::shared_ptr<connection>> connections;
-    bool is_closed = false;  // nobody becomes a connection any more
-  };
-  std::vector<std::unique_ptr<worker>> workers;
-  std::size_t next_worker = 0;
-
-  // The listening sockets stay when the listener's actor is killed: clients that come meanwhile wait in their backlog.
-  boost::asio::io_context acceptor_io{1};
-  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> acceptor_guard{
-      acceptor_io.get_executor()};
-  struct listening_socket {
-    tcp::acceptor acceptor;
-    bool tls_only = false;
-    // Each socket has its own timer: with a shared one, a socket would end another's wait, which would never accept again.
-    boost::asio::steady_timer retry;
-    bool is_failing = false;  // which is in the log
-  };
-  std::vector<listening_socket> acceptors;
-  std::thread acceptor_thread;
-  caf::actor listener;  // the acceptor thread's
-  std::uint16_t port = 0, tls_port = 0;
-
-  std::shared_ptr<supervisor> amqp_tree;
-
-  boost::system::error_code open(const tcp::endpoint& at, bool dual_stack, bool tls_only) {
-    boost::system::error_code failed;
-    tcp::acceptor acceptor{acceptor_io};
-    acceptor.open(at.protocol(), failed);
-    if (failed) return failed;
-    acceptor.set_option(tcp::acceptor::reuse_address{true}, failed);
-    const bool mapped = at.address().is_v6() && at.address().to_v6().is_v4_mapped();
-    if (at.protocol() == tcp::v6()) {
-      acceptor.set_option(boost::asio::ip::v6_only{!dual_stack && !mapped}, failed);
-    }
-    if (failed) return failed;
-    acceptor.bind(at, failed);
-    if (failed) return failed;
-    acceptor.listen(4096, failed);
-    if (failed) return failed;
-    (tls_only ? tls_port : port) = acceptor.local_endpoint().port();
-    acceptors.push_back({std::move(acceptor), tls_only, boost::asio::steady_timer{acceptor_io}});
-    return {};
-  }
-
-  boost::system::error_code open(const std::string& host, std::uint16_t wanted, bool tls_only) {
-    boost::system::error_code failed;
-    if (host == "*") {
-      failed = open({tcp::v6(), wanted}, true, tls_only);
-      // A machine without IPv6.
-      if (failed == boost::asio::error::address_family_not_supported)
-        failed = open({tcp::v4(), wanted}, false, tls_only);
-      return failed;
-    }
-    tcp::resolver resolver{acceptor_io};
-    const auto found = resolver.resolve(host, std::to_string(wanted), tcp::resolver::passive, failed);
-    if (failed) return failed;
-    for (const auto& entry : found) {
-      failed = open(entry.endpoint(), false, tls_only);
-      if (failed) break;
-    }
-    return failed;
-  }
-
-  static std::string port_of(const listening_socket& from) {
-    boost::system::error_code ignored;
-    return std::to_string(from.acceptor.local_endpoint(ignored).port());
-  }
-
-  void accept(listening_socket& from) {
-    auto& w = *workers[next_worker++ % workers.size()];
-    from.acceptor.async_accept(
-        w.shared.io, [this, &from, &w](const boost::system::error_code& failed, tcp::socket socket) {
-          if (failed == boost::asio::error::operation_aborted || !listener) return;
-          if (failed) {
-            if (!std::exchange(from.is_failing, true)) {
-              context.node.context().log(
-                  node_context::severity::warning,
-                  "cannot accept connections on port " + port_of(from) + ", retrying: " + failed.message());
-            }
-            from.retry.expires_after(accept_retry_delay);
-            from.retry.async_wait([this, &from](const auto& cancelled) {
-              if (!cancelled && listener) accept(from);
-            });
-            return;
-          }
-          if (std::exchange(from.is_failing, false)) {
-            context.node.context().log(node_context::severity::info,
-                                       "connections are accepted again on port " + port_of(from));
-          }
-          const auto limit = context.settings.connection_max;
-          if (limit != 0 && context.connections.load(std::memory_order_relaxed) >= limit) {
-            context.node.context().log(
-                node_context::severity::warning,
-                "a connection was refused: amqp.connection_max (" + std::to_string(limit) + ") is reached");
-            boost::system::error_code ignored;
-            socket.close(ignored);
-          } else {
-            boost::asio::post(w.shared.io, [this, &w, s = std::move(socket), tls = from.tls_only]() mutable {
-              auto made = std::make_shared<protocol_detector>(context, w.shared, std::move(s), tls,
-                                                              [this, &w](protocol_detector& a, auto becomes) {
-                                                                on_recognised(w, a, std::move(becomes));
-                                                              });
-              w.detectors.emplace(made.get(), made);
-              made->start();
-            });
-          }
-          accept(from);
-        });
-  }
-
-  void on_recognised(worker& w, protocol_detector& a, std::optional<protocol_detector::amqp_client> becomes) {
-    // Its own functions are still on the stack, so it is destroyed later.
-    boost::asio::post(w.shared.io, [&w, key = &a] { w.detectors.erase(key); });
-    if (!becomes || w.is_closed) return;
-    auto made =
-        std::make_shared<connection>(context, w.shared, std::move(becomes->bytes), std::move(becomes->from),
-                                     [&w](connection& c) { on_gone(w, c); });
-    w.connections.emplace(made.get(), made);
-    made->start(becomes->first, becomes->deadline);
-  }
-
-  // The listener accepts connections as long as its actor lives. Called in the actor of its supervisor.
-  caf::actor start_listener() {
-    const auto made = context.node.system().spawn<caf::actor_companion>();
-    auto* companion = caf::actor_cast<caf::actor_companion*>(made);
-    companion->on_enqueue(
-        [this, companion, kept = caf::actor_cast<caf::actor_addr>(made)](caf::mailbox_element_ptr element) {
-          boost::asio::post(acceptor_io, [this, companion, kept, e = std::move(element)] {
-            // The supervisor drops its handle as soon as the actor exits, which happens inside `activate`.
-            if (const auto alive = caf::actor_cast<caf::actor>(kept)) {
-              companion->activate(context.node.system().dummy_execution_unit(), *e);
-            }
-          });
-        });
-    companion->on_exit([this] {
-      listener = nullptr;
-      boost::system::error_code ignored;
-      for (auto& from : acceptors) {
-        from.retry.cancel();
-        from.acceptor.cancel(ignored);
-      }
-    });
-    boost::asio::post(acceptor_io, [this, made] {
-      listener = made;
-      for (auto& from : acceptors) accept(from);
-    });
-    return made;
-  }
-
-  static void on_gone(worker& w, connection& c) {
-    // Its own functions are still on the stack, so it is destroyed later.
-    boost::asio::post(w.shared.io, [&w, key = &c] { w.connections.erase(key); });
-  }
-
-  void join_tree() {
-    auto& system = context.node.system();
-    const auto& on_event = context.node.context().on_supervision_event;
-    context.connections_supervisor =
-        supervisor::make(system, {.how = strategy::dynamic}, {}, on_event).value();
-    child_definition all;
-    all.spec.name = "connections";
-    all.as_supervisor = context.connections_supervisor;
-    child_definition own;
-    own.spec.name = "listener";
-    own.kind = "listener";
-    own.start = [this] { return start_listener(); };
-    child_definition amqp;
-    amqp.spec.name = "amqp";
-    amqp.spec.restart = restart_kind::transient;
-    amqp.as_supervisor = supervisor::make(system, {.intensity = node_context::restart_limit},
-                                          {std::move(all), std::move(own)}, on_event)
-                             .value();
-    amqp_tree = amqp.as_supervisor;
-    context.node.tree().add(std::move(amqp));
-  }
-
-  // A certificate may have faults and still be usable; the log names them.
-  result<void> load_tls(const tls_settings& settings) {
-    auto loaded = tls_context::load(settings);
-    if (!loaded) return loaded.error();
-    const auto days = (*loaded)->days_left();
-    if (days < certificate_days_few) {
-      context.node.context().log(node_context::severity::warning,
-                                 "the certificate " + settings.certificate + " (" + (*loaded)->description() +
-                                     ") " +
-                                     (days < 0 ? "has expired: clients will reject it"
-                                               : "expires soon: replace it, then send SIGHUP"));
-    }
-    if (!(*loaded)->gap().empty()) {
-      context.node.context().log(node_context::severity::warning,
-                                 "of the certificates in " + settings.certificate + ' ' + (*loaded)->gap());
-    }
-    context.node.context().certificate_ends_at = (*loaded)->ends_at();
-    context.tls.store(std::move(*loaded));
-    return {};
-  }
-
-  // An import makes many changes in a row, which share one pass over the connections.
-  void on_access_changed() {
-    for (auto& w : workers) {
-      if (w->is_access_stale.exchange(true)) continue;
-      boost::asio::post(w->shared.io, [worker = w.get()] {
-        worker->is_access_stale = false;
-        for (auto& [key, c] : worker->connections) c->follow_permissions();
-      });
-    }
-  }
-
-  template <class Visit>
-  void each_connection(Visit visit) {
-    for (auto& w : workers) {
-      boost::asio::post(w->shared.io, [worker = w.get(), visit] {
-        for (auto& [key, c] : worker->connections) visit(*c);
-      });
-    }
-  }
-};
+server::server(broker& node, const server_settings& settings)
+    : gateway::server{node, core_settings_of(settings)}, frame_max_{settings.frame_max} {}
 
 result<std::unique_ptr<server>> server::listen(broker& node, const server_settings& settings) {
-  auto made = std::make_unique<impl>(node, settings);
-  const bool has_tls = settings.tls != tls_settings{};
-  if (has_tls) {
-    if (auto loaded = made->load_tls(settings.tls); !loaded) return loaded.error();
-  }
-  const auto cannot_listen = [](const std::string& host, std::uint16_t port, const char* option,
-                                const boost::system::error_code& failed) {
-    // A port that is in use may be free later; one that is not allowed stays so.
-    const bool is_forbidden = failed == boost::asio::error::access_denied;
-    return error{is_forbidden ? errc::refused : errc::unreachable,
-                 "cannot listen for AMQP on " + host + ":" + std::to_string(port) + ": " + failed.message() +
-                     (is_forbidden ? "; " : "; stop what uses the port, or ") + "choose another one with " +
-                     option + " HOST:PORT"};
-  };
-  if (const auto failed = made->open(settings.host, settings.port, false)) {
-    return cannot_listen(settings.host, settings.port, "--amqp", failed);
-  }
-  if (settings.tls_port) {
-    if (!has_tls) {
-      return refused(
-          "a TLS port for AMQP is configured, but no certificate: set tls.certificate and tls.key to their "
-          "files, or leave out amqp.tls_listen");
-    }
-    if (const auto failed = made->open(settings.tls_host, *settings.tls_port, true)) {
-      return cannot_listen(settings.tls_host, *settings.tls_port, "--amqps", failed);
-    }
-  }
-  const unsigned threads = settings.threads != 0 ? settings.threads : std::max(1U, processors_at_hand() / 2);
-  for (unsigned i = 0; i < threads; ++i) made->workers.push_back(std::make_unique<impl::worker>());
-  for (auto& w : made->workers) {
-    w->thread = std::thread{[io = &w->shared.io, &shared = node.context()] { serve(*io, shared); }};
-  }
-  made->join_tree();
-  made->acceptor_thread = std::thread{[io = &made->acceptor_io] { io->run(); }};
-  node.context().answers = made->context.replies;
-  node.on_eviction([self = made.get()](const broker::eviction& who) {
-    self->each_connection([who](connection& c) { c.evict(who); });
-  });
-  node.context().access->listen(made.get(), [self = made.get()] { self->on_access_changed(); });
-  node.alarms().listen([self = made.get()](const std::string& reason) {
-    self->each_connection([reason](connection& c) { c.alarm(reason); });
-  });
-  return std::unique_ptr<server>{new server{std::move(made)}};
-}
-
-server::server(std::unique_ptr<impl> made) : impl_{std::move(made)} {}
-
-server::~server() { stop(std::chrono::milliseconds{0}); }
-
-std::uint16_t server::port() const noexcept { return impl_->port; }
-
-std::uint32_t server::frame_max() const noexcept { return impl_->context.settings.frame_max; }
-
-std::uint16_t server::tls_port() const noexcept { return impl_->tls_port; }
-
-std::optional<std::pair<std::string, int>> server::certificate() const {
-  const auto tls = impl_->context.tls.load();
-  if (!tls) return std::nullopt;
-  return std::pair{tls->description(), tls->days_left()};
-}
-
-std::shared_ptr<const tls_context> server::tls() const { return impl_->context.tls.load(); }
-
-result<void> server::reload_tls(const tls_settings& settings) { return impl_->load_tls(settings); }
-
-namespace {
-
-// Answers when the last I/O thread has told its part, or has ended.
-struct gathered_clients {
-  explicit gathered_clients(std::function<void(std::vector<client_report>)> when_all)
-      : answer{std::move(when_all)} {}
-  ~gathered_clients() { answer(std::move(all)); }
-  gathered_clients(const gathered_clients&) = delete;
-  gathered_clients& operator=(const gathered_clients&) = delete;
-
-  std::function<void(std::vector<client_report>)> answer;
-  std::mutex mutex;  // guards `all`
-  std::vector<client_report> all;
-};
-
-// Some at a time, so that the clients themselves need not wait long.
-void gather(boost::asio::io_context& io, std::shared_ptr<std::vector<std::weak_ptr<connection>>> left,
-            std::shared_ptr<gathered_clients> to) {
-  constexpr std::size_t some = 64;
-  for (std::size_t n = 0; n < some && !left->empty(); ++n) {
-    const auto next = left->back().lock();
-    left->pop_back();
-    auto report = next ? next->describe() : std::nullopt;
-    if (!report) continue;
-    const std::lock_guard guard{to->mutex};
-    to->all.push_back(std::move(*report));
-  }
-  if (left->empty()) return;
-  boost::asio::post(io, [&io, left = std::move(left), to = std::move(to)] { gather(io, left, to); });
-}
-
-}  // namespace
-
-void server::describe_clients(std::function<void(std::vector<client_report>)> answer) const {
-  const auto to = std::make_shared<gathered_clients>(std::move(answer));
-  for (auto& w : impl_->workers) {
-    boost::asio::post(w->shared.io, [worker = w.get(), to] {
-      const auto all = std::make_shared<std::vector<std::weak_ptr<connection>>>();
-      all->reserve(worker->connections.size());
-      for (const auto& [key, each] : worker->connections) all->push_back(each);
-      gather(worker->shared.io, all, to);
-    });
-  }
-}
-
-void server::close_client(std::uint64_t id, const std::string& reason) const {
-  impl_->each_connection([id, reason](connection& c) {
-    if (c.id().value == id) caf::anon_send(c.self(), close_connection{reason});
-  });
-}
-
-connection_counts& server::limited_counts() const noexcept { return impl_->context.counts; }
-
-server_counts server::counts() const noexcept {
-  return {impl_->context.connections.load(std::memory_order_relaxed),
-          impl_->context.channels.load(std::memory_order_relaxed),
-          impl_->context.turns_cut.load(std::memory_order_relaxed)};
-}
-
-void server::stop(std::chrono::milliseconds timeout) {
-  if (!impl_ || impl_->workers.empty()) return;
-  impl_->context.node.alarms().listen(nullptr);
-  impl_->context.node.on_eviction(nullptr);
-  impl_->context.node.context().access->listen(impl_.get(), nullptr);
-  impl_->context.node.context().answers.store({});
-  // First the listener ends, then each connection, when its client has answered.
-  impl_->amqp_tree->shut_down();
-  for (auto& w : impl_->workers) {
-    boost::asio::post(w->shared.io, [worker = w.get()] {
-      worker->is_closed = true;
-      for (auto& [key, a] : worker->detectors) a->abandon();
-    });
-  }
-  const bool in_time = impl_->amqp_tree->wait_until_finished(timeout);
-  for (auto& w : impl_->workers) w->shared.io.stop();
-  for (auto& w : impl_->workers) w->thread.join();
-  for (auto& w : impl_->workers) {
-    for (auto& [key, a] : w->detectors) a->abandon();
-    for (auto& [key, c] : w->connections) c->abandon();
-  }
-  if (!in_time) impl_->amqp_tree->wait_until_finished(std::chrono::seconds{1});
-  impl_->acceptor_io.stop();
-  impl_->acceptor_thread.join();
-  impl_->acceptors.clear();
-  // An accept that was cancelled holds a socket of a worker, which it lets go of in its handler.
-  impl_->acceptor_io.restart();
-  impl_->acceptor_io.poll();
-  impl_->workers.clear();
+  std::unique_ptr<server> made{new server{node, settings}};
+  if (const auto started = made->start(); !started) return started.error();
+  return made;
 }
 
 }  // namespace posthorn::amqp091

@@ -1,4 +1,4 @@
-// The AMQP 0-9-1 door of a node: listeners, I/O threads and connections.
+// A server (gateway/core/server.hpp) whose shared port belongs to AMQP 0-9-1.
 //
 // Ownership   owns its threads and connections; stops before the broker does.
 // Threads     start and stop from one thread. Each connection lives on one I/O thread, and everything about it happens
@@ -8,6 +8,7 @@
 #include "base/result.hpp"
 #include "broker/broker.hpp"
 #include "gateway/core/client_report.hpp"
+#include "gateway/core/server.hpp"
 #include "net/network.hpp"
 #include "net/tls.hpp"
 #include "net/transport.hpp"
@@ -24,14 +25,9 @@
 
 namespace posthorn::amqp091 {
 
-// Takes over a client that turned out to speak HTTP: its socket, the bytes that were read of it, and its address (the
-// client's own, if it came through a proxy). It is called on an I/O thread, and must not wait.
-using http_handler = std::function<void(boost::asio::ip::tcp::socket from, std::string first,
-                                        const boost::asio::ip::address& client)>;
-
-// Takes over a client that speaks HTTP within TLS.
-using https_handler =
-    std::function<void(net::transport from, std::string first, const boost::asio::ip::address& client)>;
+using gateway::http_handler;
+using gateway::https_handler;
+using gateway::server_counts;
 
 // The name of `http_handler` in earlier releases.
 using http_taker = http_handler;
@@ -69,54 +65,24 @@ struct server_settings {
   http_handler on_http{};                    // none: HTTP is answered as what is unknown, [amqp 68]
   https_handler on_https{};                  // none: within TLS, too
   std::string closed_because{};              // unless it is empty, every client is refused with this text
+  std::vector<gateway::protocol_entry> protocols{};  // served beside AMQP 0-9-1
+  // Clients of those protocols that are on this machine and give no credentials log in as this user; empty: they cannot.
+  std::string anonymous_login_user = "guest";
+  std::string anonymous_login_pass = "guest";  // the password of that user
 };
 
-// The number of connections and channels that are open now.
-struct server_counts {
-  std::uint64_t connections = 0;  // that are logged in or about to
-  std::uint64_t channels = 0;     // of all of them
-  std::uint64_t turns_cut = 0;    // since the start: how often one had to let others go first
-};
-
-class connection_counts;
-
-class server {
+class server final : public gateway::server {
 public:
   // `refused` when the address cannot be used; the text says why.
   static result<std::unique_ptr<server>> listen(broker& node, const server_settings& settings);
-  ~server();
-  server(const server&) = delete;
-  server& operator=(const server&) = delete;
 
-  // The port that is listened on.
-  [[nodiscard]] std::uint16_t port() const noexcept;
-  // 0: there is none.
-  [[nodiscard]] std::uint16_t tls_port() const noexcept;
   // The largest frame that a client can negotiate, in bytes; 0 if there is no limit.
-  [[nodiscard]] std::uint32_t frame_max() const noexcept;
-  // The certificate in use, with the days that it is still valid; nothing: there is none.
-  [[nodiscard]] std::optional<std::pair<std::string, int>> certificate() const;
-  // The same, for other doors; null: there is none.
-  [[nodiscard]] std::shared_ptr<const tls_context> tls() const;
-  // Reads the files again, or others: connections made from now on get them. `refused`: what is in use stays. Any thread.
-  result<void> reload_tls(const tls_settings& settings);
-  // Answers with all clients that have opened a virtual host. Any thread; the answer comes on one of the server's own, or, if
-  // the server stops meanwhile, with those that were there.
-  void describe_clients(std::function<void(std::vector<client_report>)> answer) const;
-  // Closes one of them, by the id of its report, and tells it why. Any thread.
-  void close_client(std::uint64_t id, const std::string& reason) const;
-  // Counts what is open now. Any thread.
-  [[nodiscard]] server_counts counts() const noexcept;
-  // The nodes of a cluster tell each other these numbers, which have limits. Programs have no use for them.
-  [[nodiscard]] connection_counts& limited_counts() const noexcept;
-
-  // No new connections; tells the clients (320), waits until they have gone, but not longer than `timeout`.
-  void stop(std::chrono::milliseconds timeout);
+  [[nodiscard]] std::uint32_t frame_max() const noexcept { return frame_max_; }
 
 private:
-  struct impl;
-  explicit server(std::unique_ptr<impl> made);
-  std::unique_ptr<impl> impl_;
+  server(broker& node, const server_settings& settings);
+
+  std::uint32_t frame_max_;
 };
 
 }  // namespace posthorn::amqp091

@@ -1,7 +1,6 @@
 // A session's frames and channels, its requests, and its refusals.
 #include "gateway/amqp091/session.hpp"
 
-#include "base/exception_text.hpp"
 #include "gateway/amqp091/connection.hpp"
 
 #include <algorithm>
@@ -51,43 +50,42 @@ bool has_no_answer(method_id about) noexcept {
          about == id_of<method::basic_nack> || about == id_of<method::basic_reject> ||
          about == id_of<method::basic_recover_async>;
 }
+
+// Acknowledgements, heartbeats and closes mean the same under any metadata.
+bool depends_on_metadata(const frame& f) noexcept {
+  if (f.type != frame_type::method) return f.type != frame_type::heartbeat;
+  const auto what = method_id_of(f.payload);
+  return what.class_ == method::exchange_declare::class_id ||
+         what.class_ == method::queue_declare::class_id || what == id_of<method::basic_publish> ||
+         what == id_of<method::basic_consume> || what == id_of<method::basic_get>;
+}
+
 }  // namespace
 
-session::session(connection& of, admission entered)
+session::session(connection& of, client_terms terms)
     : connection_{of},
-      server_{of.server()},
-      worker_{of.worker()},
-      id_{of.id()},
-      self_{of.self()},
-      peer_{of.peer()},
-      out_{of.socket().out()},
-      terms_{std::move(entered.terms)},
-      vhost_{std::move(entered.vhost)},
-      permissions_{std::move(entered.permissions)},
-      snapshot_{vhost_->snapshot()},
-      traffic_{id_, self_, server_.node.context().publishes} {
-  alarm_.reason = server_.node.alarms().reason();
-  alarm_.is_on = !alarm_.reason.empty();
-  tell("connection.created");
+      core_{of.client().session()},
+      server_{of.client().server()},
+      id_{of.client().id()},
+      self_{of.client().self()},
+      peer_{of.client().peer()},
+      out_{of.client().out()},
+      traffic_{core_.traffic()},
+      permissions_{core_.permissions()},
+      terms_{terms} {
+  begin_input();
 }
 
 // --- input --------------------------------------------------------------------------------------------------------
 
-void session::begin_input(bool has_new) {
-  if (has_new) closed_last_ = 0;
-  lease_ = lease_of(server_.node.context().schema);
-  snapshot_ = vhost_->snapshot();
-  follow_permissions();
-}
-
-void session::end_input(bool yielded) {
-  snapshot_.reset();
-  traffic_.count_in_flight();
-  if (!yielded || traffic_.is_worth_sending()) send_gathered();
+void session::begin_input() {
+  const auto received = connection_.client().bytes_received();
+  if (std::exchange(bytes_seen_, received) != received) closed_last_ = 0;
+  awaits_lease_ = core_.lease() == lease_state::awaited;
 }
 
 void session::on_frame(const frame& f) {
-  if (lease_ == lease_state::awaited && waits_for_lease(f)) [[unlikely]]
+  if (awaits_lease_ && depends_on_metadata(f) && core_.waits_for_lease()) [[unlikely]]
     return;
   if (f.type == frame_type::method) [[likely]] {
     on_method(f.channel, f.payload);
@@ -178,49 +176,33 @@ bool session::on_connection_method(const any_method& m) {
 
 void session::on_close() {
   send_refusals();
-  bool waits = has_exclusive_;
+  bool waits = core_.has_exclusive_queues();
   for (auto& [number, c] : channels_) waits |= leave_auto_delete_queues(*c);
   if (!waits) return connection_.on_client_close();
   // The connection's exclusive queues are gone before the client hears that it is closed [amqp 6].
   constexpr auto about = id_of<method::connection_close>;
-  if (has_exclusive_) requests_.add(0, about, false, request_kind::alone);
+  if (core_.has_exclusive_queues()) requests_.add(0, about, false, request_kind::alone);
   requests_.last().about = about;
   release_everything(requests_.last().token, "it closed its connection");
   connection_.stall();
 }
 
 request_token session::end(bool waits, std::string_view why) {
-  if (std::exchange(is_counted_, false)) server_.counts.leave(vhost_->name(), terms_.user);
-  const auto token = waits && has_exclusive_ ? requests_.new_token() : request_token{0};
+  const auto token = waits && core_.has_exclusive_queues() ? requests_.new_token() : request_token{0};
   release_everything(token, why);
   send_refusals();
-  tell("connection.closed");
+  core_.end(why);
   return token;
 }
 
 void session::abandon(std::string_view why) {
-  // Each step runs even if an earlier one fails in the same way as the connection did.
-  const auto attempt = [this](const auto& step) {
-    traffic_.drop_gathered();
-    passed_.clear();
-    uncounted_ = {};
-    try {
-      step();
-    } catch (...) {
-      connection_.log(node_context::severity::debug,
-                      "connection " + peer_ + " failed again while it closed: " + current_exception_text());
-    }
-  };
-  for (const auto& entry : channels_) attempt([&] { release(*entry.second, why); });
-  traffic_.leave_budget();
+  for (const auto& entry : channels_) {
+    core_.drop_gathered();
+    connection_.client().attempt([&] { release(*entry.second, why); });
+  }
+  core_.abandon(why);
   count_closed_channels(channels_.size());
   channels_.clear();
-  refusals_.clear();
-  attempt([&] { end(false, why); });
-}
-
-bool session::is_evicted_by(const broker::eviction& who) const {
-  return (!who.vhost || *who.vhost == vhost_->name()) && (!who.user || *who.user == terms_.user);
 }
 
 // Ends every channel, and deletes the exclusive queues. With a token, the vhost answers when they are gone.
@@ -228,17 +210,16 @@ void session::release_everything(request_token token, std::string_view why) {
   for (auto& [number, c] : channels_) release(*c, why);
   if (!channels_.empty()) count_closed_channels(channels_.size());
   channels_.clear();
-  send_gathered();
-  if (std::exchange(has_exclusive_, false)) {
-    vhost_->post(release_owner{token != 0 ? self_ : connection_actor{}, token, id_});
-  }
+  if (core_.has_exclusive_queues()) core_.delete_exclusive_queues(token);
 }
 
 // --- channels -----------------------------------------------------------------------------------------------------
 
 channel* session::find_channel(std::uint16_t number) {
+  if (found_last_ != nullptr && found_last_->number == number) [[likely]]
+    return found_last_;
   const auto found = channels_.find(number);
-  return found == channels_.end() ? nullptr : found->second.get();
+  return found_last_ = found == channels_.end() ? nullptr : found->second.get();
 }
 
 bool session::on_channel_method(std::uint16_t number, const any_method& m) {
@@ -307,13 +288,12 @@ bool session::on_channel_method(std::uint16_t number, const any_method& m) {
 }
 
 void session::on_channel_open(std::uint16_t number) {
-  auto made = std::make_unique<channel>();
-  made->number = number;
-  traffic_.open(*made);
-  tell("channel.created", *made);
-  channels_.emplace(number, std::move(made));
+  auto& made = *channels_.emplace(number, std::make_unique<channel>()).first->second;
+  made.number = number;
   server_.channels.fetch_add(1, std::memory_order_relaxed);
   server_.node.context().figures.add(node_event::channel_opened);
+  core_.open_channel(made);
+  tell("channel.created", made);
   send(number, method::channel_open_ok{});
 }
 
@@ -330,8 +310,9 @@ void session::on_channel_close(channel& c) {
 }
 
 void session::count_closed_channels(std::size_t count) {
+  found_last_ = nullptr;
   server_.channels.fetch_sub(count, std::memory_order_relaxed);
-  server_.counts.close_channels(terms_.user, count);
+  server_.counts.close_channels(core_.user(), count);
   server_.node.context().figures.add(node_event::channel_closed, count);
 }
 
@@ -350,16 +331,10 @@ bool session::leave_auto_delete_queues(channel& c) {
 
 // Ends all that the channel has with queues, transactions and replies.
 void session::release(channel& c, std::string_view why) {
-  send_gathered();
-  for (const auto& h : c.holders) {
-    if (h.in_use && h.consuming && !h.takes_replies()) tell_departure(c, h, why);
-  }
-  tell("channel.closed", c);
   if (c.tx != nullptr) drop_transaction(c);
   if (c.replies != nullptr) stop_replies(c);
-  if (c.published.last() != 0)
-    server_.node.context().figures.publishers.fetch_sub(1, std::memory_order_relaxed);
-  traffic_.close(c);
+  core_.close_channel(c, why);
+  tell("channel.closed", c);
   c.consumers.clear();
 }
 
@@ -414,35 +389,30 @@ bool session::refuse_content() {
 // --- asking and being answered --------------------------------------------------------------------------------------
 
 request& session::ask(channel& c, method_id about, bool no_wait, request_kind kind) {
-  send_gathered();  // publishes and answers that came before take effect before
-  worker_.turn.spend(8);
+  core_.send_gathered();  // publishes and answers that came before take effect before
+  connection_.client().worker().turn.spend(8);
   return requests_.add(c.number, about, no_wait, kind);
 }
 
 bool session::ask_vhost(channel& c, method_id about, bool no_wait,
                         decltype(topology_request::command) command) {
-  auto& r = ask(c, about, no_wait, request_kind::of_topology);
-  if (const auto* declare = std::get_if<posthorn::declare_queue>(&command)) r.name = declare->name;
-  vhost_->post(topology_request{self_, r.token, std::move(command)});
+  const auto* declare = std::get_if<posthorn::declare_queue>(&command);
+  const auto declared = declare != nullptr ? declare->name : std::string{};
+  if (const auto no = core_.request(std::move(command), reply_to(requests_.last_token() + 1)))
+    return refuse_access(c, about, *no);
+  requests_.add(c.number, about, no_wait, request_kind::of_topology).name = declared;
+  if (!declared.empty()) c.last_queue = declared;
   return true;
 }
 
+gateway::reply_handler session::reply_to(request_token token) {
+  return [this, token](reply& message) {
+    message.token = token;
+    on(message);
+  };
+}
+
 void session::on(reply& message) {
-  if ((message.token & entered_again) != 0) [[unlikely]] {
-    if (std::holds_alternative<refusal>(message.what))
-      on(consumer_cancelled{{message.token ^ entered_again}});
-    return;
-  }
-  if ((message.token & permission_revoked) != 0) [[unlikely]]
-    return on_revoked({message.token ^ permission_revoked});
-  if (committing_ != nullptr) [[unlikely]] {
-    // Each queue that had answers of the transaction says that they are written.
-    if (message.token != requests_.last_token()) return;
-    const auto* no = std::get_if<refusal>(&message.what);
-    if (no != nullptr && no->why == refusal::kind::resource_error) committing_->tx->refuse();
-    committing_->tx->on_written();
-    return go_on_with_commit();
-  }
   auto* asked = requests_.find(message.token);
   if (asked == nullptr) return;
   if (const auto* declared = std::get_if<queue_declared>(&message.what);
@@ -461,38 +431,18 @@ void session::on(reply& message) {
   }
 }
 
-void session::send_gathered() {
-  if (!passed_.empty()) [[unlikely]]
-    vhost_->post(remember{std::exchange(passed_, {})});
-  if (uncounted_.received != 0) count_publishes();
-  traffic_.send();
-}
-
 bool session::refuse_access(channel& c, method_id about, const refusal& why) {
   if (!requests_.empty()) return stall();
   return refuse(c, about, why);
 }
 
-// All that was found with the old permissions is forgotten, and looked up again.
-void session::look_at_permissions() {
-  const auto access = server_.node.access();
-  permissions_ = {*access, terms_.user, vhost_->name()};
-  for (auto& [number, c] : channels_) {
-    c->may_publish_to.reset();
-    c->route.version = 0;
-  }
-  // The connections of a deleted user or virtual host are closed as a whole.
-  const auto vhost = access->find_vhost(vhost_->name());
-  if (permissions_.who() != nullptr && vhost && !vhost->closing) revoke_consumers();
-}
-
 // The secret itself is not checked, because the node has its own list of users [amqp 77].
 bool session::on_new_secret(method_id about) {
-  look_at_permissions();
+  core_.follow_permissions();
   if (!permissions_.may_open()) {
     // RabbitMQ gives the same text as when a vhost is opened.
-    return connection_.refuse(reply_code::not_allowed, vhost_refused(vhost_->name(), terms_.user).text,
-                              about);
+    return connection_.refuse(reply_code::not_allowed,
+                              vhost_refused(core_.vhost()->name(), core_.user()).text, about);
   }
   send(0, method::connection_update_secret_ok{});
   return true;
@@ -516,15 +466,10 @@ void session::answer(const request& r, reply& message) {
     return connection_.on_client_close();
   }
   if (r.about == id_of<method::channel_close>) return send(r.channel, method::channel_close_ok{});
+  if (r.about == id_of<method::tx_commit>) committing_ = nullptr;
   auto* c = find_channel(r.channel);
   if (c == nullptr || c->closing) return;
   if (auto* refused = std::get_if<refusal>(&message.what)) {
-    if (r.about == id_of<method::basic_consume>) {
-      auto& holder = c->holders[r.holder];
-      holder.consuming = false;
-      c->consumers.erase(r.name);
-      traffic_.remove_if_idle(*c, r.holder);
-    }
     refuse(*c, r.about, *refused);
     return;
   }
@@ -552,10 +497,7 @@ void session::answer(const request& r, reply& message) {
     case packed(id_of<method::tx_commit>): return answer_with(method::tx_commit_ok{});
     case packed(id_of<method::basic_qos>): return answer_with(method::basic_qos_ok{});
     case packed(id_of<method::basic_cancel>): {
-      return_withheld(c->holders[r.holder].id);
-      c->holders[r.holder].consuming = false;
       c->consumers.erase(r.name);
-      traffic_.remove_if_idle(*c, r.holder);
       return answer_with(method::basic_cancel_ok{r.name});
     }
     case packed(id_of<method::basic_get>): return on_fetched(*c, r, std::get<fetched>(message.what));

@@ -2,9 +2,9 @@
 #include "gateway/amqp091/session.hpp"
 
 #include "broker/actor_registry.hpp"
-#include "broker/durable/actor_owners.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "gateway/amqp091/connection.hpp"
-#include "gateway/amqp091/names.hpp"
+#include "gateway/core/names.hpp"
 
 namespace posthorn::amqp091 {
 
@@ -27,10 +27,7 @@ std::optional<std::string> session::name_for(channel& c, std::string_view name, 
 std::optional<queue_ptr> session::queue_for(channel& c, std::string_view name, method_id about) {
   const auto full = name_for(c, name, about);
   if (!full) return std::nullopt;
-  auto access = snapshot_->access_queue(*full, id_);
-  if (std::holds_alternative<refusal>(access) && snapshot_->find_queue(*full) == nullptr) {
-    if (auto actor = actor_named(*full)) return actor;
-  }
+  auto access = core_.find_queue(*full);
   if (auto* refused = std::get_if<refusal>(&access)) {
     refuse(c, about, *refused);
     return std::nullopt;
@@ -42,27 +39,15 @@ std::optional<queue_ptr> session::queue_for(channel& c, std::string_view name, m
 bool session::is_at_hand(std::uint16_t number, std::string_view queue) const {
   const auto c = channels_.find(number);
   if (c == channels_.end() || c->second->closing) return false;
-  const auto access = snapshot_->access_queue(queue.empty() ? c->second->last_queue : clean(queue), id_);
+  const auto access =
+      core_.snapshot().access_queue(queue.empty() ? c->second->last_queue : clean(queue), id_);
   const auto* found = std::get_if<queue_ptr>(&access);
   return found != nullptr && !(*found)->of_actor && !requests_.is_deleting((*found)->id);
 }
 
 bool session::knows_actor(std::string_view name) const {
   auto& node = server_.node.context();
-  return node.actors_vhost.lock() == vhost_ && node.actors->knows(name);
-}
-
-queue_ptr session::actor_named(std::string_view name) const {
-  auto& node = server_.node.context();
-  if (node.actors_vhost.lock() != vhost_) return nullptr;
-  auto port = node.actors->find(name);
-  if (!port) return nullptr;
-  auto mailbox = std::make_shared<queue_definition>();
-  mailbox->id = id_of_actor(name);  // as its bindings have it
-  mailbox->name = name;
-  mailbox->durable = mailbox->of_actor = true;
-  mailbox->port = std::move(port);
-  return mailbox;
+  return node.actors_vhost.lock() == core_.vhost() && !is_internal_actor(name) && node.actors->knows(name);
 }
 
 // --- exchanges ----------------------------------------------------------------------------------------------------
@@ -71,24 +56,16 @@ bool session::on(channel& c, const method::exchange_declare& m) {
   constexpr auto about = id_of<method::exchange_declare>;
   declare_exchange command{clean(m.exchange), std::string{m.type}, m.passive,           m.durable,
                            m.auto_delete,     m.internal,          as_text(m.arguments)};
-  if (const auto no = permissions_.declare(*snapshot_, command)) return refuse_access(c, about, *no);
   return ask_vhost(c, about, m.no_wait, std::move(command));
 }
 
 bool session::on(channel& c, const method::exchange_delete& m) {
   constexpr auto about = id_of<method::exchange_delete>;
   delete_exchange command{clean(m.exchange), m.if_unused};
-  if (!command.name.empty()) {  // the default exchange is refused by the topology
-    if (const auto no = permissions_->delete_exchange(command.name)) return refuse_access(c, about, *no);
-  }
   return ask_vhost(c, about, m.no_wait, std::move(command));
 }
 
 bool session::on(channel& c, const method::exchange_bind& m) {
-  if (const auto no = permissions_.bind(*snapshot_, resource_kind::exchange, clean(m.destination),
-                                        clean(m.source), m.routing_key)) {
-    return refuse_access(c, id_of<method::exchange_bind>, *no);
-  }
   return ask_vhost(c, id_of<method::exchange_bind>, m.no_wait,
                    bind{{},
                         destination_kind::exchange,
@@ -100,10 +77,6 @@ bool session::on(channel& c, const method::exchange_bind& m) {
 }
 
 bool session::on(channel& c, const method::exchange_unbind& m) {
-  if (const auto no = permissions_.bind(*snapshot_, resource_kind::exchange, clean(m.destination),
-                                        clean(m.source), m.routing_key)) {
-    return refuse_access(c, id_of<method::exchange_unbind>, *no);
-  }
   return ask_vhost(c, id_of<method::exchange_unbind>, m.no_wait,
                    unbind{destination_kind::exchange, clean(m.source), clean(m.destination),
                           std::string{m.routing_key}, as_text(m.arguments), id_});
@@ -119,8 +92,8 @@ bool session::on(channel& c, const method::queue_declare& m) {
   if (m.passive) {  // [amqp 7]
     if (const auto no = permissions_->find_queue(name)) return refuse_access(c, about, *no);
     if (name.empty()) {  // it does not mean the last queue here [amqp 8]
-      return refuse_channel(c.number, reply_code::not_found, "no queue '' in vhost '" + vhost_->name() + "'",
-                            about);
+      return refuse_channel(c.number, reply_code::not_found,
+                            "no queue '' in vhost '" + core_.vhost()->name() + "'", about);
     }
     const auto queue = queue_for(c, name, about);
     if (!queue) return is_running();
@@ -138,10 +111,6 @@ bool session::on(channel& c, const method::queue_declare& m) {
   command.auto_delete = m.auto_delete;
   command.server_named = server_named;
   command.arguments = as_text(m.arguments);
-  command.by = id_;
-  if (const auto no = permissions_.declare(*snapshot_, command)) return refuse_access(c, about, *no);
-  c.last_queue = command.name;
-  if (m.exclusive) has_exclusive_ = true;
   return ask_vhost(c, about, m.no_wait, std::move(command));
 }
 
@@ -151,9 +120,6 @@ bool session::on(channel& c, const method::queue_bind& m) {
   if (!queue) return is_running();
   const bool by_name = m.queue.empty() && m.routing_key.empty();  // [amqp 8]
   auto key = by_name ? *queue : std::string{m.routing_key};
-  if (const auto no = permissions_.bind(*snapshot_, resource_kind::queue, *queue, clean(m.exchange), key)) {
-    return refuse_access(c, about, *no);
-  }
   return ask_vhost(c, about, m.no_wait,
                    bind{{},
                         destination_kind::queue,
@@ -170,9 +136,6 @@ bool session::on(channel& c, const method::queue_unbind& m) {
   if (!queue) return is_running();
   const bool by_name = m.queue.empty() && m.routing_key.empty();
   auto key = by_name ? *queue : std::string{m.routing_key};
-  if (const auto no = permissions_.bind(*snapshot_, resource_kind::queue, *queue, clean(m.exchange), key)) {
-    return refuse_access(c, about, *no);
-  }
   return ask_vhost(c, about, false,
                    unbind{destination_kind::queue, clean(m.exchange), std::move(*queue), std::move(key),
                           as_text(m.arguments), id_});
@@ -195,7 +158,7 @@ bool session::on(channel& c, const method::queue_delete& m) {
   const auto name = name_for(c, m.queue, about);
   if (!name) return is_running();
   if (const auto no = permissions_->delete_queue(*name)) return refuse_access(c, about, *no);
-  if (snapshot_->find_queue(*name) == nullptr && !knows_actor(*name)) {  // a success [amqp 13]
+  if (core_.snapshot().find_queue(*name) == nullptr && !knows_actor(*name)) {  // a success [amqp 13]
     if (!m.no_wait) send(c.number, method::queue_delete_ok{0});
     return true;
   }

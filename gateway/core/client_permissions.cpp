@@ -8,7 +8,7 @@
 
 #include <span>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 namespace {
 
@@ -23,10 +23,13 @@ std::optional<std::string> exchange_in(const std::string& arguments, std::string
 }  // namespace
 
 client_permissions::client_permissions(const access_registry& now, std::string_view user,
-                                       std::string_view vhost)
+                                       std::string_view vhost, std::string_view client_id)
     : version_{now.version()},
       who_{find_caller(now.users(), user)},
-      in_vhost_{now.users().permissions(user, vhost)} {}
+      in_vhost_{now.users().permissions(user, vhost)} {
+  if (client_id.empty()) return;
+  if (auto own = in_vhost_.permissions().for_client(client_id)) in_vhost_ = vhost_access{std::move(own)};
+}
 
 std::optional<std::string> client_permissions::fault_in(std::span<const std::byte> properties) const {
   if (const auto expiration = expiration_of(properties)) {
@@ -69,16 +72,17 @@ client_permissions::answer client_permissions::declare(const topology& now,
 }
 
 client_permissions::answer client_permissions::publish_topics(const exchange_state& exchange,
-                                                              const envelope& message) const {
+                                                              std::string_view routing_key,
+                                                              std::span<const std::byte> properties) const {
   const auto& name = exchange.definition.name;
   if (exchange.definition.type != exchange_type::topic || !in_vhost_.permissions().has_topics(name)) {
     return std::nullopt;
   }
-  if (auto no = in_vhost_.publish_topic(name, message.routing_key())) return no;
-  for (const auto& key : copy_keys(message.properties())) {
+  if (auto no = in_vhost_.publish_topic(name, routing_key)) return no;
+  for (const auto& key : copy_keys(properties)) {
     if (auto no = in_vhost_.publish_topic(name, key)) return no;
   }
   return std::nullopt;
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

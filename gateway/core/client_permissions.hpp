@@ -17,11 +17,13 @@
 #include <string>
 #include <string_view>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 class client_permissions {
 public:
-  client_permissions(const access_registry& now, std::string_view user, std::string_view vhost);
+  // Unless `client_id` is empty, it replaces {client_id} in topic permissions.
+  client_permissions(const access_registry& now, std::string_view user, std::string_view vhost,
+                     std::string_view client_id = {});
 
   // The version of the registry that this was taken from. A newer one may say something else.
   [[nodiscard]] std::uint64_t version() const noexcept { return version_; }
@@ -44,7 +46,11 @@ public:
   [[nodiscard]] answer declare(const topology& now, const declare_queue& command) const;
   [[nodiscard]] answer declare(const topology& now, const declare_exchange& command) const;
   // Asks for each of the message's routing keys; whether it may publish to the exchange at all is another question.
-  [[nodiscard]] answer publish_topics(const exchange_state& exchange, const envelope& message) const;
+  [[nodiscard]] answer publish_topics(const exchange_state& exchange, const envelope& message) const {
+    return publish_topics(exchange, message.routing_key(), message.properties());
+  }
+  [[nodiscard]] answer publish_topics(const exchange_state& exchange, std::string_view routing_key,
+                                      std::span<const std::byte> properties) const;
 
 private:
   std::uint64_t version_;
@@ -52,4 +58,9 @@ private:
   vhost_access in_vhost_;
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::client_permissions;
 }  // namespace posthorn::amqp091

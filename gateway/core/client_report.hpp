@@ -51,9 +51,11 @@ struct client_report {
   std::uint64_t bytes_received = 0, bytes_sent = 0, reads = 0, writes = 0;
   double receive_rate = 0, send_rate = 0;  // bytes per second
   std::vector<channel_report> channels;
-  std::string alarm;          // why publishers are blocked; empty if they are not
-  bool reads_slowly = false;  // output is waiting because the socket's buffer is full
-  std::string node{};         // set if the connection is on another node
+  std::string alarm;                    // why publishers are blocked; empty if they are not
+  bool reads_slowly = false;            // output is waiting because the socket's buffer is full
+  std::string node{};                   // set if the connection is on another node
+  std::string protocol = "AMQP 0-9-1";  // or "MQTT 5.0", "Web STOMP 1.2", …
+  std::string client_id{};              // empty if the protocol has none
 };
 
 }  // namespace posthorn

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <utility>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 class connection_counts {
 public:
@@ -112,4 +112,9 @@ private:
   std::string drained_, busy_, fenced_;
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::connection_counts;
 }  // namespace posthorn::amqp091

@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 namespace {
 
@@ -19,8 +19,13 @@ constexpr beginning beginnings[] = {
     {"A", spoken::amqp},
     // A record of TLS that carries a handshake, of whatever minor version: those of before 1.0 are refused by name later.
     {"\x16\x03", spoken::tls},
-    {proxy_line_begin, spoken::proxy},
-    {proxy_block_begin, spoken::proxy},
+    {amqp091::proxy_line_begin, spoken::proxy},
+    {amqp091::proxy_block_begin, spoken::proxy},
+    {"\x10", spoken::mqtt},
+    {"CONNECT\n", spoken::stomp},
+    {"CONNECT\r\n", spoken::stomp},
+    {"STOMP\n", spoken::stomp},
+    {"STOMP\r\n", spoken::stomp},
     {"GET ", spoken::http},
     {"HEAD ", spoken::http},
     {"POST ", spoken::http},
@@ -42,4 +47,4 @@ spoken recognise(std::span<const std::byte> first) noexcept {
   return may_become ? spoken::incomplete : spoken::unknown;
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

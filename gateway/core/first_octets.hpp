@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <span>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 enum class spoken : std::uint8_t {
   incomplete,  // it may still become several of these: read more, then ask again
@@ -16,6 +16,8 @@ enum class spoken : std::uint8_t {
   proxy,       // the PROXY protocol, of either version; behind it, any of the others
   http,        // a request of HTTP/1
   unknown,
+  mqtt,   // a CONNECT packet
+  stomp,  // a CONNECT or STOMP frame
 };
 
 // Decides with the fewest octets that will do, never with more than `first_octets_max`.
@@ -23,4 +25,11 @@ enum class spoken : std::uint8_t {
 
 inline constexpr std::size_t first_octets_max = 12;
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::first_octets_max;
+using gateway::recognise;
+using gateway::spoken;
 }  // namespace posthorn::amqp091

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 // Publishes are numbered from 1, and answered for when every queue that they went to has settled them. Confirms are
 // given in that order, as one `multiple` for all that can be confirmed, so that one never covers what is not safe [amqp 25].
@@ -151,9 +151,12 @@ public:
     drop_answered();
   }
   // The transaction never was: all that is aside is open again.
-  void reopen_aside() {
-    for (std::size_t i = 0; i < open_.size(); ++i) {
-      if (std::exchange(open_[i].aside, false)) open_[i].open = true;
+  void reopen_aside() { reopen_aside({first_, last()}); }
+  // The same for the deliveries of one answer.
+  void reopen_aside(tag_range which) {
+    for (auto n = which.first < first_ ? first_ : which.first; n <= which.last && n - first_ < open_.size();
+         ++n) {
+      if (auto& e = open_[n - first_]; std::exchange(e.aside, false)) e.open = true;
     }
   }
 
@@ -187,4 +190,11 @@ private:
   std::uint64_t first_ = 1;
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::delivery_ledger;
+using gateway::publish_ledger;
+using gateway::tag_range;
 }  // namespace posthorn::amqp091

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 namespace {
 
@@ -14,11 +14,12 @@ constexpr std::int64_t window_min = std::int64_t{32} << 10;
 constexpr std::int64_t window_all = std::int64_t{8} << 20;
 
 // A confirm waits for the publishes before it in any case, so a queue may use about that time to wait for an ack
-// (ADR 30). A written message takes about 5 µs, and twice that if the messages are spread over many queues.
+// (ADR 30). A written message takes about 5 µs, and 30 µs if the messages are spread over thousands of queues.
 std::chrono::milliseconds write_delay_for(std::size_t queue_count, std::uint64_t backlog) {
-  constexpr std::uint64_t many_queues = 32, delay_min = 1, delay_max = 50;
-  const std::uint64_t per_millisecond = queue_count < many_queues ? 200 : 100;
-  return std::chrono::milliseconds{std::clamp(backlog / per_millisecond, delay_min, delay_max)};
+  constexpr std::uint64_t many_queues = 32, backlog_max = 10'000, spread_backlog_max = 5000;
+  const auto microseconds = queue_count < many_queues ? 5 * std::min(backlog, backlog_max)
+                                                      : 30 * std::min(backlog, spread_backlog_max);
+  return std::chrono::milliseconds{std::max<std::uint64_t>(1, microseconds / 1000)};
 }
 
 }  // namespace
@@ -190,4 +191,4 @@ void queue_traffic::send() {
   }
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

@@ -33,7 +33,7 @@
 #include <utility>
 #include <vector>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 // A queue that becomes replicated keeps its id, and has two ports for a while. This key tells them apart.
 [[nodiscard]] inline mailbox_id port_key(const queue_definition& queue) noexcept {
@@ -55,6 +55,7 @@ struct channel_holder {
   bool tells_offsets = false;  // its queue is a stream [amqp 55]
   bool shares_limit = false;   // what it holds counts in the limit of its channel [amqp 44]
   bool exclusive = false;
+  bool is_unchecked = false;  // its user's permissions do not apply to it
   std::uint16_t prefetch = 0;
   std::string arguments;  // of a consumer: a field table, encoded without its length
   std::uint32_t held_count = 0;
@@ -89,6 +90,10 @@ public:
   // settled.
   queue_traffic(connection_id client, connection_actor self, publish_budget& publishes)
       : client_{client}, self_{std::move(self)}, budget_{publishes} {}
+
+  // A client may start without an actor, and name it before the first `send` that has something to send.
+  [[nodiscard]] bool needs_actor() const noexcept { return !self_ && parcel_count_ != 0; }
+  void set_actor(connection_actor self) { self_ = std::move(self); }
 
   // --- channels ---
 
@@ -241,7 +246,7 @@ private:
 
   // fixed after start
   const connection_id client_;
-  const connection_actor self_;
+  connection_actor self_;
   publish_budget& budget_;
 
   std::unordered_map<std::uint16_t, channel_traffic*> channels_;  // by incarnation
@@ -264,4 +269,12 @@ private:
   std::uint64_t backlog_ = 0;  // the most unconfirmed publishes that a channel had since the last `send`
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::channel_holder;
+using gateway::channel_traffic;
+using gateway::port_key;
+using gateway::queue_traffic;
 }  // namespace posthorn::amqp091

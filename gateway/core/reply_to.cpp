@@ -9,7 +9,7 @@
 #include <array>
 #include <cstdint>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 namespace {
 
@@ -142,4 +142,4 @@ std::string with_reply_to(std::span<const std::byte> properties, std::string_vie
   return out;
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

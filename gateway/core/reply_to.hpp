@@ -28,7 +28,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 inline constexpr std::string_view reply_queue = "amq.rabbitmq.reply-to";
 
@@ -91,4 +91,15 @@ private:
 // The properties, which must be valid and have a reply-to, with this address instead; all else as it came.
 [[nodiscard]] std::string with_reply_to(std::span<const std::byte> properties, std::string_view address);
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::is_reply_address;
+using gateway::reply_addresses;
+using gateway::reply_consumer;
+using gateway::reply_consumer_ptr;
+using gateway::reply_queue;
+using gateway::reply_route;
+using gateway::with_reply_to;
 }  // namespace posthorn::amqp091

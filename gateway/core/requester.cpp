@@ -19,7 +19,9 @@ public:
 
   connection_actor::behavior_type make_behavior() {
     return {
-        [](deliver&) {},
+        [this](deliver& told) {
+          if (ears_.on_deliver) ears_.on_deliver(told);
+        },
         [this](const settled& told) {
           if (ears_.on_settled && ears_.on_settled(told)) self_->quit();
         },

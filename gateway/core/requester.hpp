@@ -17,6 +17,7 @@ struct node_context;
 struct requester_callbacks {
   std::function<bool(reply&)> on_reply{};
   std::function<bool(const settled&)> on_settled{};
+  std::function<void(deliver&)> on_deliver{};
 };
 
 // The actor is hidden: a node that stops does not wait for it.

@@ -12,7 +12,7 @@
 #include <chrono>
 #include <cstddef>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 template <class Clock>
 class basic_time_slice {
@@ -43,4 +43,10 @@ private:
 
 using time_slice = basic_time_slice<std::chrono::steady_clock>;
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::basic_time_slice;
+using gateway::time_slice;
 }  // namespace posthorn::amqp091

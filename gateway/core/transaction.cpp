@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 std::size_t transaction::publish::size() const noexcept {
   return sizeof(publish) + message->footprint() + queues.capacity() * sizeof(queue_ptr) +
@@ -69,4 +69,4 @@ std::optional<transaction::verdict> transaction::take_verdict() {
   return how;
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

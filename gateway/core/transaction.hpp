@@ -30,7 +30,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 class transaction {
 public:
@@ -116,4 +116,9 @@ private:
   std::size_t unwritten_ = 0;
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::transaction;
 }  // namespace posthorn::amqp091

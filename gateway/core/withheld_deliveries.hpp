@@ -12,7 +12,7 @@
 #include <iterator>
 #include <vector>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 class withheld_deliveries {
 public:
@@ -64,4 +64,9 @@ private:
   std::vector<deliver> all_;  // one entry for each lease
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::withheld_deliveries;
 }  // namespace posthorn::amqp091

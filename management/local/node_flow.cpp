@@ -2,9 +2,10 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
-#include "gateway/core/client_flow.hpp"
+#include "broker/client_flow.hpp"
 #include "gateway/core/client_report.hpp"
 #include "management/views/flow_graph.hpp"
 
@@ -87,7 +88,7 @@ public:
 
   // A consumer is on the map even if it gets nothing; a publisher only while the meter has a rate for it.
   void add_client(const client_report& client) {
-    const auto name = amqp091::flow_name_of(client.properties, client.user);
+    const auto name = flow_name_of(client.properties, client.user);
     bool publishes = false, consumes = false;
     for (const auto& channel : client.channels) {
       publishes = publishes || channel.passed[static_cast<std::size_t>(node_total::publish)] != 0;
@@ -152,6 +153,7 @@ std::size_t node_flow::add_kinds(broker& running, builder& to, std::int64_t pass
   if (!vhost) return 0;
   std::map<std::string, kind_trend, std::less<>> kinds;
   node.actors->each_kind([&kinds, &to, &vhost](const actor_kind& kind, const kind_stats& stats) {
+    if (is_internal_actor(kind.name)) return;
     kinds[kind.name].failures = stats.failure_count();
     to.box(flow_role::actor, vhost->name(), kind.name).is_activity = kind.activity.run || kind.worker_queue;
   });

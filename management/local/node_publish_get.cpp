@@ -1,9 +1,8 @@
 #include "management/local/node_publish_get.hpp"
 
-#include "broker/actor_registry.hpp"
+#include "broker/publish_path.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
-#include "broker/quota_registry.hpp"
 #include "broker/schema_log.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/requester.hpp"
@@ -111,8 +110,7 @@ private:
 };
 
 // Hands the message to all of them, and answers when the last has settled it.
-void hand_over(node_context& node, const envelope_ptr& message,
-               const std::vector<std::shared_ptr<queue_port>>& queues,
+void hand_over(node_context& node, const envelope_ptr& message, const std::vector<queue_ptr>& queues,
                std::function<void(std::variant<bool, refusal>)> answer) {
   const auto by = node_context::next_id<connection_id>(node.last_connection);
   struct state {
@@ -137,7 +135,7 @@ void hand_over(node_context& node, const envelope_ptr& message,
   for (const auto& queue : queues) {
     publish_batch batch{self, by, {}};
     batch.messages.push_back({message, {by.value << 16U}, 1});
-    queue->post(std::move(batch));
+    receiving_port(node, *queue)->post(std::move(batch));
   }
 }
 
@@ -165,8 +163,6 @@ void publish_on(broker* running, http::publish_order order,
   if (lease == lease_state::awaited) return publish_later(running, std::move(order), std::move(answer));
   const auto vhost = running->find_vhost(order.vhost);
   if (!vhost) return answer(no_vhost(order.vhost));
-  if (const auto why = running->alarms().reason(); !why.empty())
-    return answer(refusal{resource_error, "publishers are blocked: " + why});
   const amqp091::client_permissions may{*running->access(), order.user, order.vhost};
   if (auto no = order.is_authorized ? std::nullopt : may->publish(order.exchange))
     return answer(std::move(*no));
@@ -190,39 +186,23 @@ void publish_on(broker* running, http::publish_order order,
   if (auto no = may.publish_topics(*exchange, *message)) return answer(std::move(*no));
 
   auto& node = running->context();
-  if (const auto wait =
-          node.quotas->admit(*vhost->account, nullptr, 0, quota_registry::time{actor_status::now()}))
-    return answer(refusal{resource_error, "publishers are blocked: " + std::string{wait->text()}});
-  std::vector<std::string_view> histories;
-  const auto queues =
-      node.actors->route(*now, *message, {.chance = node.next_chance(), .histories = &histories});
-  node.quotas->count(*vhost->account, queues.size(), message->body().size());
-  node.mark_fan_out(message, queues.size());
-  if (node.tracer.is_watching())
-    node.tracer.on_published(order.vhost, *message, queues, order.user + " over HTTP");
-  if (!histories.empty()) {
-    remember passed;
-    for (const auto name : histories) passed.passed.push_back({std::string{name}, message});
-    vhost->post(std::move(passed));
-  }
-  if (node.flows.is_on()) {
-    flow_batch sent;
-    sent.add_route(node.flows, order.vhost, {flow_role::publisher, order.user + " over HTTP"}, order.exchange,
-                   queues);
-    sent.commit();
-  }
-  node.figures.add(node_event::received);
-  node.figures.add(node_event::routed, queues.size());
-  exchange->figures->add(node.now(), 1, queues.size(), queues.empty() ? 1 : 0);
-  if (queues.empty()) {
-    node.counters.unroutable->inc();
-    node.figures.add(node_event::returned);
+  if (const auto block = find_publish_block(*running, *vhost, nullptr))
+    return answer(refusal{resource_error, "publishers are blocked: " + block->reason});
+  const auto name = order.user + " over HTTP";
+  publish_path path{{*running, *vhost, name, order.user, name}, publisher_kind::request};
+  publish_route route;
+  if (auto no = path.route(*now, *exchange, *message, order.routing_key, node.next_chance(), route))
+    return answer(std::move(*no));
+  node.mark_fan_out(message, route.queues.size());
+  path.record(*message, route.queues, route.figures, {.mandatory = true});
+  path.flush();
+  if (route.queues.empty()) {
     if (lease == lease_state::held) return answer(false);
     return answer(refusal{resource_error,
                           "the message reached no queue, but this node lags or has no majority, and may not "
                           "know all queues: publish it again, or on another node"});
   }
-  hand_over(node, message, queues, std::move(answer));
+  hand_over(node, message, route.queues, std::move(answer));
 }
 
 }  // namespace

@@ -50,7 +50,8 @@ struct held_checker {
   password_checker checker{[users = std::make_shared<const access_registry>()] { return users; },
                            {1, 8192},
                            password_hash::scheme::argon2id,
-                           true};
+                           true,
+                           1};
 };
 
 }  // namespace

@@ -1,6 +1,6 @@
-// A connection's socket: input that was not decoded yet, output that has not left, and what the passing of time does to both.
+// A connection's socket: input that was not decoded yet, output that has not left, and their WebSocket framing.
 //
-// The socket knows only heartbeats and the size of frames. Handlers are called on the connection's thread, and keep the connection alive.
+// Handlers are called on the connection's thread, and keep the connection alive.
 //
 // Owns      the transport, with TLS or without, both buffers, and one timer.
 // Threads   its connection's.
@@ -8,21 +8,21 @@
 //           to be read, so that a client that reads nothing cannot make us answer without end.
 #pragma once
 
-#include "gateway/amqp091/wire.hpp"
 #include "net/transport.hpp"
+#include "net/websocket.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <utility>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 struct io_worker;
 
@@ -32,17 +32,30 @@ public:
 
   client_socket(net::transport line, boost::asio::io_context& io) : transport_{std::move(line)}, timer_{io} {}
 
-  // The user that the client's certificate names; empty without one.
-  [[nodiscard]] std::string user() const { return transport_.user(); }
-
-  [[nodiscard]] std::string tls_description() const { return transport_.tls_description(); }
-  [[nodiscard]] boost::asio::ip::tcp::endpoint local_endpoint() const { return transport_.local_endpoint(); }
+  [[nodiscard]] const net::transport& line() const noexcept { return transport_; }
 
   // Since the begin.
   struct counts {
     std::uint64_t bytes_received = 0, bytes_sent = 0, reads = 0, writes = 0;
   };
   [[nodiscard]] const counts& counted() const noexcept { return counted_; }
+
+  // --- WebSocket ---
+
+  // Everything after this HTTP response is framed.
+  void begin_websocket(const std::string& response);
+  [[nodiscard]] bool is_websocket() const noexcept { return websocket_ != nullptr; }
+  [[nodiscard]] net::websocket_decoder::state websocket_state() const noexcept {
+    return websocket_ ? websocket_->status() : net::websocket_decoder::state::open;
+  }
+  // Returns the payload in a chunk of a WebSocket's input, and answers pings.
+  [[nodiscard]] bytes unwrap(std::span<std::byte> chunk);
+  // The output so far is complete. On a WebSocket, what is new becomes a message.
+  void end_message(bool is_text) {
+    if (websocket_ && out_complete_ != out_.size()) [[unlikely]]
+      wrap(is_text ? net::websocket_opcode::text : net::websocket_opcode::binary);
+    out_complete_ = out_.size();
+  }
 
   // --- input ---
 
@@ -60,32 +73,35 @@ public:
   std::size_t read_some(std::span<std::byte> into, boost::system::error_code& failed) {
     const auto size = transport_.read_some(into, failed);
     if (failed) return size;
-    hears_client();
     counted_.bytes_received += size;
     ++counted_.reads;
     return size;
   }
-  // The client has sent something.
-  void hears_client() noexcept { received_since_tick_ = true; }
 
   // Calls `decode(bytes)` with what was left over and this chunk behind it, which may be empty. It gives how much it has used.
   // The rest is kept: the begin of a frame, all that waits for an answer, or the rest of a turn.
+  // `missing` is how many bytes the frame in `input` lacks, or 0.
   template <class Decode>
-  void take_input(bytes chunk, Decode&& decode) {
+  void take_input(bytes chunk, std::size_t missing, Decode&& decode) {
     // Only the frame that the last chunk has cut is put together here. What follows it is decoded where it lies.
-    if (const auto missing = missing_of_frame(); missing != 0 && missing < chunk.size()) {
+    if (missing != 0 && missing < chunk.size()) {
       take_more(chunk.first(missing), decode);
       chunk = chunk.subspan(missing);
-      if (!input_.empty()) return keep(chunk);
     }
     take_more(chunk, decode);
   }
   [[nodiscard]] bool has_input() const noexcept { return !input_.empty(); }
+  [[nodiscard]] bytes input() const noexcept { return std::as_bytes(std::span{input_}).subspan(input_used_); }
 
   // --- output ---
 
   // Frames are encoded into this buffer, and leave with `write`.
-  [[nodiscard]] buffer& out() noexcept { return out_; }
+  [[nodiscard]] std::string& out() noexcept { return out_; }
+  // The output since `end_message`.
+  [[nodiscard]] bytes new_output() const noexcept {
+    return std::as_bytes(std::span{out_}).subspan(out_complete_);
+  }
+  void truncate_new_output(std::size_t size) { out_.resize(out_complete_ + size); }
   [[nodiscard]] bool is_congested() const noexcept { return out_.size() - out_sent_ >= output_max; }
   // Somebody waits until more can be written.
   [[nodiscard]] bool is_writing() const noexcept { return writing_; }
@@ -111,14 +127,17 @@ public:
     });
   }
   void cancel_timer() { timer_.cancel(); }
-  // Asked twice for each interval of heartbeats [amqp 74]. Silence says nothing while we do not read.
-  [[nodiscard]] bool is_client_silent(bool we_read) noexcept;
-  // Adds a heartbeat to the output if nothing was sent since the last question. True: it is to be written.
-  [[nodiscard]] bool add_heartbeat();
-  // A heartbeat does not count as something that was sent.
-  void forget_heartbeat() noexcept { sent_since_tick_ = false; }
+
+  // --- memory ---
+
   // Buffers that are empty give back their memory.
   void shrink();
+  // Uses the memory of `spare` for output, unless output waits.
+  void borrow_buffer(std::string& spare) noexcept {
+    if (out_.empty() && out_.capacity() < spare.capacity()) out_.swap(spare);
+  }
+  // Frees empty buffers, or leaves the memory of the output to `spare`.
+  void release_buffers(std::string& spare) noexcept;
 
   // --- the end ---
 
@@ -136,7 +155,7 @@ private:
   void take_more(bytes chunk, Decode& decode) {
     if (input_.empty()) return keep(chunk.subspan(decode(chunk)));
     keep(chunk);
-    input_used_ += decode(std::as_bytes(std::span{input_}).subspan(input_used_));
+    input_used_ += decode(input());
     if (input_used_ == input_.size()) {
       input_.clear();
       input_used_ = 0;
@@ -147,28 +166,19 @@ private:
     input_.erase(0, std::exchange(input_used_, 0));
     input_.append(reinterpret_cast<const char*>(more.data()), more.size());
   }
-  // 0: the input is not the begin of one frame with its size.
-  [[nodiscard]] std::size_t missing_of_frame() const noexcept {
-    const auto size = input_.size() - input_used_;
-    if (size < frame_header_size) return 0;
-    const auto begin = std::as_bytes(std::span{input_}).subspan(input_used_);
-    const auto whole = frame_overhead + big_endian::load<std::uint32_t>(&begin[3]);
-    return whole - std::min(whole, size);
-  }
+  void wrap(net::websocket_opcode opcode);
 
   net::transport transport_;
   boost::asio::steady_timer timer_;
+  std::unique_ptr<net::websocket_decoder> websocket_;
 
   std::string input_;  // from `input_used_` on, it was not decoded
   std::size_t input_used_ = 0;
-  buffer out_;  // from `out_sent_` on, it has not left
-  std::size_t out_sent_ = 0;
+  std::string out_;  // from `out_sent_` on, it has not left
+  std::size_t out_sent_ = 0, out_complete_ = 0;
   bool reading_ = false, writing_ = false;
 
   counts counted_;
-
-  bool received_since_tick_ = false, sent_since_tick_ = false;
-  int silent_ticks_ = 0;
 };
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

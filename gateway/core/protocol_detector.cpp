@@ -1,22 +1,35 @@
-#include "gateway/amqp091/protocol_detector.hpp"
+#include "gateway/core/protocol_detector.hpp"
 
 #include "base/exception_text.hpp"
 #include "base/fault_injection.hpp"
 #include "broker/connection_failures.hpp"
+#include "gateway/core/lingering_close.hpp"
+#include "net/http/cross_origin.hpp"
 #include "net/proxy_protocol.hpp"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 namespace {
 
-// No first octets that have to be there as a whole are longer than a header of the PROXY protocol.
-constexpr std::size_t octets_max = proxy_block_size_max;
+using amqp091::ip_address;
+using amqp091::proxy_header;
+using amqp091::proxy_status;
+
+constexpr std::size_t detector_read_size = 4096;
+
+// Returns true if the text is, or may become, a GET request for the path.
+bool may_request(std::string_view text, const std::string& path) {
+  const auto start = "GET " + path;
+  if (text.size() <= start.size()) return start.starts_with(text);
+  return text.starts_with(start) && (text[start.size()] == ' ' || text[start.size()] == '?');
+}
 
 ip_address address_of(const boost::asio::ip::address& address) {
-  if (address.is_v4()) return ip_address_of_v4(address.to_v4().to_bytes());
+  if (address.is_v4()) return amqp091::ip_address_of_v4(address.to_v4().to_bytes());
   return {address.to_v6().to_bytes()};
 }
 
@@ -28,14 +41,14 @@ boost::asio::ip::address to_asio(const ip_address& address) {
 
 }  // namespace
 
-protocol_detector::protocol_detector(server_context& server, io_worker& worker, socket from, bool tls_only,
-                                     ending on_end)
+protocol_detector::protocol_detector(server_context& server, io_worker& worker, socket from,
+                                     listener_role role, ending on_end)
     : server_{server},
       worker_{worker},
       bytes_{std::move(from)},
       timer_{worker.io},
       deadline_{std::chrono::steady_clock::now() + server.settings.handshake_timeout},
-      tls_only_{tls_only},
+      role_{role},
       on_end_{std::move(on_end)} {
   server_.connections.fetch_add(1, std::memory_order_relaxed);
 }
@@ -82,7 +95,7 @@ void protocol_detector::on_readable(const boost::system::error_code& failed) {
   if (!on_end_) return;
   if (failed) return refuse(node_context::severity::debug, failed.message());
   boost::system::error_code error;
-  const auto room = std::span{worker_.chunk}.first(octets_max - octets_.size());
+  const auto room = std::span{worker_.chunk}.first(detector_read_size);
   const auto size = bytes_.read_some(room, error);
   if (error == boost::asio::error::would_block) return wait_to_read();
   if (error == boost::asio::error::eof) {
@@ -100,17 +113,89 @@ void protocol_detector::look() {
   if (!bytes_.is_encrypted()) {
     if (what == spoken::proxy && !is_proxied_) return on_proxy_header();
     if (what == spoken::tls) return begin_tls();
-    if (tls_only_) {
+    if (role_.tls_only) {
       return refuse(node_context::severity::info,
-                    "the client does not use TLS, which this port requires: use the amqp.listen port");
+                    "the client does not use TLS, which this port requires: use the " + role_.section() +
+                        ".listen port");
     }
   }
-  const auto& settings = server_.settings;
-  if (what == spoken::http &&
-      (bytes_.is_encrypted() ? settings.on_https != nullptr : settings.on_http != nullptr)) {
-    return pass_to_http();
+  if (role_.only != nullptr && !role_.is_websocket) return pass_on(*role_.only);
+  if (what == spoken::http || role_.is_websocket) return on_http();
+  for (auto& one : server_.protocols) {
+    if (one.traits.detected_as == what && is_offered(one, false)) return pass_on(one);
   }
-  pass_on();  // a connection answers unknown protocols with the header of AMQP [amqp 68]
+  pass_on(server_.protocols.front());  // AMQP answers unknown protocols with its header [amqp 68]
+}
+
+bool protocol_detector::is_offered(const served_protocol& one, bool over_websocket) const {
+  if (role_.only != nullptr) return role_.only == &one;
+  if ((over_websocket ? one.entry.web_listen : one.entry.listen).mode == listen_mode::none) return false;
+  return from_.is_local || (over_websocket ? one.is_web_public : one.is_public);
+}
+
+void protocol_detector::on_http() {
+  constexpr std::string_view head_end = "\r\n\r\n";
+  const bool may_upgrade =
+      std::any_of(server_.protocols.begin(), server_.protocols.end(), [this](const served_protocol& one) {
+        return is_offered(one, true) && may_request(octets_, one.entry.ws_path);
+      });
+  if (may_upgrade) {
+    const auto at = octets_.find(head_end, searched_);
+    if (at == std::string::npos) {
+      searched_ = octets_.size() - std::min(octets_.size(), head_end.size());
+      if (octets_.size() < size_before_login_max) return wait_to_read();
+      return refuse_request("431 Request Header Fields Too Large", "the request is larger than 64 KiB");
+    }
+    const auto head = std::string_view{octets_}.substr(0, at + head_end.size());
+    const auto request = http::parse_websocket_upgrade(head);
+    if (request && upgrade(*request, head.size())) return;
+  }
+  if (role_.only != nullptr) {
+    return refuse_request(may_upgrade ? "400 Bad Request" : "404 Not Found",
+                          "this port serves only " + role_.only->traits.title + " over WebSocket, at " +
+                              role_.only->entry.ws_path);
+  }
+  const auto& settings = server_.settings;
+  if (bytes_.is_encrypted() ? settings.on_https != nullptr : settings.on_http != nullptr)
+    return pass_to_http();
+  pass_on(server_.protocols.front());
+}
+
+bool protocol_detector::upgrade(const http::websocket_upgrade& request, std::size_t head_size) {
+  for (auto& one : server_.protocols) {
+    if (!is_offered(one, true) || request.path != one.entry.ws_path) continue;
+    const auto& known = one.traits.subprotocols;
+    const auto chosen = std::ranges::find_first_of(known, request.subprotocols);
+    // On a protocol's own port, a client need not name a subprotocol.
+    if (chosen == known.end() && (role_.only == nullptr || !request.subprotocols.empty())) continue;
+    if (!request.origin.empty()) {
+      const http::allowed_origins allowed{one.entry.allow_origins};
+      if (!allowed.sites.empty() && !allowed.allow(request.origin)) {
+        refuse_request("403 Forbidden",
+                       "web_" + one.traits.name + ".allow_origins does not list the page's origin");
+        return true;
+      }
+      // Any site can make a browser on this machine connect.
+      from_.is_local = from_.is_local && http::is_loopback_origin(request.origin);
+    }
+    // A browser adds the credentials that it has stored for this port, such as the dashboard's, whichever site connects.
+    const bool trusts_page = request.origin.empty() || from_.is_local || request.is_same_origin ||
+                             http::allowed_origins{one.entry.allow_origins}.name(request.origin);
+    end(accepted_client{std::move(bytes_), std::move(from_), &one, octets_.substr(head_size), deadline_,
+                        http::websocket_acceptance(request.key, chosen == known.end() ? "" : *chosen),
+                        trusts_page ? http::parse_basic_authorization(request.authorization) : std::nullopt});
+    return true;
+  }
+  return false;
+}
+
+void protocol_detector::refuse_request(std::string_view status, const std::string& why) {
+  auto response =
+      "HTTP/1.1 " + std::string{status} +
+      "\r\nConnection: close\r\nSec-WebSocket-Version: 13\r\nContent-Type: text/plain\r\nContent-Length: " +
+      std::to_string(why.size() + 1) + "\r\n\r\n" + why + '\n';
+  lingering_close::begin(worker_, std::move(bytes_), std::move(response), 0, std::chrono::seconds{5});
+  refuse(node_context::severity::info, why);
 }
 
 void protocol_detector::on_proxy_header() {
@@ -185,8 +270,8 @@ void protocol_detector::pass_to_http() {
   end();
 }
 
-void protocol_detector::pass_on() {
-  end(amqp_client{std::move(bytes_), std::move(from_), std::move(octets_), deadline_});
+void protocol_detector::pass_on(served_protocol& to) {
+  end(accepted_client{std::move(bytes_), std::move(from_), &to, std::move(octets_), deadline_});
 }
 
 void protocol_detector::refuse(node_context::severity level, const std::string& why) {
@@ -195,7 +280,7 @@ void protocol_detector::refuse(node_context::severity level, const std::string& 
   end();
 }
 
-void protocol_detector::end(std::optional<amqp_client> becomes) {
+void protocol_detector::end(std::optional<accepted_client> becomes) {
   if (!on_end_) return;
   timer_.cancel();
   if (bytes_.is_open()) bytes_.close();
@@ -208,4 +293,4 @@ void protocol_detector::log(node_context::severity level, const std::string& tex
   server_.node.context().log(level, text);
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

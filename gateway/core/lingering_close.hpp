@@ -11,7 +11,6 @@
 //           connection does not count any more among those that are limited. What is read goes into the worker's chunk.
 #pragma once
 
-#include "gateway/amqp091/wire.hpp"
 #include "net/transport.hpp"
 
 #include <boost/asio/steady_timer.hpp>
@@ -19,8 +18,9 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <string>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 struct io_worker;
 
@@ -29,21 +29,26 @@ public:
   static constexpr std::size_t lingering_max = 1024;
 
   // `rest`, from `sent` on, is output that has not left. Nobody waits on the transport for another connection any more.
-  static void begin(io_worker& worker, net::transport line, buffer rest, std::size_t sent,
+  static void begin(io_worker& worker, net::transport line, std::string rest, std::size_t sent,
                     std::chrono::milliseconds timeout);
 
 private:
-  lingering_close(io_worker& worker, net::transport line, buffer rest, std::size_t sent);
+  lingering_close(io_worker& worker, net::transport line, std::string rest, std::size_t sent);
   void write();
   void read();
   void finish();
 
   io_worker& worker_;
   net::transport line_;
-  buffer rest_;
+  std::string rest_;
   std::size_t sent_;
   boost::asio::steady_timer timer_;
   bool is_over_ = false;
 };
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::lingering_close;
 }  // namespace posthorn::amqp091

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-namespace posthorn::amqp091 {
+namespace posthorn {
 
 // Returns the client's `connection_name`, or else its user. `properties` is an encoded field table.
 [[nodiscard]] std::string flow_name_of(std::string_view properties, const std::string& user);
@@ -44,4 +44,4 @@ private:
   queue_counts delivered_;
 };
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn

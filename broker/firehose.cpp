@@ -1,19 +1,18 @@
-// The firehose: while its virtual host is traced, a copy of each message that this client publishes or gets goes to the exchange
-// `amq.rabbitmq.trace`, with the routing key `publish.EXCHANGE` or `deliver.QUEUE`. The headers say what the message had.
+#include "broker/firehose.hpp"
+
 #include "broker/actor_registry.hpp"
-#include "gateway/amqp091/connection.hpp"
-#include "gateway/amqp091/session.hpp"
+#include "broker/queues/queue_port.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <string>
 #include <utility>
 
-namespace posthorn::amqp091 {
+namespace posthorn {
 namespace {
 
 constexpr std::string_view trace_exchange = "amq.rabbitmq.trace";
 
-field_table table_of(const basic_properties& p) {
+field_table traced_properties(const basic_properties& p) {
   field_table out;
   const auto text = [&](const char* name, const std::optional<std::string>& value) {
     if (value) out.add(name, field_value::of_string(*value));
@@ -41,26 +40,25 @@ field_value array_of_texts(const std::vector<std::string>& texts) {
   return field_value::of_array(std::move(out));
 }
 
-}  // namespace
-
-void session::trace(const channel& c, const envelope& message, const std::string& key, field_table about) {
+void copy_to_firehose(const client_identity& client, std::uint16_t channel, const envelope& message,
+                      const std::string& key, field_table about) {
   // What is traced is not traced again.
   if (message.exchange() == trace_exchange) return;
   const auto properties = decode_properties(message.properties());
   about.add("exchange_name", field_value::of_string(message.exchange()));
   about.add("routing_keys", array_of_texts({std::string{message.routing_key()}}));
-  about.add("properties", field_value::of_table(properties ? table_of(*properties) : field_table{}));
-  about.add("node", field_value::of_string(server_.node.node_name()));
-  about.add("connection", field_value::of_string(peer_));
-  about.add("vhost", field_value::of_string(vhost_->name()));
-  about.add("channel", field_value::of_int(c.number));
-  about.add("user", field_value::of_string(terms_.user));
+  about.add("properties", field_value::of_table(properties ? traced_properties(*properties) : field_table{}));
+  about.add("node", field_value::of_string(client.node.node_name()));
+  about.add("connection", field_value::of_string(client.connection));
+  about.add("vhost", field_value::of_string(client.vhost.name()));
+  about.add("channel", field_value::of_int(channel));
+  about.add("user", field_value::of_string(client.user));
   basic_properties own;
   own.headers = std::move(about);
   std::string encoded;
   encode_properties(own, encoded);
-  auto& node = server_.node.context();
-  const auto where = vhost_->snapshot();
+  auto& node = client.node.context();
+  const auto where = client.vhost.snapshot();
   const auto copy = make_envelope(trace_exchange, key.substr(0, envelope::name_size_max),
                                   std::as_bytes(std::span{encoded}), false, message.body());
   for (const auto& to : node.actors->route(*where, *copy, {.chance = node.next_chance()})) {
@@ -70,18 +68,22 @@ void session::trace(const channel& c, const envelope& message, const std::string
   }
 }
 
-void session::trace_publish(const channel& c, const envelope& message, const std::vector<queue_ptr>& queues) {
+}  // namespace
+
+void copy_publish_to_firehose(const client_identity& client, std::uint16_t channel, const envelope& message,
+                              const std::vector<queue_ptr>& queues) {
   std::vector<std::string> names;
   for (const auto& queue : queues) names.push_back(queue->name);
   field_table about;
   about.add("routed_queues", array_of_texts(names));
-  trace(c, message, "publish." + std::string{message.exchange()}, std::move(about));
+  copy_to_firehose(client, channel, message, "publish." + std::string{message.exchange()}, std::move(about));
 }
 
-void session::trace_delivery(const channel& c, const delivery& what, const std::string& queue) {
+void copy_delivery_to_firehose(const client_identity& client, std::uint16_t channel, const delivery& what,
+                               std::string_view queue) {
   field_table about;
   about.add("redelivered", field_value::of_int(what.redelivered ? 1 : 0));
-  trace(c, *what.message, "deliver." + queue, std::move(about));
+  copy_to_firehose(client, channel, *what.message, "deliver." + std::string{queue}, std::move(about));
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn

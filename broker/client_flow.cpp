@@ -1,10 +1,10 @@
-#include "gateway/core/client_flow.hpp"
+#include "broker/client_flow.hpp"
 
 #include "mailbox/message/field_table.hpp"
 
 #include <span>
 
-namespace posthorn::amqp091 {
+namespace posthorn {
 
 std::string flow_name_of(std::string_view properties, const std::string& user) {
   constexpr std::size_t size_max = 200;
@@ -32,6 +32,7 @@ void client_flow::commit() {
     for (const auto& [queue, count] : counts.copies) {
       // The mailbox in which an exchange keeps messages has no name. That exchange counts them when it routes them.
       if (queue->name.empty()) continue;
+      if (queue->of_actor && queue->name.starts_with("clients/")) continue;
       batch.add(meter_, {vhost_, sender, flow_end::of_mailbox(queue->name, queue->of_actor)}, count);
     }
   }
@@ -44,4 +45,4 @@ void client_flow::commit() {
   batch.commit();
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn

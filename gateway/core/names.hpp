@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
 // CR and LF are stripped from names [amqp 9].
 inline std::string clean(std::string_view name) {
@@ -23,4 +23,10 @@ inline std::string generated(std::string_view prefix) {
   return out;
 }
 
+}  // namespace posthorn::gateway
+
+// The names in earlier releases.
+namespace posthorn::amqp091 {
+using gateway::clean;
+using gateway::generated;
 }  // namespace posthorn::amqp091

@@ -1,10 +1,10 @@
-#include "gateway/amqp091/lingering_close.hpp"
+#include "gateway/core/lingering_close.hpp"
 
-#include "gateway/amqp091/server_context.hpp"
+#include "gateway/core/server_context.hpp"
 
-namespace posthorn::amqp091 {
+namespace posthorn::gateway {
 
-void lingering_close::begin(io_worker& worker, net::transport line, buffer rest, std::size_t sent,
+void lingering_close::begin(io_worker& worker, net::transport line, std::string rest, std::size_t sent,
                             std::chrono::milliseconds timeout) {
   if (worker.lingering >= lingering_max) {
     line.close();
@@ -21,7 +21,7 @@ void lingering_close::begin(io_worker& worker, net::transport line, buffer rest,
   made->read();
 }
 
-lingering_close::lingering_close(io_worker& worker, net::transport line, buffer rest, std::size_t sent)
+lingering_close::lingering_close(io_worker& worker, net::transport line, std::string rest, std::size_t sent)
     : worker_{worker}, line_{std::move(line)}, rest_{std::move(rest)}, sent_{sent}, timer_{worker.io} {
   ++worker_.lingering;
 }
@@ -63,4 +63,4 @@ void lingering_close::finish() {
   line_.close();
 }
 
-}  // namespace posthorn::amqp091
+}  // namespace posthorn::gateway

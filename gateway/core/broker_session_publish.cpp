@@ -1,0 +1,271 @@
+// A session's publishes: admission, routing, forwarding and settlement.
+#include "broker/queues/scheduled_delivery.hpp"
+#include "gateway/core/session_activity.hpp"
+#include "mailbox/message/carbon_copies.hpp"
+#include "mailbox/message/properties.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace posthorn::gateway {
+
+namespace {
+
+inline bool headers_affect_route(bytes properties) {
+  return has_headers(properties) && (may_name_copies(properties) || is_scheduled(properties));
+}
+
+[[gnu::cold]] refusal body_too_large(std::uint64_t size, std::uint64_t size_max) {
+  return {refusal::kind::precondition_failed, "message size " + std::to_string(size) +
+                                                  " is larger than configured max size " +
+                                                  std::to_string(size_max)};
+}
+
+}  // namespace
+
+// --- admission ----------------------------------------------------------------------------------------------------
+
+bool broker_session::admit() {
+  const bool is_clear = active_ && snapshot_ && lease_ != lease_state::awaited && active_->alarm.empty() &&
+                        !active_->quota && !node_.publishes.is_contended() && !node_.quotas->is_in_use();
+  return is_clear || admit_slowly();
+}
+
+bool broker_session::admit_slowly() {
+  if (waits_for_lease()) return false;
+  if (auto& a = active(); !a.alarm.empty()) {
+    set_blocked(a.alarm);
+    a.alarm_blocks = true;
+    connection_.stall();
+    return false;
+  }
+  return !waits_for_room(node_.publishes) && !waits_for_quota();
+}
+
+// The whole body is reserved now, so that every upload that has begun can end.
+std::optional<publish_budget::share> broker_session::admit_upload(std::size_t size) {
+  if (waits_for_room(node_.uploads)) return std::nullopt;
+  return publish_budget::share{node_.uploads, size};
+}
+
+bool broker_session::waits_for_lease() {
+  if (lease() != lease_state::awaited) return false;
+  stall_for(lease_poll_interval);
+  return true;
+}
+
+bool broker_session::waits_for_quota() {
+  auto& a = *active_;
+  if (!node_.quotas->is_in_use() && !a.quota) return false;
+  const bool was_blocked = a.quota && a.quota->blocks();
+  a.quota = node_.quotas->admit(*vhost_->account, &a.quota_slot, a.traffic.in_flight(),
+                                quota_registry::time{actor_status::now()});
+  if (a.quota && a.quota->blocks()) {
+    set_blocked(a.quota->text());
+  } else if (was_blocked) {
+    set_blocked({});
+  }
+  if (a.quota) stall_for(a.quota->ask_again_after);
+  return a.quota.has_value();
+}
+
+void broker_session::stall_for(std::chrono::nanoseconds delay) {
+  if (!std::exchange(is_retry_timed_, true))
+    connection_.call_after(delay, [this] { is_retry_timed_ = false; });
+  connection_.stall();
+}
+
+bool broker_session::waits_for_room(publish_budget& of) {
+  auto& a = active();
+  if (!of.is_contended() || a.has_room_in == &of) return false;
+  // An eighth of the room is kept for connections that have little on their way, in equal shares, so that they need not
+  // stand behind those who publish as fast as they can.
+  const auto connections = 1 + connection_.server().connections.load(std::memory_order_relaxed);
+  if (&of == &node_.publishes && a.traffic.in_flight() < of.max() / 8 / connections) return false;
+  a.in_line = a.in_line || of.wait([to = connection_.handle(), &a, &of] {
+    if (to.target.expired()) return false;
+    to.mailbox->post([weak = to.target, &a, &of] {
+      if (const auto alive = weak.lock()) {
+        a.in_line = false;
+        alive->run([&] { a.has_room_in = &of; });
+        a.has_room_in = nullptr;
+      }
+      of.done();
+    });
+    return true;
+  });
+  if (a.in_line) connection_.stall();
+  return a.in_line;
+}
+
+// Returns true if the client waits for a confirm or a commit, or its socket is not read until publishes are stored.
+bool broker_session::waits_for_queues() const {
+  const auto& a = *active_;
+  return a.traffic.is_full() || std::ranges::any_of(a.channels, [&](const session_channel* c) {
+           return (c->confirming || (a.commit && a.commit->channel == c)) &&
+                  c->published.answered() < c->published.last();
+         });
+}
+
+// A client that waits for a confirm may wait until the alarm is over, so it is notified at once and can start its own timeout.
+// Any other client is notified with its next publish, because a consumer may hang up when it is blocked [amqp 75].
+void broker_session::on(const alarm_changed& message) {
+  if (!is_open_ || !active_) return;
+  active_->alarm = message.reason;
+  if (!message.blocked) active_->alarm_blocks = false;
+  if (!message.blocked || waits_for_queues()) set_blocked(message.reason);
+}
+
+// An empty reason means that the client is no longer blocked.
+void broker_session::set_blocked(std::string_view reason) {
+  const bool is_blocked = !reason.empty();
+  if (std::exchange(active_->is_told_blocked, is_blocked) == is_blocked) return;
+  if (is_blocked) return connection_.state_machine().on_blocked(reason);
+  connection_.state_machine().on_unblocked();
+}
+
+// --- routing ------------------------------------------------------------------------------------------------------
+
+std::optional<refusal> broker_session::check_message(bytes properties, std::uint64_t body_size) const {
+  if (const auto size_max = connection_.server().settings.message_size_max; body_size > size_max) [[unlikely]]
+    return body_too_large(body_size, size_max);
+  if (auto wrong = permissions_->fault_in(properties)) [[unlikely]]
+    return refusal{refusal::kind::precondition_failed, std::move(*wrong)};
+  return std::nullopt;
+}
+
+std::variant<const exchange_state*, refusal> broker_session::exchange_for(session_channel& c,
+                                                                          std::string_view name) {
+  if (c.may_publish_to != name) {
+    if (auto no = permissions()->publish(name)) return std::move(*no);  // [amqp 71]
+    c.may_publish_to = name;
+  }
+  const auto* exchange = snapshot().find_exchange(name);
+  if (exchange != nullptr && !exchange->definition.internal) [[likely]]
+    return exchange;
+  const auto described = "exchange " + quoted_name(name) + " in vhost " + quoted_name(vhost_->name());
+  if (exchange == nullptr) return refusal{refusal::kind::not_found, "no " + described};      // [amqp 21]
+  return refusal{refusal::kind::access_refused, "cannot publish to internal " + described};  // [amqp 22]
+}
+
+std::optional<refusal> broker_session::check_exchange(session_channel& c, std::string_view name) {
+  auto found = exchange_for(c, name);
+  if (auto* no = std::get_if<refusal>(&found)) return std::move(*no);
+  return std::nullopt;
+}
+
+std::optional<refusal> broker_session::route(session_channel& c, const envelope_ptr& message,
+                                             std::string_view key) {
+  const auto& known = c.route;
+  if (known.version == snapshot().route_version() && known.routing_key == key &&
+      known.exchange == message->exchange() && !headers_affect_route(message->properties()))
+    return std::nullopt;
+  return find_route(c, message, key);
+}
+
+std::optional<refusal> broker_session::find_route(session_channel& c, const envelope_ptr& message,
+                                                  std::string_view key) {
+  auto source = exchange_for(c, message->exchange());
+  if (auto* no = std::get_if<refusal>(&source)) return std::move(*no);
+  const auto& exchange = *std::get<const exchange_state*>(source);
+  const auto properties = message->properties();
+  const bool by_headers = headers_affect_route(properties);
+  if (auto wrong = by_headers ? invalid_copies(properties) : std::nullopt)  // [amqp 31]
+    return refusal{refusal::kind::precondition_failed, std::move(*wrong)};
+  if (auto no = permissions_->publish_topics(exchange, key, properties)) return no;
+  auto& found = c.route;
+  found.version = 0;
+  // Live subscriptions may change during routing, so the version is read first.
+  const auto version = snapshot_->route_version();
+  // Each message of each connection has another number.
+  const auto chance = (connection_.id().value << 32U) + ++active_->routed;
+  if (auto no = active_->path.route(*snapshot_, exchange, *message, key, chance, found)) return no;
+  found.replies.known = false;
+  found.replies.consumers.clear();
+  if (exchange.definition.name.empty()) connection_.server().replies->route(key, properties, found.replies);
+  // A lookup takes about a microsecond; a comparison with each binding of a headers exchange may take any time.
+  const bool key_decides = exchange.key_decides() && !exchange.leads_to_exchanges && !by_headers;
+  connection_.worker().turn.spend(key_decides ? 16 : time_slice::look_every);
+  // The route holds for the next message of these names, if nothing but the names has decided.
+  if (key_decides && exchange.alternate.empty() && !found.queues.empty() && !found.replies.known) {
+    found.version = version;
+    if (found.exchange != message->exchange()) found.exchange = message->exchange();
+    found.routing_key = key;
+  }
+  return std::nullopt;
+}
+
+// --- forwarding and settlement ------------------------------------------------------------------------------------
+
+std::uint64_t broker_session::forward(session_channel& c, envelope_ptr message,
+                                      const std::vector<queue_ptr>& queues, bool mandatory) {
+  node_.mark_fan_out(message, queues.size());
+  return send_publish(c, message, queues, c.route.replies, c.route.figures, mandatory,
+                      lease_ == lease_state::held);
+}
+
+void broker_session::count_publish(session_channel& c, const envelope& message,
+                                   const std::vector<queue_ptr>& queues) {
+  active_->path.record(message, queues, c.route.figures, {.channel = c.number});
+  c.count(node_total::publish);
+  if (queues.empty()) c.count(node_total::drop_unroutable);
+}
+
+std::uint64_t broker_session::send_publish(session_channel& c, const envelope_ptr& message,
+                                           const std::vector<queue_ptr>& queues, const reply_route& replies,
+                                           const std::shared_ptr<exchange_stats>& figures, bool mandatory,
+                                           bool has_lease) {
+  auto& a = *active_;
+  a.path.record(*message, queues, figures, {c.number, c.confirming, mandatory, replies.known});
+  const auto number = a.traffic.publish(c, message, queues);
+  if (c.confirming && c.timed.number == 0) c.timed = {number, actor_status::now()};
+  c.count(node_total::publish);
+  if (number == 1) [[unlikely]]
+    node_.figures.publishers.fetch_add(1, std::memory_order_relaxed);
+  if (replies.known) [[unlikely]] {
+    for (const auto& consumer : replies.consumers) {
+      if (!consumer->deliver_reply(message)) node_.counters.unroutable->inc();
+    }
+  }
+  connection_.worker().turn.spend(queues.size());
+  if (!queues.empty()) [[likely]]
+    return number;
+  a.has_unreported = true;
+  if (replies.known) return number;
+  c.count(mandatory ? node_total::return_unroutable : node_total::drop_unroutable);
+  if (!has_lease) c.published.reject_last();  // Its queue may exist on the other nodes.
+  if (mandatory) connection_.state_machine().on_returned(c, *message);  // before the confirm [amqp 24]
+  return number;
+}
+
+void broker_session::on(const settled& message) {
+  if (!is_open_ || !active_) return;
+  active_->traffic.settle(message, [this](channel_traffic& c, std::uint64_t count) {
+    connection_.worker().turn.spend(1 + count / 4);
+    report_settled(static_cast<session_channel&>(c));
+  });
+  if (active_->commit) [[unlikely]]
+    continue_commit();
+}
+
+void broker_session::report_settled(session_channel& c) {
+  const auto last = c.published.answered();
+  if (last == c.reported || connection_.is_closing()) return;
+  const auto before = std::max(std::exchange(c.reported, last), c.confirm_base);
+  const auto rejected = c.published.take_rejected();
+  if (const auto& running = active_->commit; running && running->channel == &c) [[unlikely]]
+    running->tx->settle(last, rejected);
+  if (c.confirming && last > before) {
+    const auto count = static_cast<std::int64_t>(last - before) -
+                       (rejected.end() - std::upper_bound(rejected.begin(), rejected.end(), before));
+    node_.counters.confirmed->inc(count);
+    c.count(node_total::confirm, static_cast<std::uint64_t>(count));
+  }
+  if (c.timed.number != 0 && c.timed.number <= last) {
+    node_.figures.until_confirmed.note(actor_status::now() - c.timed.since);
+    c.timed = {};
+  }
+  connection_.state_machine().on_settled(c, last, rejected);
+}
+
+}  // namespace posthorn::gateway

@@ -1,0 +1,52 @@
+// The part of a broker session that an idle client does not need. Only the session's source files include this.
+#pragma once
+
+#include "gateway/core/connection.hpp"
+#include "gateway/core/withheld_deliveries.hpp"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace posthorn::gateway {
+
+// Tokens from here on are the session's own.
+inline constexpr request_token session_token_min = request_token{1} << 61U;
+
+struct broker_session::activity {
+  activity(connection& of, const client_identity& client)
+      : traffic{of.id(), {}, client.node.context().publishes}, path{client, publisher_kind::connection} {}
+
+  queue_traffic traffic;
+  publish_path path;
+  withheld_deliveries withheld;
+  std::vector<session_channel*> channels;  // that are open
+  std::unique_ptr<session_channel> own_channel;
+  std::uint64_t routed = 0;     // messages that missed the route cache
+  bool has_unreported = false;  // A publish was settled at once, because it had no queue.
+
+  std::unordered_map<request_token, reply_handler> handlers;
+  request_token last_token = session_token_min;
+
+  // while publishes have to wait
+  bool in_line = false;                         // among those who wait for room in the node
+  const publish_budget* has_room_in = nullptr;  // after it has waited there
+  std::string alarm;  // Unless this is empty, the next publish blocks the input [amqp 75].
+  bool alarm_blocks = false;
+  bool is_told_blocked = false;
+  std::optional<quota_wait> quota;
+  quota_turn quota_slot;
+
+  std::size_t transactions_size = 0;  // bytes that all transactions hold
+  struct commit_state {
+    transaction* tx;
+    session_channel* channel;
+    reply_handler then;
+    bool is_scheduled = false;  // It continues after the other connections had their turn.
+  };
+  std::shared_ptr<commit_state> commit;  // Callbacks hold it weakly, because a commit can be abandoned.
+};
+
+}  // namespace posthorn::gateway

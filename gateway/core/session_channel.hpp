@@ -1,0 +1,62 @@
+// A channel numbers a client's publishes and deliveries, and has its consumers. A protocol without channels uses one.
+//
+// Threads   a plain value of one connection's thread.
+#pragma once
+
+#include "broker/node_totals.hpp"
+#include "broker/publish_path.hpp"
+#include "gateway/core/client_report.hpp"
+#include "gateway/core/queue_traffic.hpp"
+#include "gateway/core/reply_to.hpp"
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace posthorn::gateway {
+
+// The route of the last message, with its `queues`. It serves the next message that has the same names.
+struct route_cache : publish_route {
+  std::uint64_t version = 0;  // The topology's `route_version` for which it holds; 0 if it cannot be reused.
+  std::string exchange, routing_key;
+  reply_route replies;
+};
+
+struct session_channel : channel_traffic {
+  std::uint16_t number = 1;
+  // The protocol sets this while its client waits for confirms. It decides metrics and reports, not `on_settled`.
+  bool confirming = false;
+  std::uint64_t confirm_base = 0;  // Publishes up to this number came before `confirming` was set.
+  std::uint64_t reported = 0;      // The protocol knows that the publishes up to this number are settled.
+  std::array<std::uint64_t, channel_number_count> passed{};  // messages since it was opened
+  struct {
+    std::array<std::uint64_t, channel_number_count> passed{};
+    std::array<double, channel_number_count> rates{};
+  } looked;  // at the last report
+  struct {
+    std::uint64_t number = 0;  // 0: none
+    std::int64_t since = 0;    // nanoseconds
+  } timed;                     // the publish whose confirm latency is sampled
+  route_cache route;
+  // The exchange that it published to last, with permission; forgotten when permissions change.
+  std::optional<std::string> may_publish_to;
+  reply_consumer_ptr replies;  // null unless it consumes direct replies
+
+  void count(node_total what, std::uint64_t more = 1) noexcept {
+    passed[static_cast<std::size_t>(what)] += more;
+  }
+
+  // A limit for the channel holds for this holder, too.
+  [[nodiscard]] static bool may_share_limit(const channel_holder& h) {
+    if (h.tag.empty() || h.no_ack || h.takes_replies()) return false;
+    const auto& port = port_of(*h.queue);
+    return !port.is_quorum && port.stream == nullptr;
+  }
+};
+
+// The rates are those of the last `passed` milliseconds; with 0, those of the last report.
+[[nodiscard]] channel_report report_of(session_channel& c, std::int64_t passed);
+
+}  // namespace posthorn::gateway
