@@ -37,13 +37,18 @@ fuzz_libraries = {
   },
   'http': {'sources': ['net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'], 'packages': ['openssl']},
   'form': {'sources': ['net/http/form.cpp']},
+  'mqtt': {
+    'sources': ['gateway/mqtt/message.cpp', 'gateway/mqtt/packet.cpp', 'gateway/mqtt/packet_client.cpp',
+      'gateway/mqtt/packet_encoding.cpp', 'gateway/mqtt/packet_fields.cpp', 'gateway/mqtt/topic.cpp'],
+  },
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
+  'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
 }
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
-  'store_record_fuzz': 'persist'}
+  'mqtt_fuzz': 'mqtt', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {}
 foreach name, parts : fuzz_libraries
