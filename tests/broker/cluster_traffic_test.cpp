@@ -1,3 +1,5 @@
+#include "cluster/links/lane.hpp"
+#include "cluster/queues/call_translation.hpp"
 #include "cluster/queues/traffic.hpp"
 #include "cluster/queues/unconfirmed_publishes.hpp"
 #include "mailbox/message/addressed_message.hpp"
@@ -67,6 +69,37 @@ TEST_CASE("traffic is read as it was written, and a message for several queues t
   CHECK(read->items.size() == one_of_each_item().items.size());
   const auto again = frame_of(*read);
   CHECK((again.head.asBytes() == written.head.asBytes()));
+}
+
+TEST_CASE("a delivery's expiry reaches another node in that node's time", "[cluster]") {
+  news_message sent =
+      deliver{{{.message = a_dead_letter(), .expires_at = 1000}, {.message = a_dead_letter()}}};
+  shift_expiries(sent, 50);
+  auto read = traffic_in(frame_of({1, {client_news{{}, sent}}})).value();
+  auto& received = std::get<client_news>(read.items.at(0)).what;
+  shift_expiries(received, -20);
+  CHECK(std::get<deliver>(received).deliveries.at(0).expires_at == 1030);
+  CHECK(std::get<deliver>(received).deliveries.at(1).expires_at == 0);
+}
+
+TEST_CASE("the end of a browser stays distinct from other cancels", "[cluster]") {
+  for (const bool is_end : {false, true}) {
+    const auto read =
+        traffic_in(frame_of({1, {client_news{{}, consumer_cancelled{.is_browse_end = is_end}}}})).value();
+    CHECK(std::get<consumer_cancelled>(std::get<client_news>(read.items.at(0)).what).is_browse_end == is_end);
+  }
+}
+
+TEST_CASE("a link keeps the native metadata of a message whose body travels separately", "[cluster]") {
+  const std::vector<std::byte> body(100'000), native(5, std::byte{7});
+  const auto message = make_envelope("x", "k", {}, true, body, {}, {message_origin::mqtt, native, true});
+  const linking::addressed_frame sent{1, frame_of({1, {direct_reply{"to", message}}})};
+  linking::frame_reader reader;
+  for (linking::frame_writer writer; !writer.is_at_end(sent);) {
+    auto piece = writer.next(sent, 4096);
+    REQUIRE(reader.read(piece).has_value());
+  }
+  CHECK(std::ranges::equal(reader.take().content.envelopes.at(0)->bytes(), message->bytes()));
 }
 
 TEST_CASE("damaged traffic is refused or read, and never names an envelope that is not there", "[cluster]") {

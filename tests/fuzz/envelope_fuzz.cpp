@@ -29,6 +29,8 @@ void require_same(const envelope& a, const envelope& b, const char* what) {
   require(a.exchange() == b.exchange() && a.routing_key() == b.routing_key(), what);
   require(text_of(a.properties()) == text_of(b.properties()) && text_of(a.body()) == text_of(b.body()), what);
   require(a.persistent() == b.persistent(), what);
+  require(a.origin() == b.origin() && text_of(a.native()) == text_of(b.native()) && a.text() == b.text(),
+          what);
 }
 
 }  // namespace
@@ -45,8 +47,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   require(original.exchange().size() <= envelope::name_size_max, "an exchange's name has its limit");
   require(original.routing_key().size() <= envelope::name_size_max, "a routing key has its limit");
 
-  const auto rebuilt = make_envelope(original.exchange(), original.routing_key(), original.properties(),
-                                     original.persistent(), original.body());
+  const auto rebuilt = copy_envelope(original);
   require_same(original, *rebuilt, "an envelope built from the parts of another is the same message");
   const auto again = envelope::read(rebuilt->bytes());
   require(again.has_value(), "what we build can be read");

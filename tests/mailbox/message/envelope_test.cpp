@@ -1,8 +1,12 @@
 #include "mailbox/message/envelope.hpp"
 
 #include "mailbox/envelope.capnp.h"
+#include "mailbox/message/addressed_message.hpp"
+#include "mailbox/queue/dead_letter.hpp"
+#include "mailbox/routing/delayed.hpp"
 #include "tests/mailbox/printed_result.hpp"
 
+#include <capnp/any.h>
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 #include <catch2/catch_test_macros.hpp>
@@ -43,7 +47,8 @@ bool inside(const envelope& e, std::span<const std::byte> part) {
 void in_bounds(const envelope& e) {
   REQUIRE(e.exchange().size() <= envelope::name_size_max);
   REQUIRE(e.routing_key().size() <= envelope::name_size_max);
-  for (const auto part : {bytes_of(e.exchange()), bytes_of(e.routing_key()), e.properties(), e.body()}) {
+  for (const auto part :
+       {bytes_of(e.exchange()), bytes_of(e.routing_key()), e.properties(), e.native(), e.body()}) {
     REQUIRE(inside(e, part));
     unsigned sum = 0;
     for (const auto b : part) sum += std::to_integer<unsigned>(b);
@@ -57,15 +62,21 @@ std::string built_by_the_library(const envelope& e, std::uint32_t fan_out) {
     return capnp::Data::Reader{reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
   };
   capnp::MallocMessageBuilder message{static_cast<unsigned>(e.bytes().size())};
-  auto fields = message.initRoot<wire::Envelope>();
+  // Without native metadata, the struct has the size that it had before that field existed.
+  auto fields = message.getRoot<capnp::AnyPointer>()
+                    .initAsAnyStruct(1, e.native().empty() ? 4 : 5)
+                    .as<wire::Envelope>();
   if (!e.exchange().empty()) fields.setExchange(data(bytes_of(e.exchange())));
   if (!e.routing_key().empty()) fields.setRoutingKey(data(bytes_of(e.routing_key())));
   if (!e.properties().empty()) fields.setProperties(data(e.properties()));
+  if (!e.native().empty()) fields.setNative(data(e.native()));
   if (!e.body().empty()) fields.setBody(data(e.body()));
   fields.setPersistent(e.persistent());
   fields.setDeadLettered(e.dead_lettered());
   fields.setByKeyAlone(e.by_key_alone());
   fields.setFailures(e.failures());
+  fields.setOrigin(static_cast<std::uint8_t>(e.origin()));
+  fields.setText(e.text());
   fields.setFanOut(fan_out);
   const auto flat = capnp::messageToFlatArray(message);
   return {flat.asChars().begin(), flat.asChars().size()};
@@ -116,6 +127,30 @@ TEST_CASE("an envelope has what it was built from, in pieces or at once", "[enve
       }
       CHECK(builder.body_missing() == 0);
       same(*builder.finish(), *whole);
+    }
+  }
+}
+
+TEST_CASE("origin, native metadata and the text flag survive every kind of copy", "[envelope]") {
+  STATIC_REQUIRE(sizeof(envelope) == 48);
+  for (const std::string native : {"", "n", "12345678", "123456789"}) {
+    const auto made = make_envelope("x", "k", {}, true, bytes_of("body"), {},
+                                    {message_origin::stomp, bytes_of(native), true});
+    CHECK(text_of(made->bytes()) == built_by_the_library(*made, 0));
+    for (const auto& copy :
+         {copy_envelope(*made, {.routing_key = "other"}), fanned_out(made, 7),
+          take_address(*with_address("to", *made)).value().message, released(*made).value(),
+          make_dead_letter(*made, {}).value(), make_returned_letter(*made, "q")}) {
+      const auto read = envelope::read(copy->bytes()).value();
+      CHECK(read->origin() == message_origin::stomp);
+      CHECK(text_of(read->native()) == native);
+      CHECK(read->text());
+      CHECK(text_of(read->body()) == "body");
+    }
+    for (std::size_t bit = 0; bit < made->bytes().size() * 8; ++bit) {
+      std::vector flipped(made->bytes().begin(), made->bytes().end());
+      flipped[bit / 8] ^= std::byte{1} << (bit % 8);
+      if (const auto read = envelope::read(flipped)) in_bounds(**read);
     }
   }
 }

@@ -1,6 +1,7 @@
 // Random histories in which an operator works on a mailbox between publishers, consumers, batches and restarts. The model is
 // a list of the messages with their states.
 #include "mailbox/message/properties.hpp"
+#include "mailbox/queue/browser.hpp"
 #include "mailbox/queue/mailbox.hpp"
 
 #include <catch2/catch_get_random_seed.hpp>
@@ -19,13 +20,17 @@ using namespace posthorn;
 
 class history {
 public:
-  explicit history(std::uint64_t seed) : random_{seed} {
+  explicit history(std::uint64_t seed, bool has_selectors = false)
+      : random_{seed}, has_selectors_{has_selectors} {
     limits_.resident_max = std::size_t{400} << below(6);
     if (below(2) == 0) rules_.priority_max = 2;
     box_ = mailbox{true, limits_, {}, rules_};
   }
 
   void step() {
+    for (int n = 0; has_selectors_ && n < 3; ++n) below(2) == 0 ? select() : answer();
+    if (has_selectors_ && below(20) == 0) browse();
+    if (has_selectors_ && below(3) == 0) publish();
     switch (below(16)) {
       case 0:
       case 1:
@@ -63,6 +68,7 @@ private:
   struct known {
     envelope_ptr message;
     state is = state::ready;
+    consumer_id by{};
   };
   static constexpr consumer_id holder{1};
 
@@ -75,6 +81,7 @@ private:
   envelope_ptr some_message(bool persistent) {
     basic_properties properties;
     properties.priority = static_cast<std::uint8_t>(below(3));
+    if (has_selectors_) properties.type = std::to_string(below(4));
     std::string encoded;
     encode_properties(properties, encoded);
     const std::string body(below(40), 'x');
@@ -131,25 +138,80 @@ private:
       auto loaded = load(*std::exchange(fx_.load, std::nullopt));
       box_.on_loaded(loaded);
     }
+    REQUIRE(fx_.deliveries.size() == (next_for(holder) ? 1U : 0U));
+    take_deliveries();
+  }
+  // The consumers 2 and 3 select the type 0 and the type of their own number.
+  static bool wants(consumer_id id, const known& m) {
+    const auto type = text_property(m.message->properties(), property::type);
+    return id == holder || type == "0" || type == std::to_string(id.value);
+  }
+  [[nodiscard]] std::optional<std::uint64_t> next_for(consumer_id id) const {
     // The highest level goes first; in it, those that were returned; then the oldest.
     std::set<std::tuple<int, bool, sequence>> order;
     for (const auto& [at, m] : known_) {
-      if (waits(m)) order.emplace(-level_of(m), m.is != state::returned, at);
+      if (waits(m) && wants(id, m)) order.emplace(-level_of(m), m.is != state::returned, at);
     }
-    if (order.empty()) return;
-    REQUIRE(fx_.deliveries.size() == 1);
-    REQUIRE(fx_.deliveries.front().at.value == std::get<2>(*order.begin()).value);
-    known_.at(fx_.deliveries.front().at).is = state::held;
+    if (order.empty()) return std::nullopt;
+    return std::get<2>(*order.begin()).value;
   }
+  void take_deliveries() {
+    for (const auto& d : std::exchange(fx_.deliveries, {})) {
+      REQUIRE(d.at.value == next_for(d.to).value_or(0));
+      known_.at(d.at) = {d.message, state::held, d.to};
+    }
+  }
+
+  scan_budget small_budget() { return {.count = scan_budget::count_max - 1 - below(30)}; }
+  void select() {
+    constexpr std::uint32_t prefetch = 3;
+    const auto ids = {consumer_id{2}, consumer_id{3}};
+    for (const auto id : ids) {
+      if (box_.known(id)) continue;
+      const auto selector = message_selector::parse("JMSType IN (0, " + std::to_string(id.value) + ")");
+      box_.add_consumer({.id = id, .prefetch = prefetch, .credit = INT32_MAX, .selector = selector.value()});
+    }
+    box_.limit_memory(INT32_MAX);  // This lifts the limit of held bodies for good.
+    box_.limit_memory(limits_.resident_max);
+    box_.forget_selected();
+    auto budget = small_budget();
+    box_.select(
+        mailbox::select_pass::before_dispatch, budget, [this](const auto& request) { return load(request); },
+        fx_, 0);
+    REQUIRE(budget.count <= scan_budget::count_max);
+    take_deliveries();
+    if (box_.next_expiry()) return;
+    for (const auto id : ids) {
+      const auto held = std::count_if(known_.begin(), known_.end(), [id](const auto& m) {
+        return m.second.is == state::held && m.second.by == id;
+      });
+      REQUIRE((held == prefetch || !next_for(id)));
+    }
+  }
+  void browse() {
+    std::vector<std::uint64_t> seen, expected;
+    for (queue_browser browser{{.browse_from = {1}}, last_}; !browser.is_done();) {
+      browser.spec.credit += 300;
+      auto budget = small_budget();
+      for (const auto& d : browser.read(
+               box_, [this](const auto& request) { return load(request); }, budget, 0))
+        seen.push_back(d.at.value);
+    }
+    for (const auto& [at, m] : known_) {
+      if (waits(m)) expected.push_back(at.value);
+    }
+    REQUIRE(seen == expected);
+  }
+
   void answer() {
     for (auto m = known_.begin(); m != known_.end(); ++m) {
       if (m->second.is != state::held || below(2) == 0) continue;
       const sequence_range which[] = {{m->first, m->first}};
       if (below(3) == 0) {
-        box_.give_back(holder, which);
+        box_.give_back(m->second.by, which);
         m->second.is = state::returned;
       } else {
-        box_.acknowledge(holder, which, fx_);
+        box_.acknowledge(m->second.by, which, fx_);
         known_.erase(m);
       }
       return;
@@ -244,6 +306,7 @@ private:
   }
 
   std::mt19937_64 random_;
+  bool has_selectors_;
   mailbox_limits limits_;
   mailbox_rules rules_;
   mailbox box_{true, {}};
@@ -263,6 +326,17 @@ TEST_CASE("whatever an operator takes out and brings back, each message is there
     CAPTURE(seed);
     history one{seed};
     for (int step = 0; step < 150; ++step) one.step();
+    one.finish();
+  }
+}
+
+TEST_CASE("selectors and browsers get their messages in order, whatever else happens to the mailbox",
+          "[mailbox][selector]") {
+  for (std::uint64_t round = 0; round < 150; ++round) {
+    const auto seed = std::uint64_t{Catch::getSeed()} * 1000 + round;
+    CAPTURE(seed);
+    history one{seed, true};
+    for (int step = 0; step < 200; ++step) one.step();
     one.finish();
   }
 }
