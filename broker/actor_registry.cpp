@@ -8,6 +8,7 @@
 #include "broker/durable/durable_actor.hpp"
 #include "broker/durable/failed_attempts.hpp"
 #include "broker/durable/history.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/durable/json_bodies.hpp"
 #include "broker/durable/kind_sweeps.hpp"
 #include "broker/durable/known_types.hpp"
@@ -284,7 +285,7 @@ bool actor_registry::knows(std::string_view name) const {
 }
 
 queue_ptr actor_registry::definition_of(std::string_view name) {
-  return knows(name) ? actor_definition(node_, std::string{name}) : nullptr;
+  return knows(name) && !is_internal_actor(name) ? actor_definition(node_, std::string{name}) : nullptr;
 }
 
 std::shared_ptr<queue_port> actor_registry::port_for(const queue_definition& queue) {
@@ -298,7 +299,7 @@ std::vector<std::shared_ptr<queue_port>> actor_registry::route(const topology& w
     auto port = port_for(*queue);
     out.push_back(port ? std::move(port) : port_of(*queue).shared_from_this());
   }
-  if (out.empty() && message.exchange().empty()) {
+  if (out.empty() && message.exchange().empty() && !is_internal_actor(message.routing_key())) {
     if (router_table::is_name(message.routing_key())) return routers_.choose(message);
     if (auto port = find(message.routing_key())) out.push_back(std::move(port));
   }

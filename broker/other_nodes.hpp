@@ -18,6 +18,7 @@
 
 namespace posthorn {
 
+class gateway_links;
 class mailbox_logic;
 struct node_context;
 struct problem;
@@ -58,6 +59,8 @@ public:
                                                                    const recovered_mailbox& recovered) = 0;
   // Appends a problem for each outbox of this node whose receiver does not keep up.
   virtual void find_stalled_outboxes(const node_context&, std::vector<problem>&) const {}
+  // Null if gateways cannot reach each other.
+  [[nodiscard]] virtual gateway_links* gateways() noexcept { return nullptr; }
 };
 
 }  // namespace posthorn

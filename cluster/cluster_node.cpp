@@ -11,6 +11,7 @@
 #include "cluster/consensus/schema_replica.hpp"
 #include "cluster/discovery/discovery.hpp"
 #include "cluster/failover/failover.hpp"
+#include "cluster/gateway_relay.hpp"
 #include "cluster/leads/node_leaderships.hpp"
 #include "cluster/links/periodic_work.hpp"
 #include "cluster/node_environment.hpp"
@@ -184,6 +185,7 @@ public:
   void find_stalled_outboxes(const node_context& node, std::vector<problem>& out) const override {
     queues_->outboxes().stalled->find_problems(node, out);
   }
+  [[nodiscard]] gateway_links* gateways() noexcept override { return gateways_.get(); }
 
 private:
   result<void> make_parts(node_context& node, const recovered_store& recovered) {
@@ -215,6 +217,7 @@ private:
                              .on_fatal = node.on_fatal};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_, [this](node_number other) { return groups_->hears(other); });
+    gateways_ = std::make_unique<gateway_relay>(*links_);
     clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_);
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
@@ -373,6 +376,7 @@ private:
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
   std::unique_ptr<schema_replica> group_;
+  std::unique_ptr<gateway_relay> gateways_;
   std::unique_ptr<clock_watch> clocks_;
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;

@@ -3,6 +3,7 @@
 #include "base/cron_schedule.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/forget_timer.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/durable/known_types.hpp"
 #include "broker/durable/message_handler.hpp"
 #include "broker/durable/message_tree.hpp"
@@ -78,7 +79,7 @@ bool is_full_for(const journal& from, const queue_port& to) {
 
 // An actor that cannot be read counts as one that is there.
 bool is_stored_actor(const node_context& node, std::string_view name) {
-  if (name.find('/') == std::string_view::npos) return false;
+  if (name.find('/') == std::string_view::npos || is_internal_actor(name)) return false;
   const auto stored = node.store.read_state(actor_registry::path_of(name));
   return stored ? stored->has_value() : stored.error().code != errc::refused;
 }
@@ -169,6 +170,11 @@ void raw_turn::deliver(envelope_ptr message, bool must_exist, std::string_view t
     throw turn_error{"a message is for actor '" + std::string{to} +
                      "', whose kind this program does not have yet: add the kind"};
   }
+  send_to(targets, message, must_exist, to);
+}
+
+void raw_turn::send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
+                       bool must_exist, std::string_view to) {
   for (auto port : targets) {
     if (must_exist && is_full_for(p_.writes, *port)) {
       throw turn_error{"the mailbox of '" + std::string{to} +

@@ -36,6 +36,7 @@ class topology;
 struct node_context;
 struct occasion;
 struct outgoing;
+struct queue_port;
 enum class run_event : std::uint8_t;
 
 class turn_error : public std::runtime_error {
@@ -235,6 +236,10 @@ public:
   // Counts it in the metrics if the turn succeeds.
   void count(run_event what) { run_events_.push_back(what); }
 
+  // These two are for the node's own kinds, which build and route their envelopes themselves.
+  [[nodiscard]] const parts& context() const noexcept { return p_; }
+  void send_to(std::span<const std::shared_ptr<queue_port>> targets, const envelope_ptr& message,
+               bool must_exist = false, std::string_view to = {});
   // These two are for those who run turns.
   void publish_change_raw(const typed_message& state);
   void reply_error(const std::string& why);

@@ -1,0 +1,17 @@
+// The durable actors that the node itself runs. They hold data of all virtual hosts, so clients cannot address them.
+#pragma once
+
+#include <string_view>
+
+namespace posthorn {
+
+inline constexpr std::string_view mqtt_kind = "amq.mqtt";
+// Routes and reports show the connected MQTT subscribers as a queue of this name.
+inline constexpr std::string_view mqtt_subscribers_queue = "amq.mqtt.subscribers";
+
+// `name` is that of an actor or of a kind.
+[[nodiscard]] constexpr bool is_internal_actor(std::string_view name) noexcept {
+  return name.substr(0, name.find('/')) == mqtt_kind;
+}
+
+}  // namespace posthorn

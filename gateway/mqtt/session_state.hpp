@@ -1,0 +1,142 @@
+// The stored part of an MQTT session, and the requests that change it.
+//
+//   ended --connect--> connected --disconnect, lose--> offline --advance, at `ends_at`--> ended
+//                          ^-----------connect------------'
+//
+// A connection has one request outstanding, and repeats it until it has the response. Requests are numbered, so a repeated
+// one changes nothing. A connection with a higher epoch fences all earlier ones.
+//
+// Threads   plain values.
+#pragma once
+
+#include "gateway/mqtt/packet.hpp"
+#include "mailbox/message/envelope.hpp"
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace posthorn::mqtt {
+
+inline constexpr std::uint32_t never_expires = UINT32_MAX;
+
+struct subscription {
+  std::string filter{};  // with its `$share/group/` prefix
+  subscription_options options{};
+  std::uint32_t id = 0;
+  std::uint64_t member = 0;  // Identifies its binding to a shared queue; 0 unless it is shared.
+
+  [[nodiscard]] bool is_shared() const noexcept { return member != 0; }
+  friend bool operator==(const subscription&, const subscription&) = default;
+};
+
+// A message on its way to one client.
+struct outbound_message {
+  envelope_ptr envelope{};  // Null after PUBREC.
+  std::uint64_t uid = 0;
+  std::uint64_t serial = 0;  // Counts the messages that the session has stored; 0 for any other.
+  std::uint8_t qos = 0;
+  bool retain = false;
+  std::vector<std::uint32_t> subscription_ids{};
+
+  // Stored messages use the upper half of the packet identifiers.
+  [[nodiscard]] std::uint16_t stored_id() const noexcept {
+    return static_cast<std::uint16_t>(serial | 0x8000U);
+  }
+};
+
+struct operation {
+  // The values are stored.
+  enum class verb : std::uint8_t {
+    // From a connection to its session.
+    connect = 0,      // number: the run of its node
+    clean_start = 1,  // like `connect`
+    set_will = 2,     // message, or none; number: the delay in seconds
+    set_expiry = 3,   // number: seconds
+    disconnect = 4,
+    subscribe = 5,
+    unsubscribe = 6,
+    publish = 7,  // message; number: the client's packet identifier
+    release = 8,  // number: the same
+    take =
+        9,  // message; number: 1 if it is from the session's queue. Also to and from a shared subscription.
+    erased = 10,    // number: the uid of a message that its queue cannot deliver again
+    received = 11,  // number: our packet identifier
+    complete = 12,  // number: the same
+    // Between sessions and the actor of a run.
+    join = 13,   // text: the session's actor
+    leave = 14,  // text: the same
+    lose = 15,   // number: the run
+    // To the retained messages.
+    retain = 16,       // message; number: the epoch of its publisher
+    retain_will = 17,  // the same, but it is published too
+    respond = 18,      // text: the session's response, which has to follow the will
+    find = 19,         // subscription; text: the cursor
+    clear = 20,        // also to a shared subscription
+  };
+  verb what = verb::connect;
+  std::uint64_t number = 0;
+  mqtt::subscription subscription{};
+  outbound_message message{};
+  std::string text{};
+};
+
+struct state_request {
+  std::string vhost{}, client{};
+  std::uint64_t epoch = 0;  // 0 if the sender is another actor
+  std::uint64_t number = 0;
+  std::uint64_t known_serial = 0;  // The connection has the stored messages up to this one.
+  std::vector<operation> operations{};
+};
+
+struct session_effects {
+  bool is_refused = false;
+  std::vector<envelope_ptr> published{};
+  envelope_ptr will{};
+  std::uint64_t will_epoch = 0;
+};
+
+// Times are milliseconds on the node's clock for durations.
+struct session_state {
+  // Acknowledgements whose erasure was never confirmed leave their uids behind, so the oldest are dropped.
+  static constexpr std::size_t unerased_max = 4096;
+
+  std::string vhost{}, client{};
+  std::uint64_t epoch = 0, last_request = 0;
+  std::uint64_t run = 0;  // The start of a node that has the connection; 0 unless it is connected.
+  std::string address{};  // where that node receives responses
+  bool was_present = false;
+  std::uint32_t expiry = 0;  // seconds
+  std::int64_t ends_at = 0;  // 0 unless it is offline
+  envelope_ptr will{};
+  std::uint32_t will_delay = 0;  // seconds
+  std::int64_t will_at = 0;      // 0 unless the will is pending
+  std::vector<subscription> subscriptions{};
+  std::set<std::uint16_t> inbound{};  // QoS 2 publishes that the client has not released
+  std::vector<outbound_message> outbound{};
+  std::uint64_t last_serial = 0, known_serial = 0;
+  std::vector<std::uint64_t>
+      unerased{};  // It has taken these messages, and its queue may deliver them again.
+  std::vector<subscription> left_shares{};  // Their bindings may still exist.
+
+  [[nodiscard]] bool is_ended() const noexcept { return run == 0 && ends_at == 0; }
+  // A request from another actor publishes nothing, even if a will is due.
+  session_effects on(const state_request& request, std::int64_t now);
+  // Publishes the will and ends the session if their time has come.
+  void advance(std::int64_t now, session_effects& effects);
+  // Returns when `advance` has something to do; 0 if never.
+  [[nodiscard]] std::int64_t next_due() const noexcept;
+  // Returns what the sender of the request does not know yet.
+  [[nodiscard]] session_state news_for(const state_request& request) const;
+};
+
+struct state_response {
+  bool is_refused = false;  // A newer connection has the session, or another member has taken the message.
+  session_state session{};
+  std::vector<outbound_message> messages{};  // retained ones
+  std::string cursor{};                      // empty after the last page
+  std::vector<std::uint32_t> rejected{};     // the indexes of operations that exceeded a limit
+};
+
+}  // namespace posthorn::mqtt

@@ -1,0 +1,53 @@
+// One turn of an actor of `amq.mqtt`. The first letter of the actor's id selects its role (addresses.hpp):
+//
+//   session    session_actor.cpp    the will, the subscriptions and the QoS 2 state of one client id
+//   run        state_turn.cpp       the sessions that are connected to one start of a node; it tells them when that is lost
+//   share      state_turn.cpp       gives each QoS 2 message of a shared subscription to one member
+//   retained   retained_actor.cpp   the retained messages of one virtual host
+//
+// Threads   the handler's.
+#pragma once
+
+#include "broker/durable/turn.hpp"
+#include "gateway/mqtt/records.hpp"
+#include "gateway/mqtt/settings.hpp"
+
+namespace posthorn {
+class broker;
+}
+
+namespace posthorn::mqtt {
+
+class peer_gateways;
+
+inline constexpr std::string_view request_type = "mqtt.request", query_type = "mqtt.query",
+                                  tick_type = "mqtt.tick", response_type = "mqtt.response";
+
+[[nodiscard]] envelope_ptr request_envelope(std::string_view actor, const state_request& request,
+                                            const reply_address& caller);
+
+struct state_turn {
+  raw_turn& raw;
+  broker& owner;
+  const settings& config;
+  peer_gateways* peers;  // null after the server has stopped
+
+  [[nodiscard]] std::int64_t now() const noexcept;
+  // Returns false while this node may lack a binding that another has confirmed.
+  [[nodiscard]] bool may_route() const noexcept;
+  void publish(const std::string& vhost, envelope_ptr message) const;
+  void send(std::string_view actor, const state_request& request, const reply_address& caller = {}) const;
+  void respond(const reply_address& caller, std::span<const std::byte> response) const;
+  void respond(const state_response& response) const { respond(raw.caller(), encode_record(response)); }
+  void put(std::string_view map, std::string_view key, const operation& value) const;
+  // The tick repeats each minute, in case its turn fails.
+  void tick_after(std::int64_t milliseconds) const;
+  void cancel_tick() const;
+};
+
+void run_state_turn(const state_turn& turn);
+// `request` is null for a tick.
+void run_session_turn(const state_turn& turn, const state_request* request);
+void run_retained_turn(const state_turn& turn, const state_request& request);
+
+}  // namespace posthorn::mqtt
