@@ -121,6 +121,8 @@ subdir('mailbox')
 
 if fuzz
   subdir('gateway/amqp091')
+  subdir('gateway/mqtt')
+  subdir('gateway/stomp')
   subdir('tests/fuzz')
   subdir_done()
 endif

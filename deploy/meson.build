@@ -45,7 +45,7 @@ endif
 # whole inside of it, so that such a program uses the very CAF that the runtime uses, and needs no other.
 if is_variable('actors_dep')
   posthorn_parts = [base, mailbox, mailbox_schema, access, persist, persist_schema, actors, net, broker, lease_schema,
-    cluster_messages, cluster_core, cluster, amqp091_codec, gateway, amqp_client, client, management_schema, management_api,
+    cluster_messages, cluster_core, cluster, gateway_libraries, amqp_client, client, management_schema, management_api,
     management, posthorn_api, cluster_simulator]
   header_folders = ['base', 'mailbox', 'access', 'persist', 'actors', 'net', 'broker', 'cluster', 'gateway', 'client', 'management',
     'posthorn', 'dashboard/assets.hpp']

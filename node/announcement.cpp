@@ -1,6 +1,7 @@
 #include "node/announcement.hpp"
 
 #include "base/version.hpp"
+#include "gateway/listener_names.hpp"
 
 #include <iostream>
 
@@ -22,11 +23,27 @@ std::string address_to_use(const std::string& scheme, const listen_address& want
          to_string(listen_address{is_every_address(wanted) ? "127.0.0.1" : wanted.host, port});
 }
 
+// Logs the listeners of one protocol, and returns a line for each of them for the terminal.
+std::string announce_protocol(const std::string& protocol, std::string_view label, const url_path& path,
+                              const gateway::server& server, node_log& log) {
+  std::string lines;
+  for (const auto& one : server.listeners()) {
+    if (one.protocol != protocol) continue;
+    const listen_address at{one.host, one.port};
+    log.write(log_level::info, "listening",
+              {{"protocol", gateway::listener_name(one)}, {"address", to_string(at)}});
+    const auto scheme = (one.is_websocket ? "ws" : protocol) + (one.is_tls ? "s" : "");
+    const auto url = address_to_use(scheme, at, at.port) + (one.is_websocket ? path.text : "");
+    lines += "\n  " + std::string{label} + url + std::string{exposure_of(at)};
+  }
+  return lines;
+}
+
 }  // namespace
 
 std::vector<http::listener_summary> listeners_of(const settings& chosen, const open_doors& doors) {
   std::vector<http::listener_summary> all;
-  const auto add = [&](const char* protocol, const listen_address& at, std::uint16_t port) {
+  const auto add = [&](const std::string& protocol, const listen_address& at, std::uint16_t port) {
     all.push_back({protocol, at.host == "*" ? "::" : at.host, port});
   };
   add("amqp", chosen.amqp_listen, doors.amqp.port());
@@ -39,12 +56,17 @@ std::vector<http::listener_summary> listeners_of(const settings& chosen, const o
   if (chosen.http_tls_listen)
     add("https", *chosen.http_tls_listen, doors.management.tls_endpoints().front().port());
   if (!doors.cluster.empty()) add("clustering", *chosen.cluster_listen, chosen.cluster_listen->port);
+  for (const auto& one : doors.amqp.listeners()) {
+    if (one.protocol != "amqp091") add(gateway::listener_name(one), {one.host}, one.port);
+  }
   return all;
 }
 
 void announce_ready(const settings& chosen, const open_doors& doors, node_log& log) {
   const auto http = address_to_use("http", chosen.http_listen, doors.management.endpoints().front().port());
   const auto amqp = address_to_use("amqp", chosen.amqp_listen, doors.amqp.port());
+  const auto mqtt = announce_protocol("mqtt", "MQTT   ", chosen.web_mqtt_ws_path, doors.amqp, log);
+  const auto stomp = announce_protocol("stomp", "STOMP  ", chosen.web_stomp_ws_path, doors.amqp, log);
   log.write(log_level::info, "the node is ready",
             {{"node", chosen.node_name},
              {"version", std::string{product_version}},
@@ -72,7 +94,7 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
     if (chosen.http_tls_listen) https += exposure_of(*chosen.http_tls_listen);
     std::cout << chosen.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
               << exposure_of(chosen.amqp_listen) << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps)
-              << "\n  HTTP   " << http << exposure_of(chosen.http_listen)
+              << mqtt << stomp << "\n  HTTP   " << http << exposure_of(chosen.http_listen)
               << " in a browser; /healthz, /metrics and /api for programs\n"
               << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')
               << (doors.cluster.empty() ? std::string{}

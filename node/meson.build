@@ -19,7 +19,7 @@ node = static_library('node',
   'admin_socket.cpp', 'announcement.cpp', 'daemon.cpp', 'first_definitions.cpp', 'first_start.cpp', 'membership.cpp',
   'membership_promotion.cpp', 'run.cpp', 'start_failure.cpp', 'start_watch.cpp', 'stopped_server.cpp', 'stopped_node.cpp',
   'store_change.cpp',
-  'config/otlp_config.cpp', 'config/part_settings.cpp',
+  'config/otlp_config.cpp', 'config/part_settings.cpp', 'config/protocol_settings.cpp',
   include_directories: root_inc, dependencies: [node_base_dep, management_dep, spdlog_dep], override_options: cold_code)
 node_dep = declare_dependency(link_with: node, include_directories: root_inc, dependencies: [node_base_dep, management_dep])
 

@@ -9,8 +9,11 @@
 #include "posthorn/standard.hpp"
 
 #include "gateway/amqp091/server.hpp"
+#include "gateway/core/protocol.hpp"
+#include "gateway/mqtt/gateway.hpp"
 #include "posthorn/node.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -24,7 +27,14 @@ using amqp_settings = amqp091::server_settings;
 // Opens a door to the node. It takes clients from the moment that this returns.
 [[nodiscard]] inline result<std::unique_ptr<amqp_door>> listen_for_amqp(node& n,
                                                                         const amqp_settings& settings) {
-  return amqp_door::listen(n.broker(), settings);
+  // Without an MQTT gateway, this node's publishes would not reach the MQTT subscribers of other nodes.
+  auto all = settings;
+  const auto is_mqtt = [](const gateway::protocol_entry& one) {
+    return one.gateway->traits().name == "mqtt";
+  };
+  if (std::none_of(all.protocols.begin(), all.protocols.end(), is_mqtt))
+    all.protocols.push_back({mqtt::make_gateway({})});
+  return amqp_door::listen(n.broker(), all);
 }
 
 }  // namespace posthorn

@@ -52,6 +52,9 @@ spec:
   ports:
     - {name: amqp, port: 5672, targetPort: amqp}
     - {name: http, port: 15672, targetPort: http}
+    # These need POSTHORN_MQTT_LISTEN and POSTHORN_STOMP_LISTEN below.
+    # - {name: mqtt, port: 1883}
+    # - {name: stomp, port: 61613}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -107,6 +110,8 @@ spec:
           env:
             - name: POSTHORN_NODE_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # - {name: POSTHORN_MQTT_LISTEN, value: "*:1883"}
+            # - {name: POSTHORN_STOMP_LISTEN, value: "*:61613"}
             - {name: POSTHORN_CLUSTER_LISTEN, value: "*:25672"}
             - {name: POSTHORN_CLUSTER_DISCOVERY, value: "kubernetes:posthorn-nodes"}
             - {name: POSTHORN_CLUSTER_EXPECTED_NODES, value: "3"}  # is the same as `replicas`

@@ -72,15 +72,18 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "amqp.handshake_timeout",
                                                                 "amqp.dead_letter_retry",
                                                                 "amqp.product",
+                                                                "amqp.global_qos",
                                                                 "tls.login_from",
                                                                 "http.metrics_listen",
                                                                 "http.allow_origins",
                                                                 "http.definitions_size_max",
+                                                                "http.dashboard_dir",
                                                                 "store.map_size",
                                                                 "store.read_at_start_max",
                                                                 "access.default_vhost",
                                                                 "access.definitions_at",
                                                                 "access.password_hash",
+                                                                "access.anonymous_login_user",
                                                                 "cluster.down_after",
                                                                 "cluster.keeps_queues",
                                                                 "cluster.standby",
@@ -106,6 +109,12 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "otlp.timeout",
                                                                 "otlp.queue_max"});
 
+bool is_rare(const setting& row) {
+  if (row.table == "mqtt" || row.table == "stomp") return row.key != "listen";
+  return row.table.starts_with("web_") ||
+         std::find(rare_settings.begin(), rare_settings.end(), row.name()) != rare_settings.end();
+}
+
 }  // namespace
 
 std::string daemon_help(bool is_whole) {
@@ -118,9 +127,7 @@ std::string daemon_help(bool is_whole) {
   line("--print-config", "print each setting and its source");
   line("--version, --help, --help-all", "print and exit; --help-all: every setting");
   for (const auto& row : setting_table()) {
-    const bool is_rare =
-        std::find(rare_settings.begin(), rare_settings.end(), row.name()) != rare_settings.end();
-    if (row.flag.empty() || (is_rare && !is_whole)) continue;
+    if (row.flag.empty() || (is_rare(row) && !is_whole)) continue;
     std::string help{row.help};
     const bool shows_default = !row.default_text.empty() && row.default_text != "0" &&
                                row.default_text != "auto" && row.default_text != "none";

@@ -2,6 +2,7 @@
 
 #include "base/memory.hpp"
 #include "base/version.hpp"
+#include "node/config/protocol_settings.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -29,6 +30,17 @@ std::uint64_t bytes_of(const memory_limit& limit) {
 
 }  // namespace
 
+net::tls_login tls_login_of(login_source from) {
+  switch (from) {
+    case login_source::common_name: return net::tls_login::common_name;
+    case login_source::distinguished_name: return net::tls_login::distinguished_name;
+    case login_source::san_dns: return net::tls_login::san_dns;
+    case login_source::san_email: return net::tls_login::san_email;
+    case login_source::san_uri: return net::tls_login::san_uri;
+  }
+  return net::tls_login::common_name;
+}
+
 net::tls_settings tls_settings_of(const settings& chosen) {
   const auto file = [](const std::optional<std::filesystem::path>& path) {
     return path ? path->string() : std::string{};
@@ -39,13 +51,7 @@ net::tls_settings tls_settings_of(const settings& chosen) {
     case certificate_check::peer: out.verify = net::tls_verify::peer; break;
     case certificate_check::required: out.verify = net::tls_verify::required; break;
   }
-  switch (chosen.tls_login_from) {
-    case login_source::common_name: out.login = net::tls_login::common_name; break;
-    case login_source::distinguished_name: out.login = net::tls_login::distinguished_name; break;
-    case login_source::san_dns: out.login = net::tls_login::san_dns; break;
-    case login_source::san_email: out.login = net::tls_login::san_email; break;
-    case login_source::san_uri: out.login = net::tls_login::san_uri; break;
-  }
+  out.login = tls_login_of(chosen.tls_login_from);
   return out;
 }
 
@@ -142,6 +148,10 @@ amqp091::server_settings amqp_settings_of(const settings& chosen) {
     wanted.tls_port = chosen.amqp_tls_listen->port;
   }
   wanted.proxy_trusted = chosen.amqp_proxy_trusted.networks;
+  wanted.protocols = protocols_of(chosen);
+  wanted.anonymous_login_user = chosen.access_anonymous_login_user.value_or(object_name{}).text;
+  if (chosen.access_anonymous_login_pass)
+    wanted.anonymous_login_pass = chosen.access_anonymous_login_pass->text;
   return wanted;
 }
 

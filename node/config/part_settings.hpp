@@ -24,5 +24,6 @@ void write_audit(node_log& log, const http::audit_entry& entry);
 
 // The same for all doors. Without a certificate, it is equal to `tls_settings{}`.
 [[nodiscard]] net::tls_settings tls_settings_of(const settings& chosen);
+[[nodiscard]] net::tls_login tls_login_of(login_source from);
 
 }  // namespace posthorn

@@ -22,8 +22,9 @@ enum class how : std::uint8_t {
   number,    // 0, "infinity": no limit
   milliseconds,
   size,
-  part,     // of the memory
-  address,  // a port, or IP:PORT
+  part,          // of the memory
+  address,       // a port, or IP:PORT
+  address_part,  // the port or the IP address of a WebSocket listener
   http_port,
   http_ip,
   metrics_port,
@@ -54,6 +55,10 @@ constexpr std::string_view locator_advice =
     "client-local";
 constexpr std::string_view replicas_advice =
     "a quorum queue has 3 replicas unless it is declared with the argument x-quorum-initial-group-size";
+constexpr std::string_view proxy_advice = "list the trusted proxies: amqp.proxy_trusted = \"10.0.0.0/8\"";
+constexpr std::string_view one_listener = "a node has one listener of this kind; the first address is used";
+constexpr std::string_view anonymous_advice =
+    "clients without a user name log in as access.anonymous_login_user, and only from localhost";
 
 // The first row that fits counts.
 constexpr auto rows = std::to_array<known_key>({
@@ -132,8 +137,7 @@ constexpr auto rows = std::to_array<known_key>({
     {"ssl_cert_login_from", "tls.login_from", how::login},
     {"ssl_cert_login_san_type", "tls.login_from", how::san_type},
     {"ssl_cert_login_san_index", "", {}, "the first name of the chosen type is used"},
-    {"proxy_protocol", "amqp.proxy_trusted", how::proxy,
-     "list the trusted proxies: amqp.proxy_trusted = \"10.0.0.0/8\""},
+    {"proxy_protocol", "amqp.proxy_trusted", how::proxy, proxy_advice},
     {"management.path_prefix", "http.path_prefix"},
     {"management.tcp.port", "http.listen", how::http_port},
     {"management.tcp.ip", "http.listen", how::http_ip},
@@ -188,10 +192,66 @@ constexpr auto rows = std::to_array<known_key>({
     {"raft.*", "", {}, "Raft has no settings"},
     {"classic_queue.*", "", {}, "classic queues have only one storage format"},
     {"stream.*", "", {}, "streams are read and written over AMQP"},
-    {"mqtt.*", "", {}, "only AMQP 0-9-1 is supported"},
-    {"stomp.*", "", {}, "only AMQP 0-9-1 is supported"},
-    {"web_*", "", {}, "only AMQP 0-9-1 is supported"},
-    {"amqp1_0.*", "", {}, "only AMQP 0-9-1 is supported"},
+    {"mqtt.listeners.tcp*", "mqtt.listen", how::address, one_listener},
+    {"mqtt.listeners.ssl*", "mqtt.tls_listen", how::address, one_listener},
+    {"mqtt.proxy_protocol", "amqp.proxy_trusted", how::proxy, proxy_advice},
+    {"mqtt.vhost", "mqtt.vhost"},
+    {"mqtt.exchange", "mqtt.exchange"},
+    {"mqtt.allow_anonymous", "mqtt.allow_anonymous"},
+    {"mqtt.disconnect_on_unauthorized", "mqtt.disconnect_on_unauthorized"},
+    {"mqtt.ssl_cert_login", "mqtt.ssl_cert_login"},
+    {"mqtt.max_packet_size_authenticated", "mqtt.max_packet_size_authenticated"},
+    {"mqtt.topic_alias_maximum", "mqtt.topic_alias_maximum"},
+    {"mqtt.mailbox_soft_limit", "mqtt.mailbox_soft_limit"},
+    {"mqtt.prefetch", "mqtt.prefetch"},
+    {"mqtt.max_session_expiry_interval_seconds", "mqtt.max_session_expiry_interval_seconds", how::number},
+    {"mqtt.max_connections", "mqtt.max_connections", how::number},
+    {"mqtt.ssl_cert_client_id_from", "mqtt.ssl_cert_client_id_from", how::login},
+    {"mqtt.ssl_cert_login_san_type", "mqtt.ssl_cert_client_id_from", how::san_type},
+    {"mqtt.subscription_ttl", "", {}, "set mqtt.max_session_expiry_interval_seconds"},
+    {"mqtt.default_*", "", {}, anonymous_advice},
+    {"mqtt.durable_queue_type", "", {}, "persistent sessions always use quorum queues"},
+    {"mqtt.retained_message_store*", "", {}, "retained messages are always synced and replicated"},
+    {"mqtt.*", "", {}, "MQTT has no such setting"},
+    {"stomp.listeners.tcp*", "stomp.listen", how::address, one_listener},
+    {"stomp.listeners.ssl*", "stomp.tls_listen", how::address, one_listener},
+    {"stomp.proxy_protocol", "amqp.proxy_trusted", how::proxy, proxy_advice},
+    {"stomp.default_vhost", "stomp.default_vhost"},
+    {"stomp.default_user", "stomp.default_user"},
+    {"stomp.default_pass", "stomp.default_pass"},
+    {"stomp.default_topic_exchange", "stomp.default_topic_exchange"},
+    {"stomp.default_nack_requeue", "stomp.default_nack_requeue"},
+    {"stomp.implicit_connect", "stomp.implicit_connect"},
+    {"stomp.ssl_cert_login", "stomp.ssl_cert_login"},
+    {"stomp.max_frame_size", "stomp.max_frame_size"},
+    {"stomp.*", "", {}, "STOMP has no such setting"},
+    {"web_mqtt.tcp.listener", "web_mqtt.listen", how::address, one_listener},
+    {"web_mqtt.tcp.port", "web_mqtt.listen", how::address_part},
+    {"web_mqtt.tcp.ip", "web_mqtt.listen", how::address_part},
+    {"web_mqtt.ssl.listener", "web_mqtt.tls_listen", how::address, one_listener},
+    {"web_mqtt.ssl.port", "web_mqtt.tls_listen", how::address_part},
+    {"web_mqtt.ssl.ip", "web_mqtt.tls_listen", how::address_part},
+    {"web_mqtt.ssl.*", "", {}, "the settings in [tls] apply to all listeners"},
+    {"web_mqtt.proxy_protocol", "amqp.proxy_trusted", how::proxy, proxy_advice},
+    {"web_mqtt.allow_origins.*", "web_mqtt.allow_origins", how::site},
+    {"web_mqtt.ws_path", "web_mqtt.ws_path"},
+    {"web_stomp.tcp.listener", "web_stomp.listen", how::address, one_listener},
+    {"web_stomp.tcp.port", "web_stomp.listen", how::address_part},
+    {"web_stomp.tcp.ip", "web_stomp.listen", how::address_part},
+    {"web_stomp.ssl.listener", "web_stomp.tls_listen", how::address, one_listener},
+    {"web_stomp.ssl.port", "web_stomp.tls_listen", how::address_part},
+    {"web_stomp.ssl.ip", "web_stomp.tls_listen", how::address_part},
+    {"web_stomp.ssl.*", "", {}, "the settings in [tls] apply to all listeners"},
+    {"web_stomp.proxy_protocol", "amqp.proxy_trusted", how::proxy, proxy_advice},
+    {"web_stomp.allow_origins.*", "web_stomp.allow_origins", how::site},
+    {"web_stomp.ws_path", "web_stomp.ws_path"},
+    {"web_stomp.port", "web_stomp.listen", how::address_part},
+    {"web_stomp.ws_frame", "web_stomp.ws_frame"},
+    {"web_stomp.use_http_auth", "web_stomp.use_http_auth"},
+    {"web_*", "", {}, "WebSocket listeners have no such setting"},
+    {"anonymous_login_user", "access.anonymous_login_user"},
+    {"anonymous_login_pass", "access.anonymous_login_pass"},
+    {"amqp1_0.*", "", {}, "AMQP 1.0 is not supported"},
     {"shovel.*", "", {}, "shovels are not supported"},
     {"federation.*", "", {}, "federation is not supported"},
     {"collect_statistics*", "", {}, "statistics are always collected"},
@@ -360,9 +420,10 @@ private:
         if (value.starts_with("encrypted:"))
           return "encrypted values are not supported: write the plain value";
         if (r.ours == "access.definitions") set("access.definitions_at", "each_start", line.key);
-        if (r.ours == "access.default_password") out_.has_password = true;
+        if (r.ours == "access.default_password" || r.ours.ends_with("_pass")) out_.has_password = true;
         return take(value);
       case how::number:
+        if (is_unlimited && r.ours == "mqtt.max_session_expiry_interval_seconds") return take("4294967295");
         if (is_unlimited || value == "0") {
           return take(r.ours == "amqp.frame_max"     ? "134217728"
                       : r.ours == "amqp.channel_max" ? "65535"
@@ -381,10 +442,11 @@ private:
         // 0.0.0.0 and :: with one port are what one * is.
         return before->second.value == '"' + *address + '"' ? std::string{} : std::string{r.why};
       }
+      case how::address_part: return add_address_part(r.ours, line);
       case how::http_port: return is_port(value) ? (http_port_ = value, std::string{}) : unlike();
       case how::metrics_port: return is_port(value) ? (metrics_port_ = value, std::string{}) : unlike();
       case how::metrics_ip: return metrics_ip_ = value, std::string{};
-      case how::site: return add_site(line);
+      case how::site: return add_site(r, line);
       case how::hashing:
         return value == "rabbit_password_hashing_sha256" ? take("sha256") : std::string{r.why};
       case how::http_ip: return http_ip_ = value, std::string{};
@@ -424,16 +486,29 @@ private:
     return {};
   }
 
-  std::string add_site(const config_line& line) {
-    const auto all = sites_.empty() ? line.value : sites_ + ", " + line.value;
-    auto why = set("http.allow_origins", all, "management.cors.allow_origins");
-    if (why.empty()) sites_ = all;
+  std::string add_site(const known_key& r, const config_line& line) {
+    auto& sites = sites_[r.ours];
+    const auto all = sites.empty() ? line.value : sites + ", " + line.value;
+    auto why = set(r.ours, all, std::string{r.key.substr(0, r.key.rfind('.'))});
+    if (why.empty()) sites = all;
     return why;
+  }
+
+  // An invalid IP address leaves the default, so that it never opens the port on all addresses.
+  std::string add_address_part(std::string_view ours, const config_line& line) {
+    const auto* const usual = ours == "web_mqtt.listen" ? "15675" : ours == "web_stomp.listen" ? "15674" : "";
+    auto& [ip, port] = address_parts_.try_emplace(ours, "*", usual).first->second;
+    const bool is_ip = line.key.ends_with(".ip");
+    (is_ip ? ip : port) = line.value;
+    if (is_ip && port.empty()) return {};
+    taken_.erase(std::string{ours});
+    return set(ours, address_from(ip + ':' + port).value_or(""), line.key);
   }
 
   // Without a port for plain AMQP, RabbitMQ wants clients to use TLS.
   std::string without_listener(const known_key& r, const config_line& line) {
-    if (r.ours != "amqp.listen") return {};
+    if (!r.ours.ends_with(".listen")) return {};
+    if (r.ours != "amqp.listen") return set(r.ours, "none", line.key);
     if (auto why = set(r.ours, "127.0.0.1:5672", line.key); !why.empty()) return why;
     return "the AMQP listener cannot be disabled: it is bound to localhost instead";
   }
@@ -441,7 +516,9 @@ private:
   imported_config& out_;
   std::map<std::string, entry, std::less<>> taken_;
   std::vector<formation_key> formation_;
-  std::string http_port_, http_ip_, metrics_port_, metrics_ip_, sites_;
+  std::string http_port_, http_ip_, metrics_port_, metrics_ip_;
+  std::map<std::string_view, std::string> sites_;                                  // by setting
+  std::map<std::string_view, std::pair<std::string, std::string>> address_parts_;  // by setting
   bool is_required_ = false;
 };
 
@@ -471,6 +548,9 @@ bool is_rabbitmq_config(std::string_view text) {
   for (const auto& line : lines_of(text)) {
     if (line.key.starts_with('[')) return false;  // a table of TOML
     if (line.is_broken || line.is_quoted || row_of(line.key) == nullptr) continue;
+    // Some keys, such as mqtt.prefetch, have the same name in both brokers.
+    const auto is_ours = [&line](const setting& row) { return row.name() == line.key; };
+    if (std::any_of(setting_table().begin(), setting_table().end(), is_ours)) continue;
     weight += line.key.find('.') == std::string::npos ? 1 : 2;
   }
   return weight >= 2;

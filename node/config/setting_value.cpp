@@ -60,6 +60,16 @@ constexpr std::array<std::pair<std::string_view, login_source>, 5> login_sources
     {"san_uri", login_source::san_uri},
 }};
 
+constexpr std::array<std::pair<std::string_view, dialect_name>, 2> dialect_names{{
+    {"rabbitmq", dialect_name::rabbitmq},
+    {"activemq", dialect_name::activemq},
+}};
+
+constexpr std::array<std::pair<std::string_view, websocket_frame_type>, 2> websocket_frame_types{{
+    {"text", websocket_frame_type::text},
+    {"binary", websocket_frame_type::binary},
+}};
+
 std::optional<std::uint64_t> whole_number(std::string_view text) {
   std::uint64_t number = 0;
   const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -220,6 +230,23 @@ bool read(const setting& row, const found_value& found, std::optional<std::files
   return read_unless_none(row, found, out);
 }
 
+bool read(const setting& row, const found_value& found, std::optional<object_name>& out) {
+  return read_unless_none(row, found, out);
+}
+
+bool read(const setting& row, const found_value& found, protocol_address& out) {
+  protocol_address value{found.text() != nullptr && *found.text() == "auto"};
+  if (!value.is_auto && !read(row, found, value.at)) return false;
+  out = std::move(value);
+  return true;
+}
+
+bool read(const setting& row, const found_value& found, url_path& out) {
+  const auto* text = found.text();
+  return text != nullptr && text->starts_with('/') && text->find_first_of("?#") == std::string::npos &&
+         read(row, found, out.text);
+}
+
 bool read(const setting& row, const found_value& found, metrics_address& out) {
   using enum metrics_address::where;
   if (found.text() == nullptr) return false;
@@ -312,6 +339,12 @@ bool read(const setting&, const found_value& found, certificate_check& out) {
 bool read(const setting&, const found_value& found, login_source& out) {
   return read_named(found, login_sources, out);
 }
+bool read(const setting&, const found_value& found, std::optional<login_source>& out) {
+  const auto value = named(found, login_sources);
+  if (!value && (found.text() == nullptr || *found.text() != "none")) return false;
+  out = value;
+  return true;
+}
 bool read(const setting&, const found_value& found, log_level& out) {
   return read_named(found, log_levels, out);
 }
@@ -329,6 +362,12 @@ bool read(const setting&, const found_value& found, product_name& out) {
 }
 bool read(const setting&, const found_value& found, prefetch_scope& out) {
   return read_named(found, prefetch_scopes, out);
+}
+bool read(const setting&, const found_value& found, dialect_name& out) {
+  return read_named(found, dialect_names, out);
+}
+bool read(const setting&, const found_value& found, websocket_frame_type& out) {
+  return read_named(found, websocket_frame_types, out);
 }
 
 bool read(const setting&, const found_value& found, bool& out) {
@@ -451,6 +490,9 @@ std::string name_of(Enum value, const std::array<std::pair<std::string_view, Enu
 }
 std::string show(certificate_check value) { return name_of(value, certificate_checks); }
 std::string show(login_source value) { return name_of(value, login_sources); }
+std::string show(const std::optional<login_source>& value) {
+  return value ? show(*value) : toml_string("none");
+}
 std::string show(definitions_time value) { return name_of(value, definitions_times); }
 std::string show(password_hashing value) { return name_of(value, password_hashings); }
 std::string show(const object_name& value) { return toml_string(value.text); }
@@ -459,6 +501,15 @@ std::string show(const std::optional<hidden_text>& value) {
 }
 std::string show(product_name value) { return name_of(value, product_names); }
 std::string show(prefetch_scope value) { return name_of(value, prefetch_scopes); }
+std::string show(dialect_name value) { return name_of(value, dialect_names); }
+std::string show(websocket_frame_type value) { return name_of(value, websocket_frame_types); }
+std::string show(const std::optional<object_name>& value) {
+  return toml_string(value ? value->text : "none");
+}
+std::string show(const protocol_address& value) {
+  return value.is_auto ? toml_string("auto") : show(value.at);
+}
+std::string show(const url_path& value) { return toml_string(value.text); }
 std::string show(log_level value) { return toml_string(to_string(value)); }
 std::string show(log_format value) { return toml_string(value == log_format::json ? "json" : "text"); }
 
@@ -467,7 +518,7 @@ template <class Value>
 constexpr bool is_free_text =
     std::is_same_v<Value, std::filesystem::path> ||
     std::is_same_v<Value, std::optional<std::filesystem::path>> || std::is_same_v<Value, object_name> ||
-    std::is_same_v<Value, std::optional<hidden_text>>;
+    std::is_same_v<Value, std::optional<object_name>> || std::is_same_v<Value, std::optional<hidden_text>>;
 
 }  // namespace
 
@@ -537,6 +588,16 @@ std::string setting::expected() const {
           return R"("none", or HOST:PORT, such as "*:5671")";
         } else if constexpr (std::is_same_v<type, metrics_address>) {
           return R"("auto", "none", or HOST:PORT, such as "*:15692")";
+        } else if constexpr (std::is_same_v<type, protocol_address>) {
+          return R"("auto", "none", or HOST:PORT)";
+        } else if constexpr (std::is_same_v<type, url_path>) {
+          return R"(a URL path, such as "/ws")";
+        } else if constexpr (std::is_same_v<type, dialect_name>) {
+          return names_of(dialect_names);
+        } else if constexpr (std::is_same_v<type, websocket_frame_type>) {
+          return names_of(websocket_frame_types);
+        } else if constexpr (std::is_same_v<type, std::optional<object_name>>) {
+          return R"("none", or a name of 1 to 255 bytes without control characters)";
         } else if constexpr (std::is_same_v<type, address_list>) {
           return R"("none", or a comma-separated list of HOST:PORT, such as "mq1:25672, mq2:25672")";
         } else if constexpr (std::is_same_v<type, discovery_source>) {
@@ -558,6 +619,8 @@ std::string setting::expected() const {
           return names_of(certificate_checks);
         } else if constexpr (std::is_same_v<type, login_source>) {
           return names_of(login_sources);
+        } else if constexpr (std::is_same_v<type, std::optional<login_source>>) {
+          return R"("none", )" + names_of(login_sources);
         } else if constexpr (std::is_same_v<type, product_name>) {
           return names_of(product_names);
         } else if constexpr (std::is_same_v<type, prefetch_scope>) {

@@ -94,6 +94,17 @@ void check_cluster(const settings& values, setting_faults& wrong) {
   }
 }
 
+void check_tls_listeners(const settings& values, setting_faults& wrong) {
+  const auto check = [&values, &wrong](const std::string& table, const std::optional<listen_address>& at) {
+    if (at && !values.tls_certificate)
+      wrong.add(table + ".tls_listen needs a certificate: set tls.certificate and tls.key");
+  };
+  check("mqtt", values.mqtt_tls_listen);
+  check("web_mqtt", values.web_mqtt_tls_listen);
+  check("stomp", values.stomp_tls_listen);
+  check("web_stomp", values.web_stomp_tls_listen);
+}
+
 effective_settings defaults(const std::string& host_name) {
   effective_settings effective;
   effective.origins.resize(setting_table().size());
@@ -126,6 +137,7 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   take_paths(sources.home, effective.values, wrong);
   settle_first_user(effective, wrong);
   if (!wrong.any()) check_cluster(effective.values, wrong);
+  if (!wrong.any()) check_tls_listeners(effective.values, wrong);
   for (std::size_t i = 0; i < setting_table().size(); ++i) {
     const auto& from = effective.origins[i];
     if (from.kind != origin_kind::rabbitmq) continue;

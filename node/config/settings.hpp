@@ -85,6 +85,24 @@ struct metrics_address {
   friend bool operator==(const metrics_address&, const metrics_address&) = default;
 };
 
+// The unencrypted listener of MQTT or STOMP: "auto", "none", or an address.
+struct protocol_address {
+  bool is_auto = true;
+  std::optional<listen_address> at{};
+
+  friend bool operator==(const protocol_address&, const protocol_address&) = default;
+};
+
+// The path of a WebSocket's URL: "/ws".
+struct url_path {
+  std::string text;
+
+  friend bool operator==(const url_path&, const url_path&) = default;
+};
+
+enum class dialect_name : std::uint8_t { rabbitmq, activemq };
+enum class websocket_frame_type : std::uint8_t { text, binary };
+
 // The web sites whose pages may use the management API: "https://ops.example.org", or "*".
 struct site_list {
   std::vector<std::string> sites;
@@ -177,6 +195,52 @@ struct settings {
   std::optional<std::filesystem::path> access_definitions;
   definitions_time access_definitions_at = definitions_time::first_start;
   password_hashing access_password_hash = password_hashing::argon2id;
+  std::optional<object_name> access_anonymous_login_user;
+  std::optional<hidden_text> access_anonymous_login_pass;
+
+  protocol_address mqtt_listen;
+  std::optional<listen_address> mqtt_tls_listen;
+  object_name mqtt_vhost;
+  object_name mqtt_exchange;
+  bool mqtt_allow_anonymous = true;
+  bool mqtt_ssl_cert_login = false;
+  std::optional<login_source> mqtt_ssl_cert_client_id_from;
+  bool mqtt_disconnect_on_unauthorized = true;
+  std::uint64_t mqtt_max_connections = 0;
+  std::chrono::seconds mqtt_max_session_expiry_interval_seconds{};
+  std::chrono::seconds mqtt_max_keepalive{};
+  byte_size mqtt_max_packet_size_authenticated;
+  std::uint64_t mqtt_max_subscriptions = 0;
+  std::uint64_t mqtt_max_retained = 0;
+  std::uint64_t mqtt_topic_alias_maximum = 0;
+  std::uint64_t mqtt_receive_maximum = 0;
+  std::uint64_t mqtt_prefetch = 0;
+  std::uint64_t mqtt_mailbox_soft_limit = 0;
+
+  protocol_address web_mqtt_listen;
+  std::optional<listen_address> web_mqtt_tls_listen;
+  url_path web_mqtt_ws_path;
+  site_list web_mqtt_allow_origins;
+
+  protocol_address stomp_listen;
+  std::optional<listen_address> stomp_tls_listen;
+  dialect_name stomp_dialect{};
+  object_name stomp_default_vhost;
+  std::optional<object_name> stomp_default_user;
+  std::optional<hidden_text> stomp_default_pass;
+  object_name stomp_default_topic_exchange;
+  bool stomp_default_nack_requeue = true;
+  bool stomp_implicit_connect = false;
+  bool stomp_ssl_cert_login = false;
+  byte_size stomp_max_frame_size;
+  std::uint64_t stomp_max_subscriptions = 0;
+
+  protocol_address web_stomp_listen;
+  std::optional<listen_address> web_stomp_tls_listen;
+  url_path web_stomp_ws_path;
+  site_list web_stomp_allow_origins;
+  websocket_frame_type web_stomp_ws_frame{};
+  bool web_stomp_use_http_auth = false;
 
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;
@@ -221,7 +285,9 @@ using setting_member =
                  object_name settings::*, std::optional<hidden_text> settings::*,
                  definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
                  site_list settings::*, address_list settings::*, discovery_source settings::*,
-                 bool settings::*, collector_url settings::*>;
+                 bool settings::*, collector_url settings::*, protocol_address settings::*,
+                 url_path settings::*, dialect_name settings::*, websocket_frame_type settings::*,
+                 std::optional<object_name> settings::*, std::optional<login_source> settings::*>;
 
 // One row of the table.
 struct setting {

@@ -174,4 +174,59 @@ TEST_CASE("a configuration of RabbitMQ is known from one of ours", "[rabbitmq_co
       "posthornd");
 }
 
+TEST_CASE("the keys of RabbitMQ's MQTT and STOMP plugins are translated", "[rabbitmq_config]") {
+  const auto imported = import_rabbitmq_config(R"(
+ssl_options.certfile = /etc/node.pem
+mqtt.listeners.tcp = none
+mqtt.listeners.ssl.default = 8883
+mqtt.allow_anonymous = false
+mqtt.max_session_expiry_interval_seconds = infinity
+mqtt.max_connections = infinity
+mqtt.exchange = devices
+stomp.listeners.tcp.1 = 10.0.0.7:61613
+stomp.default_user = chat
+stomp.default_pass = s3cret
+web_mqtt.tcp.ip = ::1
+web_mqtt.ws_path = /mqtt
+web_stomp.ssl.ip = 10.0.0.7
+web_stomp.ssl.port = 15673
+web_stomp.tcp.port = 8080
+web_stomp.ws_frame = binary
+web_stomp.allow_origins.1 = https://a.example
+management.cors.allow_origins.1 = https://ops.example
+web_stomp.allow_origins.2 = https://b.example
+anonymous_login_user = none
+)")
+                            .value();
+  CHECK(imported.rest.empty());
+  CHECK(imported.has_password);
+  const auto s = settings_of(imported.toml);
+  CHECK(s.mqtt_listen == protocol_address{false});
+  CHECK(s.mqtt_tls_listen == listen_address{"*", 8883});
+  CHECK_FALSE(s.mqtt_allow_anonymous);
+  CHECK(s.mqtt_max_session_expiry_interval_seconds == 4294967295s);
+  CHECK(s.mqtt_max_connections == 0);
+  CHECK(s.mqtt_exchange.text == "devices");
+  CHECK(s.stomp_listen.at == listen_address{"10.0.0.7", 61613});
+  CHECK(s.stomp_default_pass == hidden_text{"s3cret"});
+  CHECK(s.web_mqtt_listen.at == listen_address{"::1", 15675});
+  CHECK(s.web_mqtt_ws_path.text == "/mqtt");
+  CHECK(s.web_stomp_listen.at == listen_address{"*", 8080});
+  CHECK(s.web_stomp_tls_listen == listen_address{"10.0.0.7", 15673});
+  CHECK(s.web_stomp_ws_frame == websocket_frame_type::binary);
+  CHECK(s.web_stomp_allow_origins == site_list{{"https://a.example", "https://b.example"}});
+  CHECK_FALSE(s.access_anonymous_login_user);
+}
+
+TEST_CASE("an invalid address of a WebSocket listener opens no port", "[rabbitmq_config]") {
+  const std::string text = "web_mqtt.tcp.port = 8080\nweb_mqtt.tcp.ip = 10.0.0.0/8\n";
+  CHECK_FALSE(why_not(text, "web_mqtt.tcp.ip").empty());
+  CHECK(settings_of(import_rabbitmq_config(text).value().toml).web_mqtt_listen.is_auto);
+}
+
+TEST_CASE("a key that both brokers have does not make a file RabbitMQ's", "[rabbitmq_config]") {
+  CHECK(settings_of("mqtt.prefetch = 7\n").mqtt_prefetch == 7);
+  CHECK(is_rabbitmq_config("mqtt.prefetch = 7\nmqtt.listeners.tcp.1 = 1883\n"));
+}
+
 }  // namespace rabbitmq_config_test

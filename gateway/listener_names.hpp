@@ -1,0 +1,23 @@
+// The names and usual ports of listeners, which are the same as RabbitMQ's.
+#pragma once
+
+#include "gateway/core/server.hpp"
+
+#include <cstdint>
+#include <string>
+
+namespace posthorn::gateway {
+
+struct usual_ports {
+  std::uint16_t tcp = 0, websocket = 0;
+};
+inline constexpr usual_ports usual_mqtt_ports{1883, 15675}, usual_stomp_ports{61613, 15674};
+
+// Returns "amqp", "mqtt/ssl", "http/web-stomp" and so on.
+[[nodiscard]] inline std::string listener_name(const listener_report& listener) {
+  const auto protocol = listener.protocol == "amqp091" ? "amqp" : listener.protocol;
+  if (listener.is_websocket) return (listener.is_tls ? "https/web-" : "http/web-") + protocol;
+  return listener.is_tls ? protocol + "/ssl" : protocol;
+}
+
+}  // namespace posthorn::gateway

@@ -1,0 +1,93 @@
+#include "node/config/protocol_settings.hpp"
+
+#include "gateway/listener_names.hpp"
+#include "gateway/mqtt/gateway.hpp"
+#include "gateway/stomp/gateway.hpp"
+#include "node/config/part_settings.hpp"
+
+namespace posthorn {
+namespace {
+
+gateway::listen_address listener_of(const std::optional<listen_address>& at) {
+  if (!at) return {};
+  return {gateway::listen_mode::fixed, at->host, at->port};
+}
+
+gateway::listen_address listener_of(const protocol_address& wanted, std::uint16_t usual_port) {
+  if (wanted.is_auto) return {.mode = gateway::listen_mode::automatic, .port = usual_port};
+  return listener_of(wanted.at);
+}
+
+// A gateway takes an empty list for "any origin", so "none" becomes an origin that no page has.
+std::vector<std::string> origins_of(const site_list& allowed) {
+  return allowed.sites.empty() ? std::vector<std::string>{"none"} : allowed.sites;
+}
+
+mqtt::settings mqtt_settings_of(const settings& chosen) {
+  mqtt::settings out;
+  out.vhost = chosen.mqtt_vhost.text;
+  out.exchange = chosen.mqtt_exchange.text;
+  out.allow_anonymous = chosen.mqtt_allow_anonymous;
+  out.disconnect_on_unauthorized = chosen.mqtt_disconnect_on_unauthorized;
+  out.ssl_cert_login = chosen.mqtt_ssl_cert_login;
+  if (const auto from = chosen.mqtt_ssl_cert_client_id_from)
+    out.ssl_cert_client_id_from = tls_login_of(*from);
+  out.max_session_expiry_interval_seconds =
+      static_cast<std::uint32_t>(chosen.mqtt_max_session_expiry_interval_seconds.count());
+  out.max_packet_size_authenticated =
+      static_cast<std::uint32_t>(chosen.mqtt_max_packet_size_authenticated.bytes);
+  out.topic_alias_maximum = static_cast<std::uint16_t>(chosen.mqtt_topic_alias_maximum);
+  out.mailbox_soft_limit = static_cast<std::uint32_t>(chosen.mqtt_mailbox_soft_limit);
+  out.prefetch = static_cast<std::uint16_t>(chosen.mqtt_prefetch);
+  out.receive_maximum = static_cast<std::uint16_t>(chosen.mqtt_receive_maximum);
+  out.max_keepalive = static_cast<std::uint16_t>(chosen.mqtt_max_keepalive.count());
+  out.max_subscriptions = static_cast<std::uint32_t>(chosen.mqtt_max_subscriptions);
+  out.max_retained = chosen.mqtt_max_retained;
+  return out;
+}
+
+stomp::settings stomp_settings_of(const settings& chosen) {
+  stomp::settings out;
+  if (chosen.stomp_dialect == dialect_name::activemq) out.dialect = stomp::dialect_kind::activemq;
+  out.default_vhost = chosen.stomp_default_vhost.text;
+  if (chosen.stomp_default_user) out.default_user = chosen.stomp_default_user->text;
+  if (chosen.stomp_default_pass) out.default_pass = chosen.stomp_default_pass->text;
+  out.default_topic_exchange = chosen.stomp_default_topic_exchange.text;
+  out.default_nack_requeue = chosen.stomp_default_nack_requeue;
+  out.implicit_connect = chosen.stomp_implicit_connect;
+  out.ssl_cert_login = chosen.stomp_ssl_cert_login;
+  out.max_frame_size = chosen.stomp_max_frame_size.bytes;
+  out.max_subscriptions = static_cast<std::uint32_t>(chosen.stomp_max_subscriptions);
+  out.ws_binary_frames = chosen.web_stomp_ws_frame == websocket_frame_type::binary;
+  out.ws_use_http_auth = chosen.web_stomp_use_http_auth;
+  return out;
+}
+
+gateway::protocol_entry mqtt_entry_of(const settings& chosen) {
+  return {.gateway = mqtt::make_gateway(mqtt_settings_of(chosen)),
+          .listen = listener_of(chosen.mqtt_listen, gateway::usual_mqtt_ports.tcp),
+          .tls_listen = listener_of(chosen.mqtt_tls_listen),
+          .web_listen = listener_of(chosen.web_mqtt_listen, gateway::usual_mqtt_ports.websocket),
+          .web_tls_listen = listener_of(chosen.web_mqtt_tls_listen),
+          .ws_path = chosen.web_mqtt_ws_path.text,
+          .allow_origins = origins_of(chosen.web_mqtt_allow_origins),
+          .connection_max = chosen.mqtt_max_connections};
+}
+
+gateway::protocol_entry stomp_entry_of(const settings& chosen) {
+  return {.gateway = stomp::make_gateway(stomp_settings_of(chosen)),
+          .listen = listener_of(chosen.stomp_listen, gateway::usual_stomp_ports.tcp),
+          .tls_listen = listener_of(chosen.stomp_tls_listen),
+          .web_listen = listener_of(chosen.web_stomp_listen, gateway::usual_stomp_ports.websocket),
+          .web_tls_listen = listener_of(chosen.web_stomp_tls_listen),
+          .ws_path = chosen.web_stomp_ws_path.text,
+          .allow_origins = origins_of(chosen.web_stomp_allow_origins)};
+}
+
+}  // namespace
+
+std::vector<gateway::protocol_entry> protocols_of(const settings& chosen) {
+  return {mqtt_entry_of(chosen), stomp_entry_of(chosen)};
+}
+
+}  // namespace posthorn
