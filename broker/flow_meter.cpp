@@ -1,5 +1,6 @@
 #include "broker/flow_meter.hpp"
 
+#include "broker/durable/internal_actors.hpp"
 #include "broker/queues/queue_port.hpp"
 
 #include <chrono>
@@ -31,6 +32,7 @@ void flow_batch::add_route(flow_meter& meter, const std::string& vhost, flow_end
     from = std::move(through);
   }
   for (const auto& to : targets) {
+    if (to->described == mqtt_subscribers_queue) add(meter, {vhost, from, {flow_role::queue, to->described}});
     if (to->is_forwarding_port() || to->exchange || to->origin->name.empty()) continue;
     const bool is_actor = !to->path.empty();
     if (is_actor && to->origin->name.starts_with("clients/")) continue;

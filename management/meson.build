@@ -2,6 +2,7 @@ subdir('peers')
 
 # The HTTP API and the WebSocket of the dashboard. They need no CAF, and see the broker only through views/.
 management_api = static_library('management_api',
+  'api/internal_access.cpp',
   'api/actors.cpp', 'api/alarms.cpp', 'api/backups.cpp', 'api/bindings.cpp', 'api/call.cpp', 'api/maintenance.cpp',
   'api/client_totals.cpp', 'api/clients.cpp', 'api/cluster_checks.cpp', 'api/definitions.cpp', 'api/definitions_import.cpp',
   'api/actor_lifecycle.cpp', 'api/shards.cpp', 'api/actor_request.cpp', 'api/applications.cpp', 'api/openapi.cpp', 'api/workflows.cpp',

@@ -23,9 +23,10 @@ constexpr std::string_view explicit_plugin = "rabbitmq_management";
 constexpr auto built_in_plugins = std::to_array<std::string_view>(
     {"rabbitmq_auth_mechanism_ssl", "rabbitmq_consistent_hash_exchange", "rabbitmq_delayed_message_exchange",
      "rabbitmq_event_exchange", explicit_plugin, "rabbitmq_management_agent",
-     "rabbitmq_message_deduplication", "rabbitmq_peer_discovery_common", "rabbitmq_peer_discovery_etcd",
-     "rabbitmq_peer_discovery_k8s", "rabbitmq_prometheus", "rabbitmq_random_exchange",
-     "rabbitmq_recent_history_exchange", "rabbitmq_web_dispatch"});
+     "rabbitmq_message_deduplication", "rabbitmq_mqtt", "rabbitmq_peer_discovery_common",
+     "rabbitmq_peer_discovery_etcd", "rabbitmq_peer_discovery_k8s", "rabbitmq_prometheus",
+     "rabbitmq_random_exchange", "rabbitmq_recent_history_exchange", "rabbitmq_stomp",
+     "rabbitmq_web_dispatch", "rabbitmq_web_mqtt", "rabbitmq_web_stomp"});
 
 struct plugin_words {
   std::vector<std::string> names;
@@ -35,6 +36,12 @@ struct plugin_words {
 
 bool is_built_in(const std::string& name) {
   return std::find(built_in_plugins.begin(), built_in_plugins.end(), name) != built_in_plugins.end();
+}
+
+// Returns the setting that opens or closes the port of a protocol's plugin; empty for other plugins.
+std::string listen_setting_of(const std::string& plugin) {
+  if (!plugin.ends_with("_mqtt") && !plugin.ends_with("_stomp")) return {};
+  return plugin.substr(plugin.find('_') + 1) + ".listen";
 }
 
 exit_code list_plugins(const command_context& context, const plugin_words& given) {
@@ -61,13 +68,23 @@ exit_code require_plugins(const command_context& context, const plugin_words& gi
     return context.fail(refused("Posthorn does not have " + missing +
                                 ", and loads no plugins: `posthorn plugins list` shows what is built in"));
   }
-  if (!context.is_quiet) context.out << "These plugins are built in, and always enabled.\n";
+  if (context.is_quiet) return exit_code::ok;
+  context.out << "These plugins are built in, and always enabled.\n";
+  for (const auto& name : given.names) {
+    if (const auto setting = listen_setting_of(name); !setting.empty())
+      context.out << name << " serves only localhost unless " << setting << " names an address.\n";
+  }
   return exit_code::ok;
 }
 
 exit_code disable_plugins(const command_context& context, const plugin_words& given) {
   for (const auto& name : given.names) {
     if (!is_built_in(name)) continue;
+    if (const auto setting = listen_setting_of(name); !setting.empty()) {
+      context.err << "posthorn: warning: " << name << " is built in: to disable it, set " << setting
+                  << " to none\n";
+      continue;
+    }
     context.err << "posthorn: warning: " << name << " is built in, and stays enabled; the settings "
                 << "http.listen and http.metrics_listen control access to the API and the metrics\n";
   }

@@ -30,14 +30,23 @@ struct compat_list {
   const char* columns;      // those that are shown when nobody names any
   const char* heading;
   bool has_titles = true;
+  std::string_view protocol{};  // keeps only the connections whose protocol begins with this
 };
-constexpr std::array<compat_list, 20> lists = {
+constexpr std::array<compat_list, 24> lists = {
     {{"list_queues", "/api/queues/{vhost}", "name messages", "Listing queues for vhost {vhost} ..."},
      {"list_exchanges", "/api/exchanges/{vhost}", "name type", "Listing exchanges for vhost {vhost} ..."},
      {"list_bindings", "/api/bindings/{vhost}",
       "source_name source_kind destination_name destination_kind routing_key arguments",
       "Listing bindings for vhost {vhost}..."},
      {"list_connections", "/api/connections", "user peer_host peer_port state", "Listing connections ..."},
+     {"list_mqtt_connections", "/api/connections", "client_id conn_name", "Listing MQTT connections ...",
+      true, "MQTT"},
+     {"list_web_mqtt_connections", "/api/connections", "client_id conn_name",
+      "Listing Web MQTT connections ...", true, "Web MQTT"},
+     {"list_stomp_connections", "/api/connections", "user conn_name", "Listing STOMP connections ...", true,
+      "STOMP"},
+     {"list_web_stomp_connections", "/api/connections", "user conn_name", "Listing Web STOMP connections ...",
+      true, "Web STOMP"},
      {"list_channels", "/api/channels", "pid user consumer_count messages_unacknowledged",
       "Listing channels ..."},
      {"list_consumers", "/api/consumers/{vhost}",
@@ -70,9 +79,10 @@ constexpr std::array<compat_list, 20> lists = {
       "Listing global runtime parameters ..."}}};
 
 // The tool has other names for these fields than the management API.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 10> fields = {
+constexpr std::array<std::pair<std::string_view, std::string_view>, 11> fields = {
     {{"user", "name"},
      {"pid", "name"},
+     {"conn_name", "name"},
      {"source_name", "source"},
      {"destination_name", "destination"},
      {"destination_kind", "destination_type"},
@@ -85,7 +95,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 10> fields =
 // Columns that entries have only at times. Others that no entry has are a slip of whoever typed them.
 constexpr std::string_view at_times =
     " acks_uncommitted activity_status applied_definition arguments auth_mechanism auto_delete channel_max "
-    "channels "
+    "channels client_id "
     "client_properties cluster_state confirm connected_at connection consumer_capacity consumer_details "
     "consumer_utilisation consumers default_queue_type definition description disk_reads disk_writes durable "
     "effective_policy_definition exclusive exclusive_consumer_pid exclusive_consumer_tag frame_max "
@@ -163,6 +173,7 @@ result<json::array> entries_for(const command_context& context, const compat_lis
   if (!own) return own.error();
   const bool is_cut_here = path == "/api/parameters" && !wanted.of_all_vhosts;
   for (auto& each : found->get_array()) {
+    if (!text_at(each, "protocol").starts_with(what.protocol)) continue;
     const bool is_down = text_at(each, "state") == "down";
     if (wanted.are_online != wanted.are_offline && is_down != wanted.are_offline) continue;
     if (wanted.are_local && text_at(each, "node") != text_at(*own, "node")) continue;

@@ -19,6 +19,14 @@ namespace json = boost::json;
 std::string_view purpose_of(std::string_view protocol) {
   if (protocol == "amqp") return "AMQP 0-9-1";
   if (protocol == "amqp/ssl") return "AMQP 0-9-1 over TLS";
+  if (protocol == "mqtt") return "MQTT";
+  if (protocol == "mqtt/ssl") return "MQTT over TLS";
+  if (protocol == "http/web-mqtt") return "MQTT over WebSockets";
+  if (protocol == "https/web-mqtt") return "MQTT over WebSockets with TLS";
+  if (protocol == "stomp") return "STOMP";
+  if (protocol == "stomp/ssl") return "STOMP over TLS";
+  if (protocol == "http/web-stomp") return "STOMP over WebSockets";
+  if (protocol == "https/web-stomp") return "STOMP over WebSockets with TLS";
   if (protocol == "https") return "HTTP API over TLS (HTTPS)";
   return protocol == "http/prometheus" ? "Prometheus exporter API over HTTP" : "HTTP API";
 }

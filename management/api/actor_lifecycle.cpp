@@ -10,6 +10,7 @@
 #include "management/api/background_request.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/handlers.hpp"
+#include "management/api/internal_access.hpp"
 #include "management/api/json_answer.hpp"
 
 namespace posthorn::http {
@@ -47,6 +48,7 @@ void forget_actors(const call& asked, const responder& answer) {
     return answer(error_response(400, R"(name one actor, or a prefix that includes a kind and its '/': )"
                                       R"({"name": "order/7"} or {"prefix": "order/2025"})"));
   }
+  if (auto no = refusal_of_internal(asked, name ? *name : *prefix)) return answer(std::move(*no));
   const auto check = [access = asked.access, user = asked.who->name,
                       is_administrator = asked.who->may_administer()](const std::string& actor) {
     const vhost_access permissions{access->users().permissions(user, "/")};

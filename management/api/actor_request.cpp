@@ -2,6 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/durable/requests.hpp"
 
 #include <sodium.h>
@@ -43,7 +44,7 @@ std::optional<response> refusal_of_key(const call& asked) {
 }
 
 response no_such_kind(const call& asked, const std::string& kind) {
-  if (asked.node.durable != nullptr && asked.node.durable->knows(kind + "/0")) {
+  if (asked.node.durable != nullptr && !is_internal_actor(kind) && asked.node.durable->knows(kind + "/0")) {
     return error_response(
         503, "no program runs the kind " + in_quotes(kind) + " now: try again, or start a node that has it");
   }

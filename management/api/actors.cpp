@@ -16,6 +16,7 @@
 #include "base/readable_text.hpp"
 #include "management/api/actor_json.hpp"
 #include "management/api/handlers.hpp"
+#include "management/api/internal_access.hpp"
 #include "management/api/json_answer.hpp"
 #include "net/http/query.hpp"
 
@@ -210,7 +211,9 @@ response list_actors(const call& asked) {
   if (!found) return error_of(found.error());
   json::array all;
   all.reserve(found->size());
-  for (const auto& actor : *found) all.push_back(actor_as_json(actor));
+  for (const auto& actor : *found) {
+    if (asked.who->may_administer() || !is_internal_path(actor.path)) all.push_back(actor_as_json(actor));
+  }
   return json_response(all);
 }
 

@@ -1,6 +1,7 @@
 #include "management/api/call.hpp"
 
 #include "base/result.hpp"
+#include "management/api/internal_access.hpp"
 #include "management/api/json_answer.hpp"
 
 #include <algorithm>
@@ -72,6 +73,7 @@ std::optional<response> refusal_of(who_may who, const call& asked) {
 
 std::optional<response> refusal_to_see(const call& asked, const std::string& vhost, const std::string& name) {
   if (asked.who->may_administer()) return std::nullopt;
+  if (auto refused = refusal_of_internal(asked, name)) return refused;
   const auto no = vhost_access{asked.access->users().permissions(asked.who->name, vhost)}.read_queue(name);
   return no ? std::optional{error_response(401, no->text)} : std::nullopt;
 }

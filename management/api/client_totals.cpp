@@ -55,6 +55,7 @@ std::string connection_name_of(const client_report& client) {
 }
 
 std::string given_name_of(const client_report& client, std::string_view fallback) {
+  if (!client.client_id.empty()) return client.client_id;
   const auto table = decode_table(std::as_bytes(std::span{client.properties}));
   if (!table) return {};
   std::string out;

@@ -57,7 +57,11 @@ json::object connection_as_json(const client_report& one, const std::string& nod
   out["user_who_performed_action"] = text_of(one.user);
   out["vhost"] = text_of(one.vhost);
   out["state"] = text_of(one.state);
-  out["protocol"] = "AMQP 0-9-1";
+  out["protocol"] = text_of(one.protocol);
+  if (!one.client_id.empty()) {
+    out["client_id"] = text_of(one.client_id);
+    properties["client_id"] = text_of(one.client_id);  // RabbitMQ's tools read it here.
+  }
   out["type"] = "network";
   out["auth_mechanism"] = text_of(one.mechanism);
   out["channels"] = one.channels.size();

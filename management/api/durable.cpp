@@ -8,6 +8,7 @@
 //
 // Whoever looks inside or asks may read the queue of the actor's name. Whoever sends or asks may publish to the default exchange.
 #include "base/json_text.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/durable/requests.hpp"
 #include "management/api/actor_request.hpp"
 #include "management/api/durable_json.hpp"
@@ -116,6 +117,7 @@ response list_actor_kinds(const call& asked) {
   if (asked.node.durable == nullptr) return nothing_here(asked);
   json::array out;
   for (const auto& kind : asked.node.durable->list_kinds()) {
+    if (is_internal_actor(kind.name) && !asked.who->may_administer()) continue;
     // Several programs of a cluster may know a kind, and only those that run some of its actors list it.
     const auto* const cluster = if_member(asked.node.cluster);
     const auto* const placed = asked.access->placement_of(kind.name);

@@ -4,6 +4,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "management/api/actor_request.hpp"
+#include "management/api/internal_access.hpp"
 #include "management/api/login.hpp"
 #include "management/api/other_nodes.hpp"
 #include "management/api/pages.hpp"
@@ -164,6 +165,7 @@ void run(const management& m, const std::string& name, route_match& found, reque
                  &m.samples, &m.imports};
   if (auto refused = refusal_of(found.who, one)) return answer(std::move(*refused));
   if (auto refused = refusal_of(found, asked)) return answer(std::move(*refused));
+  if (auto refused = refusal_of_internal(one)) return answer(std::move(*refused));
   if (auto refused = refusal_of_body(*found.line, asked)) return answer(std::move(*refused));
   if (auto refused = refusal_while_fenced(m, *found.line)) return answer(std::move(*refused));
   // A node of an older version would ignore the key, so it is checked before the request is forwarded.

@@ -66,7 +66,7 @@ json::array listeners_of(const node_summary& node) {
                    {"protocol", text_of(each.protocol)},
                    {"ip_address", text_of(each.address)},
                    {"port", each.port},
-                   {"tls", each.protocol == "amqp/ssl" || each.protocol == "https"},
+                   {"tls", each.protocol.ends_with("/ssl") || each.protocol.starts_with("https")},
                    {"socket_opts", json::object{}}});
   }
   return out;
@@ -76,7 +76,7 @@ json::array listeners_of(const node_summary& node) {
 json::array contexts_of(const node_summary& node) {
   json::array out;
   for (const auto& each : node.listeners) {
-    if (!each.protocol.starts_with("http")) continue;
+    if (!each.protocol.starts_with("http") || each.protocol.find("/web-") != std::string::npos) continue;
     out.push_back({{"description", "Posthorn"},
                    {"node", text_of(each.node.empty() ? node.name : each.node)},
                    {"path", "/"},

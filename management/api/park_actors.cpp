@@ -2,6 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "management/api/background_request.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/moves.hpp"
@@ -157,7 +158,7 @@ void park_actors(const call& asked, const responder& answer) {
   order.changes.properties_size_max = asked.node.properties_size_max();
   for (const auto& name : order.actors) {
     if (auto no = refusal_to_take(asked, "/", name)) return answer(std::move(*no));
-    if (asked.node.durable == nullptr || !asked.node.durable->knows(name))
+    if (asked.node.durable == nullptr || is_internal_actor(name) || !asked.node.durable->knows(name))
       return answer(error_response(404, "no kind of durable actor has the name " + in_quotes(name)));
   }
   if (auto no = refusal_to_send_on(asked, order)) return answer(std::move(*no));

@@ -2,6 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "management/api/internal_access.hpp"
 #include "management/live/live_json.hpp"
 #include "management/live/live_nodes.hpp"
 #include "management/views/cluster_view.hpp"
@@ -58,6 +59,8 @@ live_snapshots::outcome live_snapshots::make(const live_subscription& want, cons
                                want.what == live_subject::kinds;
   if (is_of_operators && !viewer.who->may_monitor())
     return live_fault{want.id, 403, "not allowed: the user has not been given the tag monitoring"};
+  if (!viewer.who->may_administer() && is_internal_path(want.path))
+    return live_fault{want.id, 403, std::string{internal_access_refused}};
   if (want.vhost && (!viewer.access->find_vhost(*want.vhost) || !viewer.sees_vhost(*want.vhost)))
     return live_fault{want.id, 404, "no virtual host " + *want.vhost};
   if (!want.node.empty()) {

@@ -2,6 +2,7 @@
 
 #include "access/definitions/topology_definitions.hpp"
 #include "base/json_text.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/api/durable_json.hpp"
 #include "management/live/live_json.hpp"
@@ -254,6 +255,7 @@ std::optional<table_key> connection_key_of(std::string_view column, const client
   if (column == "node") return table_key{node};
   if (column == "user") return table_key{client.user};
   if (column == "vhost") return table_key{client.vhost};
+  if (column == "protocol") return table_key{client.protocol};
   if (column == "tls") return table_key{client.tls};
   if (column == "since") return table_key{client.connected_at};
   if (column == "channels") return table_key{client.channels.size()};
@@ -283,6 +285,7 @@ json::object live_row_of(const client_report& client, const std::string& node) {
   row["user"] = json_of_text(client.user);
   row["vhost"] = json_of_text(client.vhost);
   row["state"] = json_of_text(client.state);
+  row["protocol"] = json_of_text(client.protocol);
   row["tls"] = client.tls.empty() ? json::value(nullptr) : json::value(json_of_text(client.tls));
   row["since"] = client.connected_at;
   row["channels"] = client.channels.size();
@@ -422,7 +425,8 @@ live_outcome connection_table(const node_parts& node, const live_subscription& w
     ++total;
     auto name = connection_name_of(one);
     if (has_part(name, want.filter) || has_part(one.user, want.filter) ||
-        (!want.node.empty() && has_part(client_name_of(one), want.filter)))
+        (!want.node.empty() &&
+         (has_part(client_name_of(one), want.filter) || has_part(one.protocol, want.filter))))
       all.push_back({{}, std::move(name), i, connection_key_of(want.sort, one, node_of(one))});
   }
   return sorted_page(std::move(all), total, want, [&](const table_entry& entry) {
@@ -433,7 +437,9 @@ live_outcome connection_table(const node_parts& node, const live_subscription& w
 }
 
 live_outcome kind_table(const node_parts& node, const live_subscription& want, const live_viewer& viewer) {
-  const auto known = node.durable == nullptr ? std::vector<kind_summary>{} : node.durable->list_kinds();
+  auto known = node.durable == nullptr ? std::vector<kind_summary>{} : node.durable->list_kinds();
+  if (!viewer.who->may_administer())
+    std::erase_if(known, [](const kind_summary& one) { return is_internal_actor(one.name); });
   std::vector<table_entry> all;
   for (std::size_t i = 0; i < known.size(); ++i) {
     if (has_part(known[i].name, want.filter)) all.push_back({{}, known[i].name, i});

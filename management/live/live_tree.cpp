@@ -2,6 +2,7 @@
 
 #include "base/json_text.hpp"
 #include "management/api/actor_json.hpp"
+#include "management/api/internal_access.hpp"
 
 #include <boost/json/object.hpp>
 
@@ -242,7 +243,8 @@ std::string live_tree::row_of(const group& one, std::size_t& singles) const {
   out["waiting"] = one.waiting;
   out["handled"] = one.handled;
   out["broken"] = one.down.size();
-  if (one.what.children <= few && singles < singles_max) {
+  // All viewers share this row, so it does not name internal actors.
+  if (one.what.children <= few && singles < singles_max && !is_internal_path(one.what.path)) {
     boost::json::object rows;
     for (const auto& [slot, name] : one.named) {
       const auto its = actors_.show_actor(path_below(one.what.path, name));

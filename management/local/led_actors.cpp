@@ -2,6 +2,7 @@
 
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/durable/requests.hpp"
 
 #include <algorithm>
@@ -24,8 +25,29 @@ std::vector<group_id> led_groups_of(const node_context& node, const std::string&
 
 }  // namespace
 
+bool is_listed_actor(std::string_view name, std::string_view prefix) {
+  return !is_internal_actor(name) || is_internal_actor(prefix);
+}
+
+result<std::vector<std::string>> listed_actor_names(const node_context& node, actor_selection which) {
+  auto names = node.actors->names(which);
+  if (!names) return names;
+  const auto hidden = std::find_if(names->begin(), names->end(), [&which](const std::string& name) {
+    return !is_listed_actor(name, which.prefix);
+  });
+  if (hidden == names->end()) return names;
+  // There may be millions, so the page goes on after the whole kind: '0' follows '/'.
+  names->erase(hidden, names->end());
+  which.after = std::string{mqtt_kind} + '0';
+  which.count_max -= names->size();
+  const auto rest = node.actors->names(which);
+  if (!rest) return rest.error();
+  names->insert(names->end(), rest->begin(), rest->end());
+  return names;
+}
+
 result<std::vector<std::string>> led_actor_names(const node_context& node, const actor_selection& which) {
-  if (node.others == nullptr) return node.actors->names(which);
+  if (node.others == nullptr) return listed_actor_names(node, which);
   std::vector<std::string> prefixes;
   node.actors->each_kind(
       [&prefixes](const actor_kind& kind, const kind_stats&) { prefixes.push_back(kind.name + '/'); });
@@ -34,6 +56,7 @@ result<std::vector<std::string>> led_actor_names(const node_context& node, const
   for (const auto& prefix : prefixes) {
     if (out.size() == which.count_max) break;
     if (!prefix.starts_with(which.prefix) && !which.prefix.starts_with(prefix)) continue;
+    if (!is_listed_actor(prefix, which.prefix)) continue;
     const auto groups = led_groups_of(node, prefix.substr(0, prefix.size() - 1));
     if (groups.empty()) continue;
     auto part = which;

@@ -18,6 +18,11 @@
 
 namespace posthorn {
 
+// A list contains the node's internal actors only if its prefix names their kind.
+[[nodiscard]] bool is_listed_actor(std::string_view name, std::string_view prefix);
+// Includes the actors of the Raft groups that this node only follows.
+[[nodiscard]] result<std::vector<std::string>> listed_actor_names(const node_context& node,
+                                                                  actor_selection which);
 [[nodiscard]] result<std::vector<std::string>> led_actor_names(const node_context& node,
                                                                const actor_selection& which);
 

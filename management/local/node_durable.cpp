@@ -6,6 +6,7 @@
 #include "broker/durable/failed_attempts.hpp"
 #include "broker/durable/forgetting.hpp"
 #include "broker/durable/history.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/durable/patient_read.hpp"
 #include "broker/metrics_text.hpp"
 #include "broker/queues/queue_port.hpp"
@@ -28,6 +29,11 @@ namespace {
 constexpr std::size_t states_read_max = std::size_t{32} << 20, printed_size_max = std::size_t{1} << 20;
 
 std::string_view kind_in(std::string_view actor) { return actor.substr(0, actor.find('/')); }
+
+// Returns null for an internal kind, because no user may send it a message.
+std::shared_ptr<const actor_kind> addressable_kind(const node_context& node, std::string_view name) {
+  return is_internal_actor(name) ? nullptr : node.actors->find_kind(name);
+}
 
 std::uint64_t waiting_in(const queue_port& port) { return port.ready + port.held + port.delayed; }
 
@@ -69,6 +75,7 @@ std::vector<std::string> foremost_actors(const node_context& node, const http::d
                                                          : static_cast<std::uint64_t>(port.turns.last_at);
     const auto least = most.size() < which.count_max ? 0 : most.begin()->first;
     if (value <= least || !port.durable || !name.starts_with(which.prefix)) return;
+    if (!is_listed_actor(name, which.prefix)) return;
     most.emplace(value, name);
     if (most.size() > which.count_max) most.erase(most.begin());
   });
@@ -164,7 +171,7 @@ std::vector<http::kind_summary> node_durable::list_kinds() const {
 std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) const {
   std::vector<http::typed_json> out;
   const node_context* const node = node_;
-  if (const auto found = node == nullptr ? nullptr : node->actors->find_kind(kind)) {
+  if (const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind)) {
     for (const auto& [name, form] : found->forms) out.push_back({name, form.fields});
   }
   return out;
@@ -172,7 +179,7 @@ std::vector<http::typed_json> node_durable::list_forms(std::string_view kind) co
 
 std::optional<http::kind_description> node_durable::describe_kind(std::string_view kind) const {
   const node_context* const node = node_;
-  const auto found = node == nullptr ? nullptr : node->actors->find_kind(kind);
+  const auto found = node == nullptr ? nullptr : addressable_kind(*node, kind);
   if (!found) return std::nullopt;
   http::kind_description out{found->name, found->is_workflow};
   for (const auto& [name, form] : found->forms) {
@@ -207,7 +214,7 @@ result<http::durable_list> node_durable::list_actors(const http::durable_range& 
   const node_context* const node = node_;
   if (node == nullptr) return not_yet();
   const actor_selection page{which.prefix, which.after, which.count_max + 1, which.index, which.value};
-  auto in_order = which.is_led_only ? led_actor_names(*node, page) : node->actors->names(page);
+  auto in_order = which.is_led_only ? led_actor_names(*node, page) : listed_actor_names(*node, page);
   if (!in_order) return in_order.error();
   http::durable_list out;
   if (in_order->size() > which.count_max) {
@@ -259,7 +266,7 @@ result<http::durable_inside> node_durable::look_inside(const std::string& actor,
 result<void> node_durable::check_message(std::string_view actor, const http::typed_json& message) const {
   const node_context* const node = node_;
   if (node == nullptr) return not_yet();
-  const auto kind = node->actors->find_kind(kind_in(actor));
+  const auto kind = addressable_kind(*node, kind_in(actor));
   if (!kind) {
     return refused(in_quotes(actor) +
                    " is not the name of a durable actor: the format is KIND/ID, and `posthorn actors kinds` "

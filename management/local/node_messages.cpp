@@ -2,6 +2,7 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/queues/queue.hpp"
+#include "management/local/led_actors.hpp"
 #include "management/local/node_status.hpp"
 #include "management/repair/browse_job.hpp"
 
@@ -67,7 +68,7 @@ result<std::vector<std::string>> node_messages::find_actors(std::string_view pre
                                                             std::size_t count_max) const {
   broker* const running = broker_;
   if (running == nullptr) return not_yet();
-  return running->context().actors->names(prefix, after, count_max);
+  return listed_actor_names(running->context(), {std::string{prefix}, std::string{after}, count_max});
 }
 
 result<http::actor_state_summary> node_messages::show_state(std::string_view actor) const {

@@ -99,18 +99,14 @@ void add_ways_out(metrics_text& out, const node_stats& figures) {
   });
 }
 
-void add_logins(metrics_text& out, const node_stats& figures) {
-  const std::pair<std::string_view, const login_figures*> all[] = {{"amqp091", &figures.amqp_logins},
-                                                                   {"http", &figures.http_logins}};
+void add_logins(metrics_text& out, const std::vector<http::login_attempts_summary>& all) {
   const auto add = [&](const char* name, const char* help, const auto& count_of) {
     out.begin(std::string{"rabbitmq_auth_attempts_"} + name, "counter", help);
-    for (const auto& [by, its] : all) out.add(count_of(*its), {{"protocol", by}});
+    for (const auto& its : all) out.add(count_of(its), {{"protocol", its.protocol}});
   };
-  add("total", "Logins.", [](const login_figures& its) { return its.accepted + its.refused; });
-  add("succeeded_total", "Logins that were accepted.",
-      [](const login_figures& its) { return its.accepted.load(); });
-  add("failed_total", "Logins that were rejected.",
-      [](const login_figures& its) { return its.refused.load(); });
+  add("total", "Logins.", [](const auto& its) { return its.accepted + its.refused; });
+  add("succeeded_total", "Logins that were accepted.", [](const auto& its) { return its.accepted; });
+  add("failed_total", "Logins that were rejected.", [](const auto& its) { return its.refused; });
 }
 
 void add_sizes(metrics_text& out, const node_stats& figures) {
@@ -195,7 +191,7 @@ void add_whole_node(metrics_text& out, const node_context& context, const http::
        {"global_messages_unroutable_dropped_total", "Unroutable messages dropped.",
         events(node_event::dropped)}},
       true);
-  add_logins(out, figures);
+  add_logins(out, node.logins);
   add_ways_out(out, figures);
   add_sizes(out, figures);
 }

@@ -3,6 +3,7 @@
 #include "access/definitions/topology_definitions.hpp"
 #include "actors/supervisor.hpp"
 #include "broker/actor_registry.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/working_port.hpp"
 #include "broker/replication.hpp"
@@ -160,11 +161,11 @@ std::string path_of(std::string_view vhost, std::string_view queue) {
   return "/vhosts/" + path_part(vhost) + "/queues/" + path_part(queue);
 }
 
-// Visits durable actors only: the others are clients that wait for answers.
+// Visits the durable actors of programs: the others are internal, or clients that wait for answers.
 template <class Visit>
 void each_awake_actor(broker& running, Visit&& visit) {
   running.context().actors->each_awake([&](const std::string& name, const queue_port& port) {
-    if (port.durable) visit(name, port);
+    if (port.durable && !is_internal_actor(name)) visit(name, port);
   });
 }
 

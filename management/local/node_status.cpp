@@ -29,6 +29,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -83,6 +84,16 @@ std::uint64_t anonymous_memory() {
     if (line.starts_with("RssAnon:")) return std::strtoull(line.c_str() + 8, nullptr, 10) * 1024;
   }
   return 0;
+}
+
+// `server` may be null.
+std::map<std::string, login_figures*> login_counters(broker& running, const gateway::server* server) {
+  auto& figures = running.context().figures;
+  std::map<std::string, login_figures*> out{{"amqp091", &figures.amqp_logins},
+                                            {"http", &figures.http_logins}};
+  if (server == nullptr) return out;
+  for (const auto& [protocol, counters] : server->logins()) out[protocol] = counters;
+  return out;
 }
 
 }  // namespace
@@ -212,19 +223,16 @@ http::vhost_totals_summary node_status::vhost_totals(std::string_view vhost) con
 std::vector<http::login_attempts_summary> node_status::login_attempts() const {
   broker* const running = broker_;
   if (running == nullptr) return {};
-  const auto& figures = running->context().figures;
-  const auto shown = [](const char* protocol, const login_figures& its) {
-    return http::login_attempts_summary{protocol, its.accepted.load(std::memory_order_relaxed),
-                                        its.refused.load(std::memory_order_relaxed)};
-  };
-  return {shown("amqp091", figures.amqp_logins), shown("http", figures.http_logins)};
+  std::vector<http::login_attempts_summary> out;
+  for (const auto& [protocol, its] : login_counters(*running, door_))
+    out.push_back({protocol, its->accepted.load(), its->refused.load()});
+  return out;
 }
 
 void node_status::forget_login_attempts() const {
   broker* const running = broker_;
   if (running == nullptr) return;
-  auto& figures = running->context().figures;
-  for (auto* its : {&figures.amqp_logins, &figures.http_logins}) {
+  for (const auto& [protocol, its] : login_counters(*running, door_)) {
     its->accepted = 0;
     its->refused = 0;
   }
@@ -318,6 +326,7 @@ std::string node_status::oldest_node_name() const {
 // Metrics count a queue at its home only, so that the nodes of a cluster add up.
 http::node_summary node_status::own_share(const broker& running) const {
   auto out = overview(nullptr);
+  out.logins = login_attempts();
   if (cluster_ == nullptr) return out;
   const auto now = cluster_->summary();
   out.cluster_id = now.id;

@@ -189,6 +189,8 @@ struct Management {  # topic management: a question, or the answer with its id
     alarm @21 :Data;
     readsSlowly @22 :Bool;
     channels @23 :List(Channel);
+    protocol @24 :Data = "AMQP 0-9-1";  # Older nodes do not send it, and have no other protocol.
+    clientId @25 :Data;
   }
 
   struct Channel {

@@ -94,6 +94,8 @@ void put(Management::Client::Builder to, const client_report& from) {
   to.setSendRate(from.send_rate);
   to.setAlarm(as_data(from.alarm));
   to.setReadsSlowly(from.reads_slowly);
+  to.setProtocol(as_data(from.protocol));
+  to.setClientId(as_data(from.client_id));
   put_all(to.initChannels(length_of(from.channels)), from.channels);
 }
 void get(Management::Client::Reader from, client_report& to) {
@@ -120,6 +122,8 @@ void get(Management::Client::Reader from, client_report& to) {
   to.send_rate = from.getSendRate();
   to.alarm = text_of(from.getAlarm());
   to.reads_slowly = from.getReadsSlowly();
+  to.protocol = text_of(from.getProtocol());
+  to.client_id = text_of(from.getClientId());
   get_all(from.getChannels(), to.channels);
 }
 

@@ -1,6 +1,7 @@
 #include "management/repair/move_job.hpp"
 
 #include "broker/actor_registry.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
@@ -249,9 +250,12 @@ private:
     if (!way) return way.error();
     take_messages::pick pick{seen.at, way->copy};
     for (const auto& queue : way->queues) pick.targets.push_back(node_.actors->port_for(*queue));
-    if (pick.copy && pick.targets.empty())
-      pick.targets.push_back(node_.actors->find(pick.copy->routing_key()));
+    if (pick.copy && pick.targets.empty()) {
+      const auto actor = pick.copy->routing_key();
+      pick.targets.push_back(is_internal_actor(actor) ? nullptr : node_.actors->find(actor));
+    }
     for (const auto& target : pick.targets) {
+      if (target && target->described == mqtt_subscribers_queue) continue;
       if (!target || (target->is_forwarding_port() && !target->is_proxy()))
         return refused("its target cannot be reached");
       if (is_full(*working_port{*target})) return refused(target->described + " is full");
@@ -259,7 +263,7 @@ private:
     for (const auto& target : pick.targets) ++coming_[target->id];
     if (pick.targets.size() != 1) return pick;
     if (const working_port target{*pick.targets.front()};
-        !target->stream && !target->delays && !target->is_proxy())
+        !target->stream && !target->delays && !target->is_proxy() && !target->is_forwarding_port())
       targets_.try_emplace(target->origin->name, sequence{target->last_given().value + 1});
     return pick;
   }

@@ -104,6 +104,12 @@ struct listener_summary {
   std::string node{};  // is set if it is another node's
 };
 
+// How many logins there were since the start, or since somebody counted anew.
+struct login_attempts_summary {
+  std::string protocol;  // "http", "amqp091"
+  std::uint64_t accepted = 0, refused = 0;
+};
+
 struct node_summary {
   std::string name;
   std::string product_version;
@@ -138,6 +144,7 @@ struct node_summary {
   std::string cluster_id{};
   // Parts of `messages_ready` and `consumers`. They are counted only in a summary of all virtual hosts.
   std::uint64_t stream_messages = 0, classic_messages = 0, actor_consumers = 0;
+  std::vector<login_attempts_summary> logins{};  // Only the metrics have these.
 };
 
 // Which metrics of queues are wanted.
@@ -158,12 +165,6 @@ struct problem_summary {
   std::uint64_t count = 1;
   std::string vhost{};  // is set if `path` is the name of a queue
   std::string node{};   // is set if another node of the cluster has the problem
-};
-
-// How many logins there were since the start, or since somebody counted anew.
-struct login_attempts_summary {
-  std::string protocol;  // "http", "amqp091"
-  std::uint64_t accepted = 0, refused = 0;
 };
 
 enum class login : std::uint8_t {
