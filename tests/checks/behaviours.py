@@ -29,7 +29,7 @@ def rows_of(page):
             yield int(row.group(1)), line_number, row.group(3).strip()
 
 
-def only_skips(function):
+def only_skips(function: ast.FunctionDef) -> bool:
     """A test that does nothing but skip tests nothing."""
     body = [each for each in function.body if not (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))]
     return len(body) == 1 and isinstance(body[0], ast.Raise) and "skip" in ast.dump(body[0])

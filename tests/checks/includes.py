@@ -23,7 +23,7 @@ LAYERS = {
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],
-    "gateway": ["core", "amqp091"],
+    "gateway": ["core", "amqp091", "mqtt", "stomp"],
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "posthorn": ["slim"],
@@ -31,6 +31,8 @@ LAYERS = {
     "cli": ["terminal", "bench", "cluster", "rabbitmq", "commands"],
 }
 ORDER = list(LAYERS)
+# No protocol includes another, whatever their order. What they share is in gateway/core.
+PROTOCOLS = {f"gateway/{name}" for name in LAYERS["gateway"] if name != "core"}
 
 # A layer never includes these, whatever library brings them.
 BARRED = {
@@ -74,6 +76,8 @@ def faults_of(path, lines):
             yield f'{path}:{number}: "{target}" is not written from the root of the tree'
         if is_above(target, path):
             yield f"{path}:{number}: {os.path.dirname(path)}/ includes {target}, which is above it"
+        elif len({os.path.dirname(path), os.path.dirname(target)} & PROTOCOLS) == 2:
+            yield f"{path}:{number}: {os.path.dirname(path)}/ includes {target}, which belongs to another protocol"
         for barred in BARRED.get(layer, []):
             if target == barred or (target.startswith(barred) and not barred[-1].isalpha()) \
                     or target.startswith(barred + "/") or (barred == "boost/asio" and target == "boost/asio.hpp"):
@@ -103,6 +107,10 @@ def self_test():
         ("net/http/a.cpp", '#include "server.hpp"', 1),
         ("persist/lmdb/a.cpp", '#include "persist/tables/seen_table.hpp"', 1),
         ("persist/tables/a.cpp", '#include "persist/lmdb/keys.hpp"\n#include "persist/store.hpp"', 0),
+        ("gateway/core/a.cpp", '#include "gateway/mqtt/packet.hpp"', 1),
+        ("gateway/mqtt/a.cpp", '#include "gateway/amqp091/wire.hpp"', 1),
+        ("gateway/mqtt/a.cpp", '#include "gateway/stomp/frame.hpp"', 1),
+        ("gateway/stomp/a.cpp", '#include "gateway/core/ledgers.hpp"\n#include "gateway/stomp/frame.hpp"', 0),
         ("persist/unlisted/a.cpp", "", 1),
         ("actors/a.cpp", '#include "mailbox/message/envelope.hpp"', 1),
         ("mailbox/a.cpp", "#include <caf/all.hpp>", 1),

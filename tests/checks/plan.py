@@ -63,7 +63,7 @@ STAGES = (
                  "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
     Stage("fuzz", 12, paths=("tests/fuzz/",),
           code=("base/", "mailbox/message/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
-                "cluster/groups/group_frames", "gateway/amqp091/")),
+                "cluster/groups/group_frames", "gateway/")),
     Stage("package", 14,
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
                  "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",
