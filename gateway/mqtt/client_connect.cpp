@@ -134,7 +134,10 @@ void client::open() {
     if (exchange != nullptr && exchange->definition.internal)
       return c_.fail(reason::not_authorized, "mqtt.exchange is an internal exchange");
   }
-  claim();
+  // Connecting creates, resumes or discards a stored session.
+  const auto queue = session_queue(c_.id());
+  const bool is_stored = expiry_ != 0 || session.snapshot().find_queue(queue) != nullptr;
+  if (!is_stored || !c_.fail_if(session.permissions()->declare_queue(queue))) claim();
 }
 
 void client::claim() {
@@ -154,7 +157,9 @@ void client::start_session() {
   if (session.lease() == lease_state::lost && (c_.is_persistent || has_queue))
     return c_.fail(reason::server_unavailable, "a persistent session needs a majority of the cluster");
   if (!c_.is_persistent && !has_queue && !opening_->will) return accept();
+  if (has_queue && c_.fail_if(session.permissions()->declare_queue(session_queue(c_.id())))) return;
   if (!open_link(opening_->is_clean_start || !has_queue)) return;
+  if (!has_queue) c_.link->add({operation::verb::set_expiry, expiry_});
   if (opening_->will)
     c_.link->add(
         {.what = operation::verb::set_will, .number = opening_->will_delay, .message = {opening_->will}});
@@ -174,7 +179,6 @@ bool client::open_link(bool is_clean_start) {
   c_.link = std::make_shared<session_link>(c_.thread(), c_.connection, c_.epoch,
                                            [this](state_response& response) { on_response(response); });
   c_.link->add({is_clean_start ? operation::verb::clean_start : operation::verb::connect, c_.shared.run});
-  c_.link->add({operation::verb::set_expiry, expiry_});
   return true;
 }
 
@@ -182,8 +186,14 @@ void client::prepare_queue() {
   auto& session = c_.session();
   const auto queue = session_queue(c_.id());
   const auto resume = [this] {
+    // A new session has no expiry until the queue of its predecessor is gone, so it cannot be resumed with that.
+    const auto done = c_.after_all([this] { accept(); });
+    if (opening_->stored.expiry != expiry_) {
+      c_.link->add({operation::verb::set_expiry, expiry_});
+      c_.link->when_committed([done] {});
+    }
     receiver_.resume(opening_->stored.inbound);
-    subscriptions_.resume(opening_->stored.subscriptions, [this] { accept(); });
+    subscriptions_.resume(opening_->stored.subscriptions, [done] {});
   };
   if (session.snapshot().find_queue(queue) == nullptr) {
     if (!c_.is_persistent) return accept();

@@ -121,7 +121,7 @@ void session_state::advance(std::int64_t now, session_effects& effects) {
     will_at = 0;
   }
   if (ends_at == 0 || ends_at > now) return;
-  ends_at = 0;
+  ends_at = expiry = 0;
   for (auto& one : std::exchange(subscriptions, {})) {
     if (one.is_shared()) left_shares.push_back(std::move(one));
   }
@@ -136,7 +136,7 @@ std::int64_t session_state::next_due() const noexcept {
 }
 
 session_state session_state::news_for(const state_request& request) const {
-  session_state out{.epoch = epoch, .was_present = was_present};
+  session_state out{.epoch = epoch, .was_present = was_present, .expiry = expiry};
   if (request.epoch != epoch || run == 0) return out;
   if (is_connect(request)) {
     out.subscriptions = subscriptions;

@@ -87,6 +87,7 @@ void subscriptions::on_subscribe(const subscribe_packet& packet) {
     const auto no = check(one);
     if (no && config.disconnect_on_unauthorized) denied = no;
     const bool is_over_limit = (is_new && all_.size() >= config.max_subscriptions) ||
+                               added.size() >= config.max_subscriptions ||
                                lookups_.size() + lookups.size() > 2 * std::size_t{config.max_subscriptions};
     codes.push_back(no              ? reason::not_authorized
                     : is_over_limit ? reason::quota_exceeded
