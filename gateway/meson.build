@@ -14,18 +14,13 @@ gateway_core_dep = declare_dependency(link_with: gateway_core, include_directori
 
 # libposthorn contains these. Each protocol adds its own.
 gateway_libraries = [amqp091_codec, gateway_core]
-protocol_deps = []
-foreach name : ['mqtt', 'stomp']
-  if import('fs').exists(name / 'meson.build')
-    subdir(name)
-    protocol_deps += get_variable(name + '_dep', [])
-  endif
-endforeach
+subdir('mqtt')
+subdir('stomp')
 
 gateway = static_library('gateway',
   'amqp091/connection.cpp', 'amqp091/handshake.cpp', 'amqp091/server.cpp', 'amqp091/session.cpp',
   'amqp091/session_consumers.cpp', 'amqp091/session_publish.cpp', 'amqp091/session_replies.cpp', 'amqp091/session_report.cpp',
   'amqp091/session_topology.cpp', 'amqp091/session_transaction.cpp',
   include_directories: root_inc, dependencies: gateway_core_dep, cpp_pch: broker_pch)
-gateway_dep = declare_dependency(link_with: gateway, dependencies: [gateway_core_dep, protocol_deps])
+gateway_dep = declare_dependency(link_with: gateway, dependencies: [gateway_core_dep, mqtt_dep, stomp_dep])
 gateway_libraries += gateway

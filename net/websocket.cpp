@@ -52,7 +52,7 @@ bool websocket_decoder::is_start_valid() const noexcept {
   if ((header_[0] & reserved_bits) != 0 || (header_[1] & masked_bit) == 0) return false;
   switch (opcode()) {
     case websocket_opcode::continuation: return is_in_message_;
-    case websocket_opcode::text:
+    case websocket_opcode::text: return !is_in_message_ && !is_binary_only_;
     case websocket_opcode::binary: return !is_in_message_;
     case websocket_opcode::close:
     case websocket_opcode::ping:

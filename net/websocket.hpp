@@ -32,6 +32,9 @@ class websocket_decoder {
 public:
   enum class state : std::uint8_t { open, closed, malformed };
 
+  // With `is_binary_only`, a text frame is malformed.
+  explicit websocket_decoder(bool is_binary_only = false) : is_binary_only_{is_binary_only} {}
+
   // Moves the unmasked payload of data frames to the start of `chunk`, and returns its size. A chunk may end anywhere. Input
   // after a close frame or an error is ignored.
   [[nodiscard]] std::size_t decode(std::span<std::byte> chunk);
@@ -51,6 +54,7 @@ private:
   std::array<std::uint8_t, 14> header_{};  // It ends with the mask.
   std::uint8_t header_size_ = 0, mask_index_ = 0;
   state state_ = state::open;
+  bool is_binary_only_;
   bool is_in_message_ = false;      // The next data frame has to be a continuation.
   std::uint64_t payload_left_ = 0;  // 0 while a header is read
   std::string control_;

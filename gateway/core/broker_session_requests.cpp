@@ -41,6 +41,7 @@ void broker_session::reply_later(reply_handler then, reply message) {
 void broker_session::on(reply& message) {
   if (message.token < session_token_min) return connection_.state_machine().on_reply(message);
   if (!is_open_ || !active_) return;
+  forget_snapshot();  // The handler sees the change that the reply confirms.
   if (const auto found = active_->handlers.extract(message.token)) found.mapped()(message);
 }
 

@@ -119,7 +119,9 @@ void broker_session::commit_publishes(transaction& tx, session_channel& c) {
     slice.spend(1);
     // A message whose queues were all deleted meanwhile is returned, if it is mandatory.
     for (auto& queue : next->queues) {
-      if (port_of(*queue).is_closed()) queue = successor_of(*queue, *vhost_->snapshot());
+      // A forwarding port always counts as closed, because it stores nothing.
+      if (!port_of(*queue).is_forwarding_port() && port_of(*queue).is_closed())
+        queue = successor_of(*queue, *vhost_->snapshot());
     }
     std::erase(next->queues, nullptr);
     send_publish(c, next->message, next->queues, next->replies, next->figures, next->mandatory,

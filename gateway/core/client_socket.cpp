@@ -12,10 +12,10 @@ constexpr std::size_t spare_capacity_max = std::size_t{4} << 20;
 
 }  // namespace
 
-void client_socket::begin_websocket(const std::string& response) {
+void client_socket::begin_websocket(const std::string& response, bool is_binary_only) {
   out_ += response;
   out_complete_ = out_.size();
-  websocket_ = std::make_unique<net::websocket_decoder>();
+  websocket_ = std::make_unique<net::websocket_decoder>(is_binary_only);
 }
 
 client_socket::bytes client_socket::unwrap(std::span<std::byte> chunk) {
@@ -71,6 +71,10 @@ void client_socket::linger(io_worker& worker, std::chrono::milliseconds timeout)
         websocket_->status() == net::websocket_decoder::state::malformed ? protocol_error : normal_closure;
     wrap(net::websocket_opcode::close);
   }
+  // The lingering close may be over its limit, and then writes nothing.
+  end_message(false);
+  boost::system::error_code ignored;
+  write(ignored);
   out_complete_ = 0;
   lingering_close::begin(worker, std::move(transport_), std::exchange(out_, {}), std::exchange(out_sent_, 0),
                          timeout);

@@ -43,7 +43,7 @@ public:
   // --- WebSocket ---
 
   // Everything after this HTTP response is framed.
-  void begin_websocket(const std::string& response);
+  void begin_websocket(const std::string& response, bool is_binary_only);
   [[nodiscard]] bool is_websocket() const noexcept { return websocket_ != nullptr; }
   [[nodiscard]] net::websocket_decoder::state websocket_state() const noexcept {
     return websocket_ ? websocket_->status() : net::websocket_decoder::state::open;

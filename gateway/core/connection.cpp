@@ -77,7 +77,8 @@ void connection::start(accepted_client& client) {
   server_.node.context().counters.connections_opened->inc();
   served_.connections->inc();
   guarded([&] {
-    if (!client.upgrade_response.empty()) socket_.begin_websocket(client.upgrade_response);
+    if (!client.upgrade_response.empty())
+      socket_.begin_websocket(client.upgrade_response, served_.traits.is_binary_only);
     if (client.credentials)
       credentials_ = std::make_unique<http::credentials>(std::move(*client.credentials));
     arm_timer(
@@ -129,7 +130,8 @@ void connection::resume() {
 void connection::send_and_read() {
   // Stalled input may wait for what the session has just reported.
   if (!is_closing() && session_.finish_event(yielded_) && stalled_) handle().post([] {});
-  flush();
+  // Last words leave after the session has ended, so that a client that reconnects at once finds its limits free.
+  if (!is_closing()) flush();
   if (is_closing()) return end(cause_, close_reason_, true);
   if (owes_drained_ && !socket_.is_writing()) {
     owes_drained_ = false;
@@ -302,7 +304,8 @@ void connection::on_readable(const boost::system::error_code& failed) {
   // While much is on its way to the queues, each publisher takes a little at a time, so that everybody else's turn comes soon.
   const auto& publishes = server_.node.context().publishes;
   const bool a_little = !socket_.has_input() && publishes.used() > publishes.max() / 4;
-  const auto wanted = !is_admitted_ ? read_size_before_login : worker_.chunk.size() / (a_little ? 8 : 1);
+  auto wanted = !is_admitted_ ? read_size_before_login : worker_.chunk.size() / (a_little ? 8 : 1);
+  if (!session_.is_logged_in()) wanted = std::min(wanted, size_before_login_max - socket_.input().size());
   const auto size = socket_.read_some(std::span{worker_.chunk}.first(wanted), error);
   if (error == boost::asio::error::would_block) return arm_read();
   if (error)
@@ -323,7 +326,7 @@ void connection::consume_input(bytes chunk) {
     return stalled_ || yielded_ || is_closing() ? 0 : protocol_->on_input(input);
   });
   fault_site("amqp.input", peer_);
-  if (!session_.is_logged_in() && !stalled_ && socket_.input().size() > size_before_login_max) [[unlikely]]
+  if (!session_.is_logged_in() && !stalled_ && socket_.input().size() >= size_before_login_max) [[unlikely]]
     close_for_error("it sent more than 64 KiB before its login");
   yielded_ = yielded_ && !stalled_ && socket_.has_input();
   send_and_read();

@@ -102,6 +102,7 @@ struct protocol_traits {
   std::vector<std::string> subprotocols{};  // Of WebSocket, the preferred one first.
   // Connections keep their buffers between events. Otherwise they borrow the I/O thread's, and an idle one has none.
   bool keeps_buffers = false;
+  bool is_binary_only = false;  // A WebSocket text frame closes the connection.
 };
 
 // One protocol of a server, and what its connections share.

@@ -394,13 +394,17 @@ result<void> server::start() {
   for (const auto mode : {listen_mode::fixed, listen_mode::automatic}) {
     if (auto opened = impl_->open_listeners(mode); !opened) return opened;
   }
+  // A further server of the node shares the first one's addresses for direct replies.
+  const auto shared_replies = std::dynamic_pointer_cast<const reply_addresses>(node.context().answers.load());
+  if (shared_replies) impl_->context.replies = std::const_pointer_cast<reply_addresses>(shared_replies);
+  impl_->context.is_first_server = !shared_replies;
   if (auto started = impl_->start_protocols(); !started) return started;
   for (auto& w : impl_->workers) {
     w->thread = std::thread{[io = &w->shared.io, &shared = node.context()] { serve(*io, shared); }};
   }
   impl_->join_tree();
   impl_->acceptor_thread = std::thread{[io = &impl_->acceptor_io] { io->run(); }};
-  node.context().answers = impl_->context.replies;
+  if (impl_->context.is_first_server) node.context().answers = impl_->context.replies;
   node.on_eviction([self = impl_.get()](const broker::eviction& who) {
     self->each_connection([who](connection& c) {
       if (c.session().is_evicted_by(who)) c.request_close(end_cause::forced, who.reason);
@@ -506,7 +510,7 @@ void server::stop(std::chrono::milliseconds timeout) {
   impl_->context.node.alarms().listen(nullptr);
   impl_->context.node.on_eviction(nullptr);
   impl_->context.node.context().access->listen(impl_.get(), nullptr);
-  impl_->context.node.context().answers.store({});
+  if (impl_->context.is_first_server) impl_->context.node.context().answers.store({});
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   impl_->close_unsupervised(deadline);
   // First the listener ends, then each connection, when its client has answered.

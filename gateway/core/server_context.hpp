@@ -68,6 +68,7 @@ struct server_context {
   std::shared_ptr<supervisor> connections_supervisor{};  // fixed before the first connection
   net::current_tls tls{};
   std::deque<served_protocol> protocols{};  // in the order of the settings
+  bool is_first_server = true;              // The node had no other server when this one started.
 };
 
 // Lets other threads post to an I/O thread that may have ended.

@@ -183,6 +183,22 @@ TEST_CASE("topic permissions are asked for the routing key, of their exchange on
   CHECK(said(access_with(permissions).publish_topic("x", "u.w")) == "yes");
 }
 
+TEST_CASE("a client id replaces {client_id} literally", "[access]") {
+  vhost_permissions permissions{"u", "v"};
+  REQUIRE(permissions.set("x", {"^{username}$", ""}).has_value());
+  CHECK(permissions.for_client("c") == nullptr);
+  REQUIRE(permissions.set("x", {"^{username}-{client_id}$", "^{client_id}$"}).has_value());
+  const auto own = permissions.for_client(".*{vhost}");
+  REQUIRE(own);
+  CHECK(own->allows_topic(permission::write, "x", "u-.*{vhost}"));
+  CHECK(own->allows_topic(permission::read, "x", ".*{vhost}"));
+  CHECK_FALSE(own->allows_topic(permission::write, "x", "u-other{vhost}"));
+  CHECK_FALSE(permissions.allows_topic(permission::read, "x", ".*{vhost}"));
+  // This client id makes the range invalid.
+  REQUIRE(permissions.set("x", {"[z-{client_id}]", ""}).has_value());
+  CHECK_FALSE(permissions.for_client("a")->allows_topic(permission::write, "x", "z"));
+}
+
 TEST_CASE("what stands in a topic pattern for a name is that name, whatever is in it", "[access]") {
   vhost_permissions permissions{"a.*{vhost}", "v|x"};
   REQUIRE(permissions.set("x", {"^{username}-{vhost}-{client_id}$", ".*"}).has_value());

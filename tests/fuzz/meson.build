@@ -48,9 +48,9 @@ fuzz_libraries = {
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
-  'mqtt_fuzz': 'mqtt', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
+  'mqtt_fuzz': 'mqtt', 'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
-fuzz_deps = {}
+fuzz_deps = {'stomp': stomp_codec_dep}
 foreach name, parts : fuzz_libraries
   sources = []
   foreach path : parts['sources']

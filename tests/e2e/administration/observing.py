@@ -98,6 +98,22 @@ def test_messages_of_a_traced_virtual_host_are_copied(t):
     equal(channel.basic_get(queue, auto_ack=True)[0], None, "a copy after the end")
 
 
+def test_a_publish_over_http_is_traced_and_deduplicated_like_any_other(t):
+    node = t.node()
+    api = door(node)
+    api.ask("PUT", "exchanges/%2F/once", {"type": "x-message-deduplication", "arguments": {"x-cache-size": 10}}, 201)
+    channel, traces = listener(t, node, "amq.rabbitmq.trace")
+    channel.queue_declare("orders")
+    channel.queue_bind("orders", "once")
+    equal(t.posthorn("--url", f"http://127.0.0.1:{node.http_port}", "trace_on", "-p", "/").returncode, 0)
+    for body in "aab":
+        api.ask("POST", "exchanges/%2F/once/publish", {"routing_key": "k", "payload": body, "payload_encoding": "string",
+                                                       "properties": {"headers": {"x-deduplication-header": body}}})
+    _, headers, body = take(channel, traces, {"publish.once"})[0]
+    equal((body, headers["user"], headers["connection"]), (b"a", "guest", "guest over HTTP"))
+    equal([poll("a message", lambda: channel.basic_get("orders", auto_ack=True)[2]) for _ in range(2)], [b"a", b"b"])
+
+
 def ask(url, **headers):
     with urllib.request.urlopen(urllib.request.Request(url, headers=headers), timeout=10) as answer:
         return answer.headers, answer.read()

@@ -20,6 +20,10 @@ TEST_CASE("what a client speaks is seen from its first octets", "[first_octets]"
   CHECK(of("\x16\x03\x01\x02\x00\x01"sv) == spoken::tls);
   CHECK(of("PROXY TCP4 1.2.3.4 1.2.3.4 1 1\r\n") == spoken::proxy);
   CHECK(of("\r\n\r\n\0\r\nQUIT\n\x21\x11"sv) == spoken::proxy);
+  CHECK(of("\x10\x0c") == spoken::mqtt);
+  for (const auto* line : {"CONNECT\n", "CONNECT\r\n", "STOMP\n", "STOMP\r\n"})
+    CHECK(of(line) == spoken::stomp);
+  CHECK(of("CONNECT localhost:1 HTTP/1.1") == spoken::unknown);
   for (const auto method : {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"}) {
     CHECK(of(std::string{method} + " / HTTP/1.1\r\n") == spoken::http);
   }
