@@ -72,11 +72,12 @@ struct lead_move {
 bool is_worth_moving(std::int64_t weight, std::int64_t difference) { return 4 * difference > 5 * weight; }
 
 std::optional<spread_step> next_lead_step(const std::vector<spread_node>& nodes,
-                                          const std::vector<spread_group>& groups) {
+                                          const std::vector<spread_group>& groups, bool of_shards) {
   store_loads loads;
   std::vector<lead_move> moves;
   for (const auto& group : groups) {
     const auto& [id, leader, voters, mobility, targets] = group;
+    if (targets.has_value() != of_shards) continue;
     loads[leader] += mobility.weight;
     if (!mobility.lead_may_move || mobility.is_changing || mobility.weight == 0) continue;
     for (const auto voter : voters) {
@@ -112,7 +113,9 @@ std::optional<spread_step> next_lead_step(const std::vector<spread_node>& nodes,
 std::optional<spread_step> next_spread_step(const std::vector<spread_node>& nodes,
                                             const std::vector<spread_group>& groups) {
   if (auto step = next_replica_step(nodes, groups)) return step;
-  return next_lead_step(nodes, groups);
+  // Weights count bytes, which say little about the CPU time of turns: one busy queue would keep all shards off its node.
+  if (auto step = next_lead_step(nodes, groups, /*of_shards=*/false)) return step;
+  return next_lead_step(nodes, groups, /*of_shards=*/true);
 }
 
 }  // namespace posthorn::cluster

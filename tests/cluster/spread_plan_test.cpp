@@ -62,6 +62,14 @@ struct spread_picture {
 
 using node_loads = std::vector<unsigned>;
 
+TEST_CASE("the leader of a busy queue still leads its share of the shards", "[spread][shards]") {
+  spread_picture all{"..."};
+  all.add({1, 2, 3}, 100);
+  for (int i = 0; i < 6; ++i) all.add({2, 1, 3}).targets = std::vector<store_id>{{1}, {2}, {3}};
+  all.settle();
+  CHECK(all.loads() == node_loads{102, 2, 2});
+}
+
 TEST_CASE("shards spread only over the nodes that run their service", "[spread][shards]") {
   spread_picture all{"....."};
   all.nodes[3].keeps_queues = false;

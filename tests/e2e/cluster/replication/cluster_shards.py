@@ -48,11 +48,11 @@ def wait_for(what, read, is_right):
 
 
 def wait_led_by(nodes, shards=6):
-    """Waits until only these nodes lead shards, and each leads some, unless it is busy with the ledger's queue."""
-    def read():
-        return leaders(nodes[0]), {each["leader"] for each in nodes[0].api("GET", "cluster")["groups"]}
-    wait_for(f"{list(nodes)} lead the shards", read,
-             lambda now: set(now[0]) <= {each.name for each in nodes} <= now[1] and sum(now[0].values()) == shards)
+    """Waits until only these nodes lead shards, and each leads its share. Traffic weighs too, so that may be off by one."""
+    def has_shares(now):
+        counts = [now.get(each.name, 0) for each in nodes]
+        return sum(counts) == sum(now.values()) == shards and all(count and abs(count - shards / len(nodes)) <= 1 for count in counts)
+    wait_for(f"{list(nodes)} lead the shards", lambda: leaders(nodes[0]), has_shares)
 
 
 def create(t, node, count):
@@ -163,9 +163,9 @@ def test_a_standalone_service_grows_to_three_and_five_nodes_and_shrinks(t):
     group.wait_formed(group[:3])
     wait_led_by(group[:3], 10)
     group.start()
-    wait_led_by(group, 10)
     wait_for("each node has about three fifths of the shards", lambda: replicas(group[0]),
              lambda now: sum(now.values()) == 30 and all(5 <= now[each.name] <= 7 for each in group))
+    wait_led_by(group, 10)
     t.note(f"leaders {leaders(group[0])}, replicas {dict(replicas(group[0]))}")
     for each in group[3:]:
         poll(f"{each} leaves", lambda each=each: each.posthorn("cluster", "leave").returncode == 0, WITHIN)
