@@ -9,6 +9,6 @@ endif
 
 stomp = static_library('stomp',
   'gateway.cpp', 'session.cpp', 'session_login.cpp', 'session_send.cpp', 'session_subscriptions.cpp',
-  include_directories: root_inc, cpp_args: version_args, dependencies: [gateway_core_dep, stomp_codec_dep], cpp_pch: broker_pch)
+  include_directories: root_inc, cpp_args: version_args, dependencies: [gateway_core_dep, stomp_codec_dep], cpp_pch: '../' + broker_pch)
 stomp_dep = declare_dependency(link_with: stomp, include_directories: root_inc, dependencies: [gateway_core_dep, stomp_codec_dep])
 gateway_libraries += [stomp_codec, stomp]

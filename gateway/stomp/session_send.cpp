@@ -64,7 +64,7 @@ void session::publish(const destination& to, std::string_view reply_queue) {
     if (within == nullptr) return;
     if (const auto why = broker_.hold(within->work, channel, std::move(message))) return fail(*why);
   } else {
-    if (receipt_) channel.confirming = true;
+    if (receipt_ && !std::exchange(channel.confirming, true)) channel.confirm_base = channel.published.last();
     broker_.forward(channel, std::move(message), channel.route.queues);
   }
   complete();

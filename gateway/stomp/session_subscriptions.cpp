@@ -163,8 +163,6 @@ void session::remove_subscription(const std::string& id, const std::string& dele
 
 void session::on_delivery(gateway::session_channel&, const gateway::channel_holder& consumer,
                           const delivery& what, std::uint64_t tag) {
-  // No frame may follow ERROR, or the receipt for DISCONNECT.
-  if (client_.is_closing()) return;
   const auto& to = subscriptions_.at(consumer.tag);
   const delivery_id id{consumer.no_ack ? 0 : consumer.id.value, tag};
   if (!consumer.no_ack) unacked_.add(id, to.ack == ack_mode::cumulative);
