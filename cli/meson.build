@@ -3,6 +3,7 @@ cli = static_library('cli',
   'command_line.cpp', 'http_client.cpp', 'api_request.cpp', 'own_node.cpp', 'usage_error.cpp',
   'bench/bench.cpp', 'bench/bench_report.cpp', 'bench/consumer.cpp', 'bench/declare_load.cpp', 'bench/idle_load.cpp',
   'bench/load.cpp', 'bench/load_connection.cpp', 'bench/load_thread.cpp', 'bench/process_memory.cpp', 'bench/producer.cpp',
+  'bench/message_client.cpp', 'bench/message_workers.cpp', 'bench/mqtt_client.cpp', 'bench/stomp_client.cpp',
   'bench/rate_plan.cpp', 'bench/request_pipe.cpp', 'bench/size_plan.cpp', 'bench/topology_plan.cpp',
   'cluster/backup_plan.cpp', 'cluster/cluster.cpp', 'cluster/cluster_backup.cpp', 'cluster/cluster_recover_directory.cpp',
   'cluster/cluster_maintenance.cpp', 'cluster/cluster_recover.cpp', 'cluster/cluster_status.cpp', 'cluster/former_node.cpp',
@@ -19,7 +20,7 @@ cli = static_library('cli',
   'rabbitmq/rabbitmqctl_syntax.cpp', 'rabbitmq/import_config.cpp', 'rabbitmq/list_formats.cpp',
   'terminal/ending_signals.cpp', 'terminal/human_time.cpp', 'terminal/password_prompt.cpp', 'terminal/progress_line.cpp',
   'terminal/terminal.cpp', 'terminal/text_table.cpp', 'terminal/work_progress.cpp',
-  include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep, cli11_dep, toml_dep, spdlog_dep],
+  include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep, mqtt_codec_dep, stomp_codec_dep, cli11_dep, toml_dep, spdlog_dep],
   override_options: cold_code, cpp_pch: command_pch)
 cli_dep = declare_dependency(link_with: cli, include_directories: root_inc, dependencies: [node_base_dep, amqp_client_dep])
 

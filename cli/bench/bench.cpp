@@ -1,5 +1,6 @@
-// posthorn bench: loads a broker, any that speaks AMQP 0-9-1, and tells how fast it was. Ends with 1 when a message was
-// refused, never confirmed, or lost.
+// posthorn bench: loads a broker, any that speaks AMQP 0-9-1, MQTT or STOMP, and tells how fast it was. Ends with 1 when a
+// message was refused, never confirmed, or lost.
+#include "base/url.hpp"
 #include "cli/bench/bench_report.hpp"
 #include "cli/bench/declare_load.hpp"
 #include "cli/bench/load.hpp"
@@ -53,10 +54,11 @@ private:
 };
 
 // CLI11 gives each option a line of its own; these would not fit a screen.
-constexpr const char* bench_help = R"(Benchmark any AMQP 0-9-1 broker: throughput and latency
+constexpr const char* bench_help = R"(Benchmark any AMQP 0-9-1, MQTT or STOMP broker: throughput and latency
 Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
        posthorn bench declare [OPTIONS]   times queue declares; see its --help
   --uri URI --ca FILE           amqp[s]://USER:PASSWORD@HOST:PORT/VHOST; its CA
+                                Also mqtt[s]:// and stomp[s]://
   --timeout SECONDS             Time limit for a response from the broker (30)
   --producers N --consumers N   Publishing (1) and consuming (1) connections
   --channels N --threads N      Channels per connection (1), total threads (8)
@@ -91,8 +93,34 @@ struct bench_options {
   declare_options declare;
 };
 
+load_protocol protocol_of(std::string_view uri) {
+  const auto scheme = url_scheme(uri);
+  if (scheme == "mqtt" || scheme == "mqtts") return load_protocol::mqtt;
+  return scheme == "stomp" || scheme == "stomps" ? load_protocol::stomp : load_protocol::amqp;
+}
+
+// Returns an option that was given but that the protocol cannot express, or null.
+const char* unsupported_option(const load_options& load) {
+  if (load.protocol == load_protocol::amqp) return nullptr;
+  if (load.channels != 1) return "--channels";
+  if (!load.exchange_type.empty()) return "--exchange";
+  if (load.priorities != 0) return "--priorities";
+  if (load.reject_every != 0) return "--reject-every";
+  if (load.is_mandatory) return "--mandatory";
+  if (load.idle.queues != 0) return "--idle-queues";
+  if (load.protocol == load_protocol::stomp) return nullptr;
+  if (!load.queue_type.empty()) return "--queue-type";
+  return load.queue_arguments.empty() ? nullptr : "--queue-argument";
+}
+
 // A mistake in the options, for which no broker is to blame; empty when all is well.
 std::string contradiction_in(const load_options& load) {
+  if (const auto* option = unsupported_option(load))
+    return std::string{option} + " does not apply to the protocol of this --uri";
+  if (load.protocol == load_protocol::mqtt && load.consumers > load.queues &&
+      load.consumers % load.queues != 0)
+    return "with MQTT, every topic needs the same number of subscribers: make --consumers a multiple of "
+           "--queues";
   const auto workers = load.producers + load.consumers;
   if (workers == 0 && load.idle.connections + load.idle.queues == 0) {
     return "there is nothing to do without producers, consumers, idle connections or idle queues";
@@ -139,16 +167,21 @@ std::size_t progress_columns(const command_context& context) {
   return &context.err == &std::cerr ? columns_of_standard_error() : 0;
 }
 
-result<amqp_address> broker_address(const command_context& context, const std::string& uri) {
-  return parse_amqp_uri(uri, [&access = context.access] {
+result<amqp_address> broker_address(const command_context& context, const std::string& uri,
+                                    load_protocol protocol = load_protocol::amqp) {
+  const auto load_tls = [&access = context.access] {
     std::signal(SIGPIPE, SIG_IGN);  // see client/client_tls.hpp
     return load_client_tls({access.ca, access.certificate, access.key}, "--");
-  });
+  };
+  if (protocol == load_protocol::mqtt) return parse_broker_uri(uri, {"mqtt", "1883", "8883"}, load_tls);
+  if (protocol == load_protocol::stomp) return parse_broker_uri(uri, {"stomp", "61613", "61614"}, load_tls);
+  return parse_amqp_uri(uri, load_tls);
 }
 
 exit_code bench(const command_context& context, bench_options options) {
   auto& load = options.load;
-  auto address = broker_address(context, options.uri);
+  load.protocol = protocol_of(options.uri);
+  auto address = broker_address(context, options.uri, load.protocol);
   if (!address) return wrong_usage(context, address.error().text);
   load.broker = std::move(*address);
   load.broker.answer_time = as_milliseconds(options.timeout);
@@ -181,7 +214,8 @@ exit_code bench(const command_context& context, bench_options options) {
   }
   context.out << (context.is_json ? bench_json(*report, has_load, options.histogram)
                                   : bench_text(*report, has_load, options.histogram));
-  auto wrong = report->nacked + report->returned + report->unconfirmed + report->unexpected + report->missing;
+  auto wrong = report->nacked + report->returned + report->unconfirmed + report->unexpected;
+  if (!load.may_lose_messages()) wrong += report->missing;
   if (report->idle) wrong += report->idle->closed;
   return wrong == 0 ? exit_code::ok : exit_code::check_failed;
 }

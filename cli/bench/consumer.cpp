@@ -24,21 +24,24 @@ constexpr std::uint64_t believable_ns = 3'600'000'000'000;
 }  // namespace
 
 consumer::consumer(load_stage& stage, load_tally& tally, unsigned index)
-    : load_connection{stage, tally}, index_{index}, channels_(stage.options.channels) {
+    : load_connection{stage, tally}, index_{index} {
   const auto& options = stage.options;
   // Waiting for more than may come before the first acknowledgement would be waiting for ever.
   ack_every_ = std::max(1U, options.prefetch == 0 ? options.ack_every
                                                   : std::min<unsigned>(options.ack_every, options.prefetch));
 }
 
-result<void> consumer::connect() {
-  if (auto ok = open(); !ok) return ok;
+result<void> amqp_consumer::connect() {
+  const auto opened = open_amqp();
+  if (!opened) return opened.error();
+  amqp_ = *opened;
   const auto& options = stage_.options;
+  channels_.resize(options.channels);
   for (std::uint16_t channel = 1; channel <= options.channels; ++channel) {
     if (!options.is_auto_ack) {
       method::basic_qos qos;
       qos.prefetch_count = options.prefetch;
-      if (auto ok = client_->call<method::basic_qos_ok>(qos, channel); !ok) return ok;
+      if (auto ok = amqp_->call<method::basic_qos_ok>(qos, channel); !ok) return ok;
     }
   }
   // Not awaited: with what waits in the queues, deliveries come before the next answer.
@@ -53,8 +56,6 @@ result<void> consumer::connect() {
       amqp::encode(channel, consume, bytes);
     }
   }
-  last_heard_ = steady::now();
-  may_have_frames_ = true;
   return client_->send(bytes);
 }
 
@@ -111,11 +112,11 @@ result<load_connection::pause> consumer::step(bool is_readable) {
   return out;
 }
 
-result<std::uint64_t> consumer::take_deliveries(std::uint64_t count_max) {
+result<std::uint64_t> amqp_consumer::take_deliveries(std::uint64_t count_max) {
   const auto now = now_ns();
   std::uint64_t count = 0;
   while (count < count_max) {
-    const auto frame = client_->next();
+    const auto frame = amqp_->next();
     if (!frame) return frame.error();
     if (!*frame) break;
     const auto number = (*frame)->channel;
@@ -167,7 +168,7 @@ void consumer::record_latency(std::span<const std::byte> body, std::uint64_t now
   if (sent_at <= now && now - sent_at < believable_ns) tally_.delivery.record(now - sent_at);
 }
 
-void consumer::acknowledge(std::uint16_t number) {
+void amqp_consumer::acknowledge(std::uint16_t number) {
   auto& channel = channels_[number - 1U];
   if (channel.unacknowledged == 0) return;
   channel.unacknowledged = 0;
@@ -177,14 +178,14 @@ void consumer::acknowledge(std::uint16_t number) {
   amqp::encode(number, ack, unsent_);
 }
 
-void consumer::reject_last(std::uint16_t number) {
+void amqp_consumer::reject_last(std::uint16_t number) {
   method::basic_reject reject;
   reject.delivery_tag = channels_[number - 1U].tag;
   reject.requeue = false;
   amqp::encode(number, reject, unsent_);
 }
 
-void consumer::acknowledge_all() {
+void amqp_consumer::acknowledge_all() {
   for (std::uint16_t number = 1; number <= channels_.size(); ++number) acknowledge(number);
   has_unacknowledged_ = false;
 }

@@ -12,13 +12,36 @@
 
 namespace posthorn {
 
-class consumer final : public load_connection {
+// Paces the deliveries, and decides when they are acknowledged. A subclass speaks the protocol.
+class consumer : public load_connection {
 public:
   consumer(load_stage& stage, load_tally& tally, unsigned index);
 
-  // Deliveries come from now on, though they are not read before the first step.
-  [[nodiscard]] result<void> connect();
-  [[nodiscard]] result<pause> step(bool is_readable) override;
+  [[nodiscard]] result<pause> step(bool is_readable) final;
+
+protected:
+  // Reads up to `count_max` of the deliveries that were received, and returns their number.
+  [[nodiscard]] virtual result<std::uint64_t> take_deliveries(std::uint64_t count_max) = 0;
+  virtual void acknowledge_all() = 0;
+  void record_latency(std::span<const std::byte> body, std::uint64_t now);
+
+  const unsigned index_;
+  unsigned ack_every_ = 1;
+  bool has_unacknowledged_ = false;
+  std::uint64_t consumed_ = 0;
+
+private:
+  [[nodiscard]] std::uint64_t allowed() const noexcept;
+
+  std::chrono::steady_clock::time_point last_heard_{};
+  bool may_have_frames_ = true;  // the receive buffer may contain unread deliveries
+};
+
+class amqp_consumer final : public consumer {
+public:
+  using consumer::consumer;
+
+  [[nodiscard]] result<void> connect() override;
 
 private:
   struct channel_state {
@@ -29,21 +52,13 @@ private:
     bool is_first_piece = false;
   };
 
-  // Reads the deliveries that are there, at most so many.
-  [[nodiscard]] result<std::uint64_t> take_deliveries(std::uint64_t count_max);
-  void record_latency(std::span<const std::byte> body, std::uint64_t now);
+  [[nodiscard]] result<std::uint64_t> take_deliveries(std::uint64_t count_max) override;
   void acknowledge(std::uint16_t channel);
   void reject_last(std::uint16_t number);
-  void acknowledge_all();
-  [[nodiscard]] std::uint64_t allowed() const noexcept;
+  void acknowledge_all() override;
 
-  const unsigned index_;
-  unsigned ack_every_ = 1;
+  amqp_client* amqp_ = nullptr;
   std::vector<channel_state> channels_;  // channel 1 is the first
-  std::chrono::steady_clock::time_point last_heard_{};
-  bool has_unacknowledged_ = false;
-  bool may_have_frames_ = false;  // the rate stopped reading in the midst of what was received
-  std::uint64_t consumed_ = 0;
 };
 
 }  // namespace posthorn

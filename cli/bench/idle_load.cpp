@@ -41,7 +41,7 @@ result<std::optional<process_memory>> idle_load::broker_memory() const {
   return std::optional{*memory};
 }
 
-result<void> idle_load::open(const interruption& interrupted) {
+result<void> idle_load::open(const connector& connect, const interruption& interrupted) {
   const auto read_memory = [&](std::optional<process_memory>& into) -> result<void> {
     auto memory = broker_memory();
     if (!memory) return memory.error();
@@ -52,7 +52,7 @@ result<void> idle_load::open(const interruption& interrupted) {
   const auto connecting_since = steady::now();
   connections_.reserve(options_.connections);
   while (connections_.size() < options_.connections && !interrupted.is_wished()) {
-    auto client = amqp_client::open(broker_);
+    auto client = connect(static_cast<unsigned>(connections_.size()));
     if (!client && interrupted.is_wished()) break;
     if (!client) {
       return error{client.error().code, "of " + std::to_string(options_.connections) + " idle connections, " +
@@ -88,16 +88,7 @@ result<void> idle_load::declare(const interruption& interrupted) {
 
 result<void> idle_load::close() {
   for (auto& client : connections_) {
-    auto heard = client->receive_now();
-    while (heard) {
-      const auto frame = client->next();
-      if (!frame) {
-        heard = frame.error();
-      } else if (!*frame) {
-        break;
-      }
-    }
-    if (!heard) ++report_.closed;
+    if (!client->receive_now() || !client->discard_input()) ++report_.closed;
   }
   for (auto& client : connections_) {
     // One that does not answer will not answer the others either.

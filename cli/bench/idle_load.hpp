@@ -9,6 +9,7 @@
 #include "client/amqp_client.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,7 +39,9 @@ public:
   idle_load(const idle_options& options, const amqp_address& broker, std::string name, std::string queue_type)
       : options_{options}, broker_{broker}, name_{std::move(name)}, queue_type_{std::move(queue_type)} {}
 
-  [[nodiscard]] result<void> open(const interruption& interrupted);
+  using connector = std::function<result<std::unique_ptr<broker_connection>>(unsigned index)>;
+
+  [[nodiscard]] result<void> open(const connector& connect, const interruption& interrupted);
   // Counts those that were closed, closes the others, and deletes the queues.
   [[nodiscard]] result<void> close();
   [[nodiscard]] const idle_report& report() const noexcept { return report_; }
@@ -51,7 +54,7 @@ private:
   amqp_address broker_;
   std::string name_;
   std::string queue_type_;
-  std::vector<std::unique_ptr<amqp_client>> connections_;
+  std::vector<std::unique_ptr<broker_connection>> connections_;
   idle_report report_;
 };
 

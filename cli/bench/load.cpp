@@ -3,6 +3,7 @@
 #include "cli/bench/consumer.hpp"
 #include "cli/bench/load_stage.hpp"
 #include "cli/bench/load_thread.hpp"
+#include "cli/bench/message_workers.hpp"
 #include "cli/bench/producer.hpp"
 #include "cli/bench/topology_plan.hpp"
 
@@ -51,6 +52,12 @@ private:
   void observe_until(steady::time_point now);
   [[nodiscard]] load_report report() const;
 
+  [[nodiscard]] bool is_amqp() const { return options_.protocol == load_protocol::amqp; }
+  // How long to wait for messages that do not arrive.
+  [[nodiscard]] std::chrono::milliseconds silence_max() const {
+    const bool is_all_published = options_.producers != 0 && stage_.producers_left == 0;
+    return options_.may_lose_messages() && is_all_published ? 1000ms : options_.broker.answer_time;
+  }
   [[nodiscard]] bool may_go_on() const { return !interrupted_.is_wished() && !stage_.has_failed; }
   [[nodiscard]] std::string blocked_reason() {
     const std::lock_guard lock{stage_.mutex};
@@ -114,7 +121,7 @@ result<void> director::connect() {
   const auto connections = options_.producers + options_.consumers;
   const auto count = std::clamp(options_.threads, 1U, std::max(1U, connections));
   for (unsigned i = 0; i < count; ++i) threads_.push_back(std::make_unique<load_thread>(stage_));
-  heads_ = std::make_unique<message_heads>(options_);
+  if (is_amqp()) heads_ = std::make_unique<message_heads>(options_);
   std::size_t next = 0;
   const auto add = [&](auto made) -> result<void> {
     if (auto ok = made->connect(); !ok) return ok;
@@ -123,10 +130,14 @@ result<void> director::connect() {
   };
   const auto tally = [&]() -> load_tally& { return threads_[next % count]->tally(); };
   for (unsigned i = 0; i < options_.consumers && may_go_on(); ++i) {
-    if (auto ok = add(std::make_unique<consumer>(stage_, tally(), i)); !ok) return ok;
+    auto made = is_amqp() ? std::make_unique<amqp_consumer>(stage_, tally(), i)
+                          : make_message_consumer(stage_, tally(), i);
+    if (auto ok = add(std::move(made)); !ok) return ok;
   }
   for (unsigned i = 0; i < options_.producers && may_go_on(); ++i) {
-    if (auto ok = add(std::make_unique<producer>(stage_, tally(), *heads_, i)); !ok) return ok;
+    auto made = is_amqp() ? std::make_unique<amqp_producer>(stage_, tally(), *heads_, i)
+                          : make_message_producer(stage_, tally(), i);
+    if (auto ok = add(std::move(made)); !ok) return ok;
     ++stage_.producers_left;
   }
   return {};
@@ -183,7 +194,7 @@ void director::measure() {
     if (progress.published + progress.confirmed + progress.consumed != 0) last_progress = now;
     last_seen = seen;
     const bool is_last = now >= end || is_over() || !may_go_on() ||
-                         (options_.count != 0 && now - last_progress > options_.broker.answer_time);
+                         (options_.count != 0 && now - last_progress > silence_max());
     // The rest of a second is told only when it is long enough to be a rate.
     if (!is_last || now - last_at_ > 100ms) observe_until(now);
     if (is_last) break;
@@ -209,7 +220,7 @@ void director::drain() {
     if (stage_.producers_left == 0 && are_consumed) return;
     if (now.consumed + now.confirmed != before.consumed + before.confirmed) last_progress = steady::now();
     // Producers give up by themselves; then there is nothing more to come from them.
-    if (stage_.producers_left == 0 && steady::now() - last_progress > options_.broker.answer_time) return;
+    if (stage_.producers_left == 0 && steady::now() - last_progress > silence_max()) return;
     before = now;
     std::this_thread::sleep_for(glance);
   }
@@ -233,12 +244,12 @@ load_report director::report() const {
 }
 
 result<load_report> director::run() {
-  auto made = make_topology(options_);
+  auto made = is_amqp() ? make_topology(options_) : result<void>{};
   if (!made && !interrupted_.is_wished()) return made.error();
   auto out = made ? load() : result<load_report>{report()};
   // What was seen until the interruption is worth more than what it led to.
   if (!out && interrupted_.is_wished()) out = report();
-  if (options_.keep) return out;
+  if (options_.keep || !is_amqp()) return out;
   // After a failure, too, as far as the broker still lets us.
   if (!out && out.error().code == errc::unreachable) return out;
   auto lingering_close = options_;
@@ -274,6 +285,9 @@ result<load_report> director::load() {
 result<load_report> run_load(load_options options, const load_observer& observe,
                              const interruption& interrupted) {
   options.broker.ended_by = &interrupted;
+  // STOMP cannot delete the queues of an earlier run, whose messages would be counted.
+  if (options.protocol == load_protocol::stomp && !options.keep)
+    options.name += '-' + std::to_string(now_ns());
   const bool has_load = options.producers + options.consumers != 0;
   const std::uint64_t connections =
       std::uint64_t{options.producers} + options.consumers + options.idle.connections;
@@ -281,7 +295,8 @@ result<load_report> run_load(load_options options, const load_observer& observe,
   idle_load idle{options.idle, options.broker, options.name, options.queue_type};
   const bool has_idle = options.idle.connections + options.idle.queues != 0 || options.idle.broker_pid != 0;
   if (has_idle) {
-    if (auto ok = idle.open(interrupted); !ok) return ok.error();
+    const auto connect = [&](unsigned index) { return open_idle_connection(options, index); };
+    if (auto ok = idle.open(connect, interrupted); !ok) return ok.error();
   }
   load_report report;
   if (has_load) {

@@ -2,7 +2,7 @@
 //
 // Each producer and each consumer is a connection with one or more channels; a few threads drive them all. Frames are
 // put together from prepared pieces, so that the broker, and not the client, is what is measured. Works against any
-// AMQP 0-9-1 broker.
+// AMQP 0-9-1, MQTT 5 or STOMP 1.2 broker.
 #pragma once
 
 #include "base/result.hpp"
@@ -21,6 +21,8 @@
 #include <vector>
 
 namespace posthorn {
+
+enum class load_protocol : std::uint8_t { amqp, mqtt, stomp };
 
 struct load_options {
   amqp_address broker;
@@ -51,6 +53,12 @@ struct load_options {
   std::string name = "posthorn-bench";       // what the queues' names begin with
   bool keep = false;                         // use the queues as they are, and leave them
   idle_options idle;                         // what there is besides, and does nothing
+  load_protocol protocol = load_protocol::amqp;
+
+  // With QoS 0 on either side, an MQTT broker may drop messages.
+  [[nodiscard]] bool may_lose_messages() const noexcept {
+    return protocol == load_protocol::mqtt && (confirm_window == 0 || is_auto_ack);
+  }
 };
 
 struct load_counts {

@@ -12,13 +12,19 @@ std::size_t load_connection::buffer_size() const noexcept {
   return std::clamp(all / connections, least, most);
 }
 
-result<void> load_connection::open() {
-  auto opened = amqp_client::open(stage_.options.broker);
-  if (!opened) return opened.error();
-  client_ = std::move(*opened);
+void load_connection::adopt(std::unique_ptr<broker_connection> client) {
+  client_ = std::move(client);
   client_->shrink();
   client_->set_receive_size(buffer_size());
-  return client_->open_channels(stage_.options.channels);
+}
+
+result<amqp_client*> load_connection::open_amqp() {
+  auto opened = amqp_client::open(stage_.options.broker);
+  if (!opened) return opened.error();
+  auto* client = opened->get();
+  adopt(std::move(*opened));
+  if (auto ok = client->open_channels(stage_.options.channels); !ok) return ok.error();
+  return client;
 }
 
 result<bool> load_connection::flush() {

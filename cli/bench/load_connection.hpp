@@ -31,13 +31,17 @@ public:
   load_connection(const load_connection&) = delete;
   load_connection& operator=(const load_connection&) = delete;
 
+  // Waits for the broker. A consumer receives deliveries from now on, but reads them only in its steps.
+  [[nodiscard]] virtual result<void> connect() = 0;
   // Does what can be done without waiting. `is_readable`: something came in.
   [[nodiscard]] virtual result<pause> step(bool is_readable) = 0;
   [[nodiscard]] int socket() const noexcept { return client_->socket(); }
 
 protected:
-  // Connects, and opens the channels; how much is received at a time depends on how many connections there are.
-  [[nodiscard]] result<void> open();
+  // Takes ownership of the client. The size of its receive buffer depends on the number of connections.
+  void adopt(std::unique_ptr<broker_connection> client);
+  // Connects, opens the channels, and adopts the client.
+  [[nodiscard]] result<amqp_client*> open_amqp();
   // Sends what `unsent_` holds; true when nothing is left.
   [[nodiscard]] result<bool> flush();
   // The same, but waits for room.
@@ -49,7 +53,7 @@ protected:
 
   load_stage& stage_;
   load_tally& tally_;
-  std::unique_ptr<amqp_client> client_;
+  std::unique_ptr<broker_connection> client_;
   amqp091::buffer unsent_;
 
 private:

@@ -90,9 +90,8 @@ void append_message(const message_head& head, std::uint16_t channel, std::size_t
   }
 }
 
-producer::producer(load_stage& stage, load_tally& tally, const message_heads& heads, unsigned index)
+producer::producer(load_stage& stage, load_tally& tally, unsigned index)
     : load_connection{stage, tally},
-      heads_{heads},
       index_{index},
       confirms_{stage.options.confirm_window != 0},
       queues_{share_of(index, stage.options.producers, stage.options.queues)} {
@@ -103,10 +102,16 @@ producer::producer(load_stage& stage, load_tally& tally, const message_heads& he
   for (unsigned i = 0; confirms_ && i < options.channels; ++i) windows_.emplace_back(options.confirm_window);
 }
 
-result<void> producer::connect() {
-  if (auto ok = open(); !ok) return ok;
+void producer::limit_window(std::size_t size_max) {
+  for (auto& window : windows_) window = confirm_window{std::min(size_max, stage_.options.confirm_window)};
+}
+
+result<void> amqp_producer::connect() {
+  const auto opened = open_amqp();
+  if (!opened) return opened.error();
+  amqp_ = *opened;
   for (std::uint16_t channel = 1; confirms_ && channel <= stage_.options.channels; ++channel) {
-    if (auto ok = client_->call<method::confirm_select_ok>(method::confirm_select{}, channel); !ok) return ok;
+    if (auto ok = amqp_->call<method::confirm_select_ok>(method::confirm_select{}, channel); !ok) return ok;
   }
   return {};
 }
@@ -216,8 +221,8 @@ void producer::append_one(std::uint64_t now) {
     while (windows_[channel].room() == 0)
       channel = static_cast<std::uint16_t>((channel + 1) % windows_.size());
   }
-  append_message(heads_.of(queues_[queue_at_], key_at_), static_cast<std::uint16_t>(channel + 1),
-                 stage_.options.size.size_of(sent_), now, client_->frame_max(), unsent_);
+  append(queues_[queue_at_], key_at_, static_cast<std::uint16_t>(channel + 1),
+         stage_.options.size.size_of(sent_), now);
   if (confirms_) windows_[channel].published(now);
   channel_at_ = static_cast<std::uint16_t>(channel + 1 < stage_.options.channels ? channel + 1 : 0);
   if (++queue_at_ == queues_.size()) {
@@ -227,10 +232,10 @@ void producer::append_one(std::uint64_t now) {
   ++sent_;
 }
 
-result<void> producer::listen() {
+result<void> amqp_producer::listen() {
   if (auto received = client_->receive_now(); !received) return received.error();
   while (true) {
-    const auto frame = client_->next();
+    const auto frame = amqp_->next();
     if (!frame) return frame.error();
     if (!*frame) return {};
     if ((*frame)->type != amqp::frame_type::method) continue;

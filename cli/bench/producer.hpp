@@ -36,19 +36,30 @@ private:
 void append_message(const message_head& head, std::uint16_t channel, std::size_t size, std::uint64_t now,
                     std::uint32_t frame_max, amqp091::buffer& out);
 
-class producer final : public load_connection {
+// Paces the publishes and tracks their confirms. A subclass speaks the protocol.
+class producer : public load_connection {
 public:
-  producer(load_stage& stage, load_tally& tally, const message_heads& heads, unsigned index);
+  producer(load_stage& stage, load_tally& tally, unsigned index);
 
-  [[nodiscard]] result<void> connect();
-  [[nodiscard]] result<pause> step(bool is_readable) override;
+  [[nodiscard]] result<pause> step(bool is_readable) final;
+
+protected:
+  // Appends one message to `unsent_`.
+  virtual void append(unsigned queue, unsigned key, std::uint16_t channel, std::size_t size,
+                      std::uint64_t now) = 0;
+  // Reads from the socket, and calls `settle` for each confirm.
+  [[nodiscard]] virtual result<void> listen() = 0;
+  void settle(std::uint16_t channel, std::uint64_t tag, bool is_multiple, bool is_ack);
+  // Lowers the number of unconfirmed messages per channel. Call it before the first step.
+  void limit_window(std::size_t size_max);
+
+  const unsigned index_;
+  const bool confirms_;
 
 private:
   // Stops when all is sent and confirmed, or nothing was for too long.
   [[nodiscard]] result<pause> finish(bool is_all_sent);
   void look_whether_blocked();
-  [[nodiscard]] result<void> listen();
-  void settle(std::uint16_t channel, std::uint64_t tag, bool is_multiple, bool is_ack);
   void append_one(std::uint64_t now);
   [[nodiscard]] std::uint64_t room() const noexcept;
   [[nodiscard]] std::size_t in_flight() const noexcept;
@@ -56,9 +67,6 @@ private:
   [[nodiscard]] std::uint64_t due() const noexcept;
   [[nodiscard]] std::chrono::steady_clock::time_point next_due() const noexcept;
 
-  const message_heads& heads_;
-  const unsigned index_;
-  const bool confirms_;
   std::uint64_t limit_;
   std::vector<unsigned> queues_;
   std::size_t queue_at_ = 0;
@@ -68,6 +76,24 @@ private:
   std::uint64_t sent_ = 0;
   bool was_blocked_ = false;                            // when it looked last
   std::chrono::steady_clock::time_point give_up_at_{};  // once there is nothing left to publish
+};
+
+class amqp_producer final : public producer {
+public:
+  amqp_producer(load_stage& stage, load_tally& tally, const message_heads& heads, unsigned index)
+      : producer{stage, tally, index}, heads_{heads} {}
+
+  [[nodiscard]] result<void> connect() override;
+
+private:
+  void append(unsigned queue, unsigned key, std::uint16_t channel, std::size_t size,
+              std::uint64_t now) override {
+    append_message(heads_.of(queue, key), channel, size, now, amqp_->frame_max(), unsent_);
+  }
+  [[nodiscard]] result<void> listen() override;
+
+  const message_heads& heads_;
+  amqp_client* amqp_ = nullptr;
 };
 
 }  // namespace posthorn

@@ -33,6 +33,7 @@ std::string routing_key_of(const load_options& options, unsigned queue, unsigned
 }
 
 unsigned copies_of(const load_options& options) {
+  if (options.protocol == load_protocol::mqtt) return std::max(1U, options.consumers / options.queues);
   return options.exchange_type == "fanout" ? options.queues : options.fan_out;
 }
 
