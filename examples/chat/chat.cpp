@@ -2,6 +2,7 @@
 #include "chat.capnp.h"
 
 #include <posthorn/amqp.hpp>
+#include <posthorn/stomp.hpp>
 
 #include <CLI/CLI.hpp>
 
@@ -173,6 +174,7 @@ void stay_open(posthorn::node& node, std::uint16_t port, const sigset_t& until) 
   posthorn::amqp_settings settings;
   settings.host = "127.0.0.1";
   settings.port = port;
+  settings.protocols = {posthorn::stomp_protocol()};  // Browsers use the same port: see web/chat.js.
   const auto door = must(posthorn::listen_for_amqp(node, settings));
   std::printf("the rooms are open at amqp://guest:guest@127.0.0.1:%u\n", unsigned{door->port()});
   std::fflush(stdout);
@@ -189,7 +191,7 @@ int main(int argc, char** argv) {
   CLI::App app{"A chat whose rooms are exchanges and whose members are durable actors."};
   app.add_option("--data", directory, "where rooms and members are kept")->capture_default_str();
   app.add_option("--port", port,
-                 "stay open for AMQP clients after the play, until SIGTERM; 0: any free port");
+                 "stay open for AMQP and STOMP clients after the play, until SIGTERM; 0: any free port");
   CLI11_PARSE(app, argc, argv);
 
   sigset_t until;
