@@ -138,8 +138,10 @@ bool dead_letter_sender::send_copies(dead_letter& dead, const mailbox_rules& rul
   }
   if (queues.empty() && rules.dead_letter_exchange->empty() &&
       !would_cycle(**copy, (*copy)->routing_key(), dead.why)) {
-    // The default exchange leads to durable actors, too.
-    if (const auto actor = node_.actors->find((*copy)->routing_key())) add(actor);
+    // The default exchange leads to durable actors, too, but not to the node's own, which have no definition.
+    const auto name = (*copy)->routing_key();
+    const bool is_internal = node_.actors->knows(name) && !node_.actors->definition_of(name);
+    if (const auto actor = is_internal ? nullptr : node_.actors->find(name)) add(actor);
   }
   if (all_or_none && (targets.empty() || !all_take)) return false;
   node_.mark_fan_out(*copy, targets.size());

@@ -102,8 +102,9 @@ bool mailbox_repairs::send_copies(const take_messages::pick& pick) {
   const auto now = of_.port.origin->node.now();
   bool is_sent = false;
   for (const auto& target : pick.targets)
-    is_sent =
-        (!target->is_closed() && of_.next.add(of_.port.origin->journal, *target, pick.copy, now)) || is_sent;
+    is_sent = ((target->is_forwarding_port() || !target->is_closed()) &&
+               of_.next.add(of_.port.origin->journal, *target, pick.copy, now)) ||
+              is_sent;
   if (of_.port.path.empty()) of_.letters.note(of_.next, pick.at);  // a durable actor writes all at once
   return is_sent;
 }
