@@ -12,6 +12,7 @@ from subjects import ROOT
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import content  # noqa: E402
+import protocols_content  # noqa: E402
 
 
 def each_store(t, kind="format"):
@@ -43,6 +44,14 @@ def test_a_node_finds_what_older_ones_had_in_their_log_when_they_were_killed(t):
         node = t.node(name)
         content.check_log(node)
         equal(node.terminate()[0], 0)
+
+
+def test_a_node_finds_stored_mqtt_and_stomp_messages(t):
+    for name, directory in each_store(t, "protocols"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        node = t.node(name)
+        protocols_content.check(lambda *arguments, n=node: t.posthorn("--url", f"http://127.0.0.1:{n.http_port}", *arguments), node)
 
 
 def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
