@@ -54,11 +54,10 @@ private:
 };
 
 // CLI11 gives each option a line of its own; these would not fit a screen.
-constexpr const char* bench_help = R"(Benchmark any AMQP 0-9-1, MQTT or STOMP broker: throughput and latency
+constexpr const char* bench_help = R"(Benchmark any broker at an amqp://, mqtt:// or stomp:// URI
 Usage: posthorn bench [OPTIONS]           see docs/cli.md for examples
        posthorn bench declare [OPTIONS]   times queue declares; see its --help
   --uri URI --ca FILE           amqp[s]://USER:PASSWORD@HOST:PORT/VHOST; its CA
-                                Also mqtt[s]:// and stomp[s]://
   --timeout SECONDS             Time limit for a response from the broker (30)
   --producers N --consumers N   Publishing (1) and consuming (1) connections
   --channels N --threads N      Channels per connection (1), total threads (8)
