@@ -246,7 +246,7 @@ public:
   [[nodiscard]] bool may_read() const noexcept;
   [[nodiscard]] bool is_evicted_by(const broker::eviction& who) const;
   // The last report was `passed` milliseconds ago; 0: so lately that its rates still hold.
-  void describe(client_report& to, std::int64_t passed) const;
+  void describe(client_report& to, std::int64_t passed);
 
 private:
   struct activity;
@@ -293,6 +293,7 @@ private:
 
   [[nodiscard]] client_identity identity() const;
   [[nodiscard]] std::string protocol_name() const;
+  void describe_channels(client_report& to, std::int64_t passed);
   void announce_connection(std::string_view event) const;
   void announce_consumer(std::string_view event, const session_channel& c,
                          const channel_holder& consumer) const;
@@ -315,6 +316,8 @@ private:
   bool is_retry_timed_ = false;
   std::uint32_t queueless_deliveries_ = 0;  // The metrics do not have these yet.
   std::string queueless_source_;            // Set only while the flow meter is on.
+  std::uint64_t queueless_total_ = 0, queueless_reported_ = 0;
+  double queueless_rate_ = 0;
   std::unique_ptr<activity> active_;
 };
 

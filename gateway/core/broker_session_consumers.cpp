@@ -321,6 +321,7 @@ void broker_session::count_delivery(const envelope_ptr& message, std::string_vie
 
 void broker_session::flush_queueless_deliveries() {
   const auto count = std::exchange(queueless_deliveries_, 0);
+  queueless_total_ += count;
   connection_.served().deliveries->inc(count);
   node_.counters.delivered->inc(count);
   if (!node_.flows.is_on() || queueless_source_.empty()) return;

@@ -133,7 +133,7 @@ void broker_session::announce_departure(const session_channel& c, const channel_
       departed_consumer{std::move(who), std::string{why.substr(0, text_max)}, node_.now()});
 }
 
-void broker_session::describe(client_report& to, std::int64_t passed) const {
+void broker_session::describe(client_report& to, std::int64_t passed) {
   to.user = user_;
   to.vhost = vhost_->name();
   to.mechanism = mechanism_;
@@ -142,6 +142,7 @@ void broker_session::describe(client_report& to, std::int64_t passed) const {
   to.client_id = client_id_;
   to.alarm = active_ ? active_->alarm : connection_.server().node.alarms().reason();
   to.state = to.alarm.empty() ? "running" : "blocking";
+  describe_channels(to, passed);
   if (!active_) return;
   const auto& a = *active_;
   if (a.alarm_blocks || (a.quota && a.quota->blocks())) {
@@ -150,7 +151,22 @@ void broker_session::describe(client_report& to, std::int64_t passed) const {
   } else if (to.alarm.empty() && (a.in_line || a.quota || a.traffic.is_full())) {
     to.state = "flow";
   }
-  for (auto* c : a.channels) to.channels.push_back(report_of(*c, passed));
+}
+
+void broker_session::describe_channels(client_report& to, std::int64_t passed) {
+  if (active_) {
+    for (auto* c : active_->channels) to.channels.push_back(report_of(*c, passed));
+  }
+  // Deliveries from no queue count on the first channel, which a mere subscriber has not opened.
+  if (queueless_total_ == 0) return;
+  if (to.channels.empty()) to.channels.emplace_back().number = 1;
+  if (passed != 0) {
+    const auto more = queueless_total_ - std::exchange(queueless_reported_, queueless_total_);
+    queueless_rate_ = static_cast<double>(more) * 1000 / static_cast<double>(passed);
+  }
+  constexpr auto index = static_cast<std::size_t>(node_total::deliver_no_ack);
+  to.channels.front().passed[index] += queueless_total_;
+  to.channels.front().rates[index] += queueless_rate_;
 }
 
 std::optional<client_report> connection::describe() {
