@@ -88,3 +88,6 @@ export function useFailures(): (path: string) => Failure | undefined {
   const known = all.map(one => (one.error.value ? undefined : one.picture.value?.value.rows));
   return path => known.find(rows => rows?.has(path))?.get(path);
 }
+
+/** The node's own actors take no messages from users. `name` is that of an actor or a kind. */
+export const isInternal = (name: string): boolean => name.split('/')[0] === 'amq.mqtt';

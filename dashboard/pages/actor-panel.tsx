@@ -6,6 +6,7 @@ import { apiPath, ask } from '../app/api';
 import { link, setQuery } from '../app/router';
 import { isAdministrator, may } from '../app/session';
 import type { DurableActor } from '../live/durable';
+import { isInternal } from '../live/durable';
 import { bodyOf, type Message } from '../live/message';
 import { usePath, usePoll } from '../live/polled';
 import type { Failure } from '../live/protocol';
@@ -161,8 +162,10 @@ function Orders({ name, mayRead, isAwake }: { name: string; mayRead: boolean; is
   return (
     <>
       <div class="acts">
-        {maySend() && <Open run={() => openSheet(<ActorMessage to={name} />)}>Send…</Open>}
-        {maySend() && mayRead && <Open run={() => openSheet(<ActorMessage to={name} asks />)}>Ask…</Open>}
+        {maySend() && !isInternal(name) && <Open run={() => openSheet(<ActorMessage to={name} />)}>Send…</Open>}
+        {maySend() && !isInternal(name) && mayRead && (
+          <Open run={() => openSheet(<ActorMessage to={name} asks />)}>Ask…</Open>
+        )}
         <StartTrace watch={{ vhost: '/', queue: name }} />
         {isAdministrator.value && order('restart', 'Restart')}
         {isAdministrator.value && order('kill', 'Kill', 'no')}

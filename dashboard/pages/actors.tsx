@@ -7,6 +7,7 @@ import { isNarrow } from '../app/settings';
 import {
   afterIn,
   type DurableActor,
+  isInternal,
   type ListedActor,
   listInterval,
   noteAwakeActors,
@@ -88,6 +89,7 @@ export function Actors() {
   const allKinds = usePath<Kind[]>('/api/actors/kinds', listInterval).answer.value.value ?? [];
   noteAwakeActors(allKinds.reduce((sum, one) => sum + one.awake, 0));
   const kinds = allKinds.flatMap(inChosenNode);
+  const firstKind = kinds.find(one => !isInternal(one.name));
   const kindOf = (name: string) => allKinds.find(one => name.startsWith(`${one.name}/`));
   const kind = kindOf(prefix);
   const parts = hello.value?.clustered ? ['actors', 'shards', 'history'] : ['actors', 'history'];
@@ -122,8 +124,8 @@ export function Actors() {
               Forget these…
             </Open>
           )}
-          {kinds[0] && maySend() && (
-            <Open run={() => openSheet(<ActorMessage to={prefix.includes('/') ? prefix : `${kinds[0]?.name}/`} />)}>
+          {firstKind && !isInternal(prefix) && maySend() && (
+            <Open run={() => openSheet(<ActorMessage to={prefix.includes('/') ? prefix : `${firstKind.name}/`} />)}>
               New message…
             </Open>
           )}
@@ -183,7 +185,7 @@ export function Actors() {
                 value ? (
                   <Empty title={`No actor’s ${shortened(index!)} is “${shortened(value)}”`} />
                 ) : (
-                  <NoActor prefix={prefix} kind={allKinds[0]} />
+                  <NoActor prefix={prefix} kind={allKinds.find(one => !isInternal(one.name))} />
                 )
               }
             />

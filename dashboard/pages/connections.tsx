@@ -105,7 +105,7 @@ const columns: Column<ConnectionRow>[] = [
     title: 'Since',
     sort: 'since',
     width: 'minmax(64px, 1fr)',
-    from: 1060,
+    from: 960,
     cell: one => (
       <span class="muted">
         <When at={one.since} />
@@ -140,7 +140,7 @@ export function Connections() {
     <>
       <div class="bar">
         <h1>Connections</h1>
-        <Filter label="Filter by name, user, address or protocol" matching={slice?.matching} total={slice?.total} />
+        <Filter label="Name, user, address, protocol" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
         <span class="muted">
           {slice && !name && counted(slice.total, 'client') + onChosenNode()}

@@ -36,10 +36,10 @@ export function Listeners() {
   const { answer } = usePath<{ listeners: Listener[] }>('/api/overview', 10_000);
   const isClustered = hello.value?.clustered;
   return (
-    <Sheet title="Listeners">
+    <Sheet title="Listeners" isWide>
       <Answer of={answer.value}>
         {({ listeners }) => (
-          <table class="plain" aria-label="Listeners">
+          <table class="plain listeners" aria-label="Listeners">
             <thead>
               <tr>
                 {isClustered && <th>Node</th>}

@@ -13,7 +13,6 @@ import type { Actor } from '../live/protocol';
 import { useWatched, watchOne } from '../live/stores';
 import { Act, Open } from '../parts/act';
 import { Fields } from '../parts/fields';
-import { QueueLink } from '../parts/queue-link';
 import { kindOf, Shape } from '../parts/shapes';
 import { openSheet, Sheet } from '../parts/sheet';
 import { Loading, When } from '../parts/states';
@@ -339,7 +338,7 @@ function ConsumerFacts({ actor, consumer }: { actor: Actor; consumer: Consumer }
   const { vhost, queue } = consumer;
   const facts: [string, unknown][] = [
     ['is', actor.state === 'running' ? 'active' : 'waiting for the active consumer to leave'],
-    ['queue', <QueueLink vhost={vhost} name={queue} />],
+    ['queue', <a href={link('queues', vhost, queue)}>{printable(queue)}</a>],
     ['connection', <a href={link('connections', consumer.connection)}>{printable(consumer.client)}</a>],
     ['tag', printable(consumer.tag)],
     ['unacknowledged', count(actor.mailbox_depth ?? 0)],

@@ -10,6 +10,7 @@
 #include "access/definitions/topology_definitions.hpp"
 #include "base/base64.hpp"
 #include "base/readable_text.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
@@ -189,7 +190,7 @@ response plan_response(const call& asked, const publish_order& order) {
   for (const auto& queue : plan.queues) queues.push_back(queue->name);
   // The default exchange leads to durable actors, too.
   if (queues.empty() && order.exchange.empty() && order.vhost == "/" && asked.node.durable != nullptr &&
-      asked.node.durable->knows(order.routing_key))
+      !is_internal_actor(order.routing_key) && asked.node.durable->knows(order.routing_key))
     queues.push_back(order.routing_key);
   json::array bindings;
   for (const auto& binding : plan.bindings) bindings.push_back(entry_of(*binding, order.vhost));

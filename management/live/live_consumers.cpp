@@ -1,6 +1,7 @@
 #include "management/live/live_consumers.hpp"
 
 #include "base/json_text.hpp"
+#include "broker/durable/internal_actors.hpp"
 #include "management/api/actor_json.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/live/live_tree.hpp"
@@ -51,7 +52,10 @@ bool live_consumers::refresh(const client_view& clients, std::int64_t now) {
   entries_.clear();
   for (const auto& client : clients_) {
     for (const auto& channel : client.channels) {
-      for (const auto& consumer : channel.consumers) entries_.push_back({&client, &consumer});
+      for (const auto& consumer : channel.consumers) {
+        // An MQTT subscription without a queue has no consumer id, and so no path.
+        if (consumer.queue != mqtt_subscribers_queue) entries_.push_back({&client, &consumer});
+      }
     }
   }
   std::sort(entries_.begin(), entries_.end(), [](const entry& a, const entry& b) {

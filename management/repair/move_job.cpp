@@ -90,7 +90,8 @@ public:
     if (queues.empty() && !order_.exchange.empty())
       return refused("no binding of " + quoted_name(order_.exchange) + " matches the key " +
                      quoted_name(key));
-    const bool is_actor = node_.actors_vhost.lock() == source_.vhost.port && node_.actors->knows(key);
+    const bool is_actor = node_.actors_vhost.lock() == source_.vhost.port && !is_internal_actor(key) &&
+                          node_.actors->knows(key);
     if (queues.empty() && !is_actor && order_.kind != move_kind::park)
       return refused("nothing has the name " + quoted_name(key));
     if (queues.size() > 1) copy = copy_of(seen, {});
@@ -250,10 +251,8 @@ private:
     if (!way) return way.error();
     take_messages::pick pick{seen.at, way->copy};
     for (const auto& queue : way->queues) pick.targets.push_back(node_.actors->port_for(*queue));
-    if (pick.copy && pick.targets.empty()) {
-      const auto actor = pick.copy->routing_key();
-      pick.targets.push_back(is_internal_actor(actor) ? nullptr : node_.actors->find(actor));
-    }
+    if (pick.copy && pick.targets.empty())
+      pick.targets.push_back(node_.actors->find(pick.copy->routing_key()));
     for (const auto& target : pick.targets) {
       if (target && target->described == mqtt_subscribers_queue) continue;
       if (!target || (target->is_forwarding_port() && !target->is_proxy()))
