@@ -182,6 +182,7 @@ def test_commands_of_setup_scripts(t):
     equal(typed(t, node, "rabbitmq-plugins list -E -m"), "rabbitmq_management\n")
     typed(t, node, "rabbitmq-plugins enable rabbitmq_management rabbitmq_shovel", 70, "does not have rabbitmq_shovel")
     typed(t, node, "rabbitmq-plugins disable rabbitmq_prometheus", 0, "stays enabled")
+    typed(t, node, "rabbitmq-plugins enable rabbitmq_mqtt rabbitmq_web_stomp", 0, "unless web_stomp.listen names")
 
 
 def test_clients_find_the_realm_and_the_reason_that_they_compare(t):

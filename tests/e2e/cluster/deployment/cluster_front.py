@@ -24,6 +24,7 @@ from cluster_harness import cluster
 from harness import closes, equal, poll, require, skip
 from machines import PATH, apart, machine, site
 from ports import free_port
+from protocol_listeners import ANNA, GUEST, accepts
 from subjects import ROOT
 
 FRONT = os.path.join(ROOT, "deploy/front")
@@ -47,7 +48,7 @@ class data_centre(site):
     member_type = usual_machine
 
     def __init__(self, t):
-        super().__init__(t, down_after=2, options=["--amqp-proxy-trusted", PROXY])
+        super().__init__(t, down_after=2, options=["--amqp-proxy-trusted", PROXY, "--mqtt", "*:1883", "--stomp", "*:61613"])
         self.proxy, self.clients = (machine(None, os.path.join(t.directory, name), name, None) for name in ("proxy", "clients"))
         self.proxy.plug_in(10)
         self.clients.plug_in(20)
@@ -159,7 +160,8 @@ class balancer:
 
 class haproxy(balancer):
     LEAST = ("    balance leastconn", "")
-    WAYS = {"least connections": [], "round robin": [LEAST, ("# balance roundrobin", "balance roundrobin")],
+    WAYS = {"all protocols": [("# bind", "bind")] * 2,
+            "least connections": [], "round robin": [LEAST, ("# balance roundrobin", "balance roundrobin")],
             "weights": [LEAST, ("# balance roundrobin", "balance roundrobin"), ("mq1:5672 weight 1", "mq1:5672 weight 5")],
             "source hash": [LEAST, ("# balance source", "balance source")],
             "consistent hash": [LEAST, ("# balance source", "balance source"), ("# hash-type", "hash-type")]}
@@ -174,7 +176,8 @@ class haproxy(balancer):
 
 class nginx(balancer):
     LEAST = ("least_conn;", "")
-    WAYS = {"least connections": [], "round robin": [LEAST], "weights": [LEAST],
+    WAYS = {"all protocols": [("# listen", "listen")] * 2,
+            "least connections": [], "round robin": [LEAST], "weights": [LEAST],
             "source hash": [LEAST, ("# hash $remote_addr;", "hash $remote_addr;")],
             "consistent hash": [LEAST, ("# hash $remote_addr consistent", "hash $remote_addr consistent")]}
 
@@ -285,6 +288,13 @@ def serves_http(centre):
         centre.connect(user="guest", password="guest")
 
 
+def serves_mqtt_and_stomp(centre, proxy):
+    proxy.start("all protocols")
+    for protocol, port in (("mqtt", 1883), ("stomp", 61613)):
+        centre.wait_listening(port)
+        equal([centre.clients.call(accepts, port, protocol, login, host=PROXY) for login in (ANNA, GUEST, ())], [True, False, False], protocol)
+
+
 def in_front(t, proxy_type):
     def work():
         centre = data_centre(t)
@@ -292,6 +302,7 @@ def in_front(t, proxy_type):
         balances(centre, proxy)
         proxy.start("least connections")
         serves_http(centre)
+        serves_mqtt_and_stomp(centre, proxy)
         takes_nodes_out(t, centre, proxy)
     needed(proxy_type.__name__, "curl")
     apart(t, work)
