@@ -2,10 +2,10 @@
 
 #include "broker/actor_registry.hpp"
 #include "broker/broker.hpp"
+#include "broker/client_flow.hpp"
 #include "broker/durable/internal_actors.hpp"
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
-#include "broker/client_flow.hpp"
 #include "gateway/core/client_report.hpp"
 #include "management/views/flow_graph.hpp"
 
