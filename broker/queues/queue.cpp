@@ -8,6 +8,7 @@
 #include "broker/queues/claims.hpp"
 #include "broker/queues/leader_requests.hpp"
 #include "broker/queues/mailbox_actor.hpp"
+#include "broker/queues/share_queues.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/queue/browser.hpp"
@@ -254,6 +255,8 @@ private:
   }
 
   void handle(consume& request) {
+    if (!deletions_.empty() && is_share_queue(origin_.name))
+      return refuse(request, refusal::kind::not_found, port_.described + " is being deleted");
     if (!enter(request))
       return refuse(request, refusal::kind::access_refused, port_.described + " in exclusive use");
     fault_site("mailbox.consumer_added", port_.described);
@@ -396,7 +399,8 @@ private:
   // --- removal ---
 
   void handle(delete_queue& request) {
-    if (port_.is_quorum && (request.if_unused || request.if_empty)) {  // [amqp 13]
+    const bool has_condition = request.if_unused || request.if_empty;
+    if (port_.is_quorum && has_condition && !is_share_queue(origin_.name)) {  // [amqp 13]
       refuse(request, refusal::kind::not_implemented,
              "cannot delete " + port_.described + ". queue.delete operations with " +
                  (request.if_unused ? "if-unused" : "if-empty") +

@@ -2,6 +2,7 @@
 
 #include "base/readable_text.hpp"
 #include "broker/durable/internal_actors.hpp"
+#include "broker/queues/share_queues.hpp"
 #include "gateway/mqtt/topic.hpp"
 #include "mailbox/message/field_table.hpp"
 
@@ -12,7 +13,7 @@
 namespace posthorn::mqtt {
 namespace {
 
-constexpr std::string_view session_prefix = "mqtt-subscription-", share_prefix = "mqtt-share-";
+constexpr std::string_view session_prefix = "mqtt-subscription-";
 
 std::string as_arguments(const field_table& table) {
   std::string out;
@@ -49,11 +50,11 @@ std::string queue_of(const subscription& one, std::string_view client) {
   constexpr std::size_t group_size_max = 200;
   if (!one.is_shared()) return session_queue(client, one.options.qos == 0);
   const auto group = cut_between_characters(parse_filter(one.filter).value().group, group_size_max);
-  return std::string{share_prefix}.append(group) + '-' + digest_of(one.filter);
+  return std::string{share_queue_prefix}.append(group) + '-' + digest_of(one.filter);
 }
 
 bool is_mqtt_queue(std::string_view name) noexcept {
-  return is_session_queue(name) || name.starts_with(share_prefix) || name == mqtt_subscribers_queue;
+  return is_session_queue(name) || is_share_queue(name) || name == mqtt_subscribers_queue;
 }
 
 bool is_destination(const queue_definition& queue, std::uint8_t qos, std::size_t topic_size) noexcept {

@@ -1,6 +1,7 @@
 // The turn of a session's actor: it applies a request to the state, and carries out the effects.
 #include "broker/broker.hpp"
 #include "broker/queues/queue_port.hpp"
+#include "broker/queues/share_queues.hpp"
 #include "broker/queues/vhost.hpp"
 #include "gateway/core/requester.hpp"
 #include "gateway/mqtt/addresses.hpp"
@@ -28,7 +29,8 @@ public:
   }
 
   void remove(const queue_ptr& queue) const {
-    if (queue->port) port_of(*queue).post(delete_queue{requester()});
+    if (queue->port)
+      port_of(*queue).post(delete_queue{.from = requester(), .if_unused = is_share_queue(queue->name)});
   }
 
   // Returns true if nothing is left to do.

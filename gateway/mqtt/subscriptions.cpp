@@ -158,40 +158,53 @@ void subscriptions::install(const list& added, const std::function<void()>& then
   const auto done = c_.after_all(then);
   if (c_.shared.node.others != nullptr)
     c_.shared.peers.await_announced(c_.after_all([done] {}, peer_wait_max));
-  auto& session = c_.session();
   for (const auto& one : added) {
-    if (!has_binding(one)) continue;
-    const auto binding = binding_of(one, c_.id(), c_.shared.config.exchange);
-    if (session.snapshot().find_binding(binding) != nullptr) {
-      start_consumer(one, done);
-      continue;
-    }
-    if (session.snapshot().find_queue(binding.destination) == nullptr) {
-      c_.fail_if(session.request(
-          declaration_of(binding.destination), [this](reply& answer) { c_.fail_if(answer); },
-          gateway::checked::no));
-    }
-    const auto on_bound = [this, one, done](reply& answer) {
-      if (!c_.fail_if(answer)) start_consumer(one, done);
-    };
-    c_.fail_if(session.request(
-        posthorn::bind{
-            {}, binding.kind, binding.source, binding.destination, binding.routing_key, binding.arguments},
-        on_bound, gateway::checked::no));
+    if (has_binding(one)) add_binding(one, done);
   }
+}
+
+void subscriptions::add_binding(const subscription& one, const completion& done) {
+  auto& session = c_.session();
+  const auto binding = binding_of(one, c_.id(), c_.shared.config.exchange);
+  if (session.snapshot().find_binding(binding) != nullptr) return start_consumer(one, done);
+  if (session.snapshot().find_queue(binding.destination) == nullptr) {
+    c_.fail_if(session.request(
+        declaration_of(binding.destination), [this](reply& answer) { c_.fail_if(answer); },
+        gateway::checked::no));
+  }
+  const auto on_bound = [this, one, done](reply& answer) {
+    if (const auto* const no = std::get_if<refusal>(&answer.what)) return retry_or_fail(one, *no, done);
+    start_consumer(one, done);
+  };
+  const posthorn::bind request{
+      {}, binding.kind, binding.source, binding.destination, binding.routing_key, binding.arguments};
+  if (const auto no = session.request(request, on_bound, gateway::checked::no)) retry_or_fail(one, *no, done);
 }
 
 void subscriptions::start_consumer(const subscription& one, const completion& done) {
   const auto tag = one.is_shared() ? one.filter : std::string{session_consumer_tag};
   if (consumers_.contains(tag)) return;
   auto& session = c_.session();
-  const auto started = session.consume(session.channel(), queue_of(one, c_.id()),
-                                       {.tag = tag, .prefetch = c_.window, .check = gateway::checked::no},
-                                       [this, done](reply& answer) { c_.fail_if(answer); });
-  if (const auto* const no = std::get_if<refusal>(&started)) {
-    c_.fail_if(*no);
+  const auto on_started = [this, one, tag, done](reply& answer) {
+    const auto* const no = std::get_if<refusal>(&answer.what);
+    if (no == nullptr) return;
+    consumers_.erase(tag);
+    retry_or_fail(one, *no, done);
+  };
+  const auto started =
+      session.consume(session.channel(), queue_of(one, c_.id()),
+                      {.tag = tag, .prefetch = c_.window, .check = gateway::checked::no}, on_started);
+  if (const auto* const no = std::get_if<refusal>(&started)) return retry_or_fail(one, *no, done);
+  consumers_.emplace(tag, std::get<consumer_id>(started));
+}
+
+// The last member of a shared subscription may be deleting its queue just now. Input is held meanwhile, and the
+// deadline of that limits the retries.
+void subscriptions::retry_or_fail(const subscription& one, const refusal& why, const completion& done) {
+  if (one.is_shared() && why.why == refusal::kind::not_found) {
+    c_.connection.call_after(std::chrono::milliseconds{50}, [this, one, done] { add_binding(one, done); });
   } else {
-    consumers_.emplace(tag, std::get<consumer_id>(started));
+    c_.fail_if(why);
   }
 }
 

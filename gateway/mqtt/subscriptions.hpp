@@ -47,7 +47,9 @@ private:
   // Stores the operations, and then makes messages for the subscriptions flow.
   void commit(const std::vector<operation>& operations, const list& added, const std::function<void()>& then);
   void install(const list& added, const std::function<void()>& then);
+  void add_binding(const subscription& one, const completion& done);
   void start_consumer(const subscription& one, const completion& done);
+  void retry_or_fail(const subscription& one, const refusal& why, const completion& done);
   void add_lookups(const list& more);
   void find_retained(std::string cursor);
   void on_retained(state_response& page);
