@@ -11,6 +11,9 @@ struct Device {
   silent @3 :Bool;      # it has not been heard of for a while
 }
 
+# The actor that forwards published readings to their devices has no state.
+struct Intake {}
+
 struct Reading {
   celsius @0 :Float64;
 }

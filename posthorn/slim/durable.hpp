@@ -126,6 +126,18 @@ public:
     return std::move(*this);
   }
 
+  // Like `on`, and also handles messages without a `type` property, such as those of MQTT clients. Their bodies
+  // are read as JSON, whatever their content type. A kind has one such handler.
+  template <class Message, class Handler>
+  durable&& on_untyped(Handler handler) {
+    on<Message>(std::move(handler));
+    kind_->handlers[""] = [run = kind_->handlers.at(type_of<Message>())](
+                              raw_turn& raw, std::span<const std::byte> body, body_format) {
+      run(raw, body, body_format::json);
+    };
+    return std::move(*this);
+  }
+
   // Handles the failure of a request that this actor has made: an activity that was given up, a workflow that
   // failed, or a query that threw. The handler is `handler(turn<State>&, const std::string& reason)`, and
   // `turn.correlation()` is that of the request. Without one, such failures are dropped.

@@ -1,4 +1,5 @@
 """The examples, as their READMEs say that they are used."""
+import json
 import os
 import re
 import signal
@@ -6,7 +7,9 @@ import subprocess
 import sys
 import time
 
+import amqp_raw
 from harness import equal, poll, require, skip
+from mqtt_raw import client, tcp
 from subjects import ROOT
 
 
@@ -69,8 +72,8 @@ class telemetry:
         with open(self.out_path, encoding="utf-8") as out:
             return out.read()
 
-    def send_readings(self):
-        script = os.path.join(ROOT, "examples", "telemetry", "send_readings.py")
+    def send_readings(self, name="send_readings.py"):
+        script = os.path.join(ROOT, "examples", "telemetry", name)
         done = subprocess.run([sys.executable, script, self.port], capture_output=True, text=True, timeout=60, check=True)
         return done.stdout.splitlines()
 
@@ -93,6 +96,31 @@ def test_telemetry_a_python_script_talks_to_durable_actors(t):
         finally:
             code = devices.end(killed)
         equal(code, -9 if killed else 0)
+
+
+def test_telemetry_mqtt_devices_exchange_messages_with_their_actors(t):
+    """[mqtt 21]"""
+    path = program(t, "telemetry")
+    devices = telemetry(t, path)
+    t.on_exit(lambda: devices.end(True))
+    equal(devices.send_readings("devices.py"), readme("telemetry"))
+
+    def connect():
+        made = client(tcp(int(devices.port)), 4)
+        equal(made.connect("sensor", clean=False), 0)
+        return made
+    sensor = connect().subscribe("summaries/+", 2)
+    sensor.publish_all([("readings/serial-0", "not JSON"), ("readings/", "{}")])
+    sensor.wait("pubrec", packet_id=sensor.start_publish("readings/serial-0", '{"celsius": 99}', 2, 7))
+    devices.end(True)
+    devices = telemetry(t, path)
+    sensor = connect()
+    sensor.publish("readings/serial-0", '{"celsius": 99}', 2, packet_id=7, dup=True)
+    sensor.publish("readings/serial-0", '{"celsius": 100}', 2)
+    summaries = [json.loads(sensor.take().payload) for _ in range(2)]
+    equal([(int(each["count"]), each["highest"]) for each in summaries], [(11, 99), (12, 100)])
+    channel = amqp_raw.connection(int(devices.port)).open().channel()
+    poll("the invalid readings are dead letters", lambda: channel.count("intake.dead") == (2, 0))
 
 
 def test_prices_questions_between_actors_and_their_deadlines(t):
