@@ -1,6 +1,6 @@
 # One libFuzzer program per <name>_fuzz.cpp; its corpus is corpus/<name>/. The stage `fuzz` runs each.
 #
-# This build enters no folder above mailbox/ but the AMQP codec. A library below contains only those sources of a higher
+# This build enters no folder above mailbox/ but the codecs. A library below contains only those sources of a higher
 # layer that its fuzzers need, so that the build stays cheap.
 fuzz_root = meson.project_source_root()
 fuzz_capnp = generator(capnp, output: ['@PLAINNAME@.c++', '@PLAINNAME@.h'],
@@ -37,10 +37,6 @@ fuzz_libraries = {
   },
   'http': {'sources': ['net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'], 'packages': ['openssl']},
   'form': {'sources': ['net/http/form.cpp']},
-  'mqtt': {
-    'sources': ['gateway/mqtt/message.cpp', 'gateway/mqtt/packet.cpp', 'gateway/mqtt/packet_client.cpp',
-      'gateway/mqtt/packet_encoding.cpp', 'gateway/mqtt/packet_fields.cpp', 'gateway/mqtt/topic.cpp'],
-  },
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
   'websocket': {'sources': ['net/http/websocket_upgrade.cpp', 'net/network.cpp', 'net/websocket.cpp'], 'packages': ['openssl']},
@@ -48,9 +44,10 @@ fuzz_libraries = {
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
-  'mqtt_fuzz': 'mqtt', 'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
+  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt',
+  'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
-fuzz_deps = {'stomp': stomp_codec_dep}
+fuzz_deps = {'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep}
 foreach name, parts : fuzz_libraries
   sources = []
   foreach path : parts['sources']
