@@ -66,9 +66,8 @@ struct server_settings {
   https_handler on_https{};                  // none: within TLS, too
   std::string closed_because{};              // unless it is empty, every client is refused with this text
   std::vector<gateway::protocol_entry> protocols{};  // served beside AMQP 0-9-1
-  // Clients of those protocols that are on this machine and give no credentials log in as this user; empty: they cannot.
-  std::string anonymous_login_user = "guest";
-  std::string anonymous_login_pass = "guest";  // the password of that user
+  std::string anonymous_login_user = "guest";        // for local clients without credentials; empty: none
+  std::string anonymous_login_pass = "guest";        // the password of that user
 };
 
 class server final : public gateway::server {
