@@ -143,8 +143,8 @@ void client::on_close_request(gateway::end_cause cause, const std::string& why) 
           why);
 }
 
-void client::on_end(gateway::end_cause, const std::string&) {
-  c_.release_input();
+void client::on_end(gateway::end_cause cause, const std::string&) {
+  const bool was_waiting = std::exchange(c_.input_deadline, nullptr) != nullptr;
   subscriptions_.end();
   if (c_.epoch == 0) return;
   if (opening_) discard_will();
@@ -154,6 +154,7 @@ void client::on_end(gateway::end_cause, const std::string&) {
     if (!c_.is_leaving) link->add({operation::verb::disconnect});
     link->hold_until_idle(done);
   }
+  if (was_waiting && cause != gateway::end_cause::failure) receiver_.end();
 }
 
 void client::on_consumer_ended(gateway::session_channel&, const gateway::channel_holder& consumer,

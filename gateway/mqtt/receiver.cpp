@@ -72,7 +72,7 @@ reason receiver::on_refused(const refusal& why) {
 }
 
 void receiver::store_retained() {
-  if (unrouted_.empty() || c_.connection.is_closing()) return;
+  if (unrouted_.empty() || c_.input_deadline || c_.connection.is_closing()) return;
   std::vector<operation> operations;
   std::vector<std::size_t> positions;
   for (std::size_t at = 0; at < unrouted_.size(); ++at) {
@@ -83,11 +83,22 @@ void receiver::store_retained() {
   }
   c_.hold_input();
   c_.call(actor_name(actor_role::retained, c_.vhost()), std::move(operations),
-          [this, positions, all = std::exchange(unrouted_, {})](state_response& response) mutable {
+          [this, positions](state_response& response) {
+            auto all = std::exchange(unrouted_, {});
             c_.release_input();
             for (const auto index : response.rejected) all[positions.at(index)].code = reason::quota_exceeded;
             for (auto& one : all) route(std::move(one));
           });
+}
+
+// The actor may have stored them, and subscribers must not be left with older values. QoS 2 of a persistent session is
+// sent again by its client.
+void receiver::end() {
+  for (auto& one : std::exchange(unrouted_, {})) {
+    unacknowledged ignored;
+    if (one.message && !is_error(one.code) && (one.qos != 2 || !c_.is_persistent))
+      forward(std::move(one.message), one.qos, ignored);
+  }
 }
 
 void receiver::route(unrouted one) {

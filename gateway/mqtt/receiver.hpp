@@ -26,6 +26,8 @@ public:
   void on_settled(std::uint64_t last, std::span<const std::uint64_t> rejected);
   // Ends a series of PUBLISH packets. If some are retained, input is held until they are stored and routed.
   void store_retained();
+  // The connection ends. Routes the messages that wait for that store.
+  void end();
 
 private:
   struct unrouted {
