@@ -14,6 +14,8 @@ constexpr unsigned quiet_looks_min = 4;
 constexpr unsigned spread_steps_max = 8;
 // So many octets a second weigh as much as a queue. They are averaged over about so many seconds.
 constexpr double rate_of_a_queue = 10 * 1024, rate_memory = 5;
+// The same for a shard. At a queue's rate, a few dozen turns per second doubled its weight, and left ten shards at 5, 3 and 2.
+constexpr double rate_of_a_shard = 256 * 1024;
 
 }  // namespace
 
@@ -75,7 +77,8 @@ void spreading::measure(time now) {
     if (one.leading() == nullptr) {
       watch.weight = one.claim().mobility.weight;
     } else if (!watch.is_due || now < calm_at_ || watch.weight < queues) {
-      watch.weight = queues + static_cast<std::uint32_t>(watch.rate / rate_of_a_queue);
+      const auto unit = one.definition().is_shard ? rate_of_a_shard : rate_of_a_queue;
+      watch.weight = queues + static_cast<std::uint32_t>(watch.rate / unit);
     }
   }
 }

@@ -48,7 +48,7 @@ def wait_for(what, read, is_right):
 
 
 def wait_led_by(nodes, shards=6):
-    """Waits until only these nodes lead shards, and each leads its share. Traffic weighs too, so that may be off by one."""
+    """Waits until only these nodes lead shards, and each leads its share. Only a replica can lead, so that may be off by one."""
     def has_shares(now):
         counts = [now.get(each.name, 0) for each in nodes]
         return sum(counts) == sum(now.values()) == shards and all(count and abs(count - shards / len(nodes)) <= 1 for count in counts)
