@@ -140,7 +140,7 @@ export function Connections() {
     <>
       <div class="bar">
         <h1>Connections</h1>
-        <Filter label="Name, user, address, protocol" matching={slice?.matching} total={slice?.total} />
+        <Filter label="Filter by name, user or protocol" matching={slice?.matching} total={slice?.total} />
         <VhostChoice />
         <span class="muted">
           {slice && !name && counted(slice.total, 'client') + onChosenNode()}
