@@ -65,8 +65,12 @@ class telemetry:
         with open(self.out_path, "wb") as out:
             self.process = subprocess.Popen([program, os.path.join(t.directory, "devices"), "0"], stdout=out,
                                             stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
-        poll("telemetry listens", lambda: self.process.poll() is not None or "amqp://" in self.output(), 30, 0.01)
-        self.port = self.output().strip().rpartition(":")[2]
+        poll("telemetry listens", lambda: self.process.poll() is not None or self.listens(), 30, 0.01)
+        require(self.listens(), self.output())
+        self.port = self.listens().group(1)
+
+    def listens(self):
+        return re.search(r"amqp://\S+:(\d+)\n", self.output())
 
     def output(self):
         with open(self.out_path, encoding="utf-8") as out:

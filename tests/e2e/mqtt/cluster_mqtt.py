@@ -20,7 +20,7 @@ from replicas import wait_whole
 
 def three_nodes(t, down_after=2, **arguments):
     """Returns a cluster whose Raft groups for MQTT exist, and a stage on it."""
-    group = cluster(t, 3, ["--password-hash", "sha256"], down_after=down_after, **arguments)
+    group = cluster(t, 3, ["--password-hash", "sha256", "--threads-io", "3"], down_after=down_after, **arguments)
     s = stage(t, group.nodes)
     for _ in group:
         s.persistent().subscribe("unused").disconnect()
@@ -181,3 +181,19 @@ def test_a_reconnect_storm_writes_no_cluster_metadata(t):
     equal(metadata_index(), before, "the index of the metadata log")
     t.note(f"{count} clients reconnected and subscribed in {seconds:.1f} s")
     require(count != 10_000 or seconds < 10, "the storm took more than 10 s")
+
+
+def test_mqtt_waits_until_all_members_are_upgraded(t):
+    if not t.suite.options.older_node:
+        raise skip("needs --older-node")
+    one, _, three = group = cluster(t, down_after=2, start=False)
+    three.binary = t.suite.options.older_node
+    group.start()
+    s = stage(t, group.nodes)
+    equal(s.raw(5, one).connect("early"), 0x88, "server unavailable")
+    three.terminate(60)
+    three.binary = t.suite.posthornd
+    group.start()
+    reader = s.persistent(node=three).subscribe("news", 1)
+    s.connect(node=one).publish("news", "first", 1)
+    equal(reader.take().payload, b"first")

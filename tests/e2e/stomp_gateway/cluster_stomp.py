@@ -1,13 +1,13 @@
 """STOMP on three nodes."""
 import replicas
 from cluster_harness import cluster
-from harness import equal
-from stomp_clients import bodies, client, drain, ready
+from harness import equal, skip
+from stomp_clients import bodies, client, drain, fails, ready
 
 
 def test_clients_of_other_nodes_see_a_failover_as_a_pause(t):
     """[stomp 4] [stomp 7]"""
-    group = cluster(t, 3)
+    group = cluster(t, 3, ["--threads-io", "3"])
     mq1, mq2, mq3 = map(ready, group)
     queue = "/queue/" + replicas.declare(group, "orders", mq1)
     sender, listener = client(mq2.port), client(mq3.port).subscribe("/topic/news")
@@ -29,3 +29,18 @@ def test_clients_of_other_nodes_see_a_failover_as_a_pause(t):
     equal(drain(mq2.port, queue), [])
     sender.send("/topic/news", "across nodes")
     equal(listener.one().body, b"across nodes")
+
+
+def test_stomp_waits_until_all_members_are_upgraded(t):
+    if not t.suite.options.older_node:
+        raise skip("needs --older-node")
+    one, _, three = group = cluster(t, down_after=2, start=False)
+    three.binary = t.suite.options.older_node
+    group.start()
+    with fails("upgraded"):
+        client(one.port)
+    three.terminate(60)
+    three.binary = t.suite.posthornd
+    group.start()
+    client(ready(one).port).send("/queue/q", "first")
+    equal(client(ready(three).port).subscribe("/queue/q").one().body, b"first")
