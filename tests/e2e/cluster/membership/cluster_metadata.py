@@ -146,7 +146,8 @@ def test_the_new_rules_begin_when_all_members_are_upgraded(t):
         node.binary = older
         node.spawn()
         poll(f"{node} ends", node.exited, 30)
-        require(words in node.log()[-2000:], node.log()[-2000:])
+        # A release with an older store format stops at the store, before it meets the cluster.
+        require(any(each in node.log()[-2000:] for each in (words, "start a newer Posthorn")), node.log()[-2000:])
 
     is_refused(group.add(), "upgrade this node")
     group.nodes.pop()
