@@ -88,7 +88,7 @@ test('the tables are live without HTTP, cover all nodes or one, and show zeros a
   await page.getByText('No connections on mq3').waitFor();
   await choose(page, 'All nodes');
   await page.getByLabel('Filter by name').fill('onerror');
-  await page.getByRole('row', { name: `${markup} mq2 guest` }).waitFor();
+  await page.getByRole('row', { name: `${markup} mq2 AMQP 0-9-1 guest` }).waitFor();
   await checkFitness(page);
 
   await visit(page, '/streams');
