@@ -330,6 +330,19 @@ fetch_pika() {
     "the source archive of Debian's package python-pika 1.3.2-1."
 }
 
+# Debian 12 has RabbitMQ 3 only. tests/e2e/rabbitmq_peer.py looks for this one.
+install_rabbitmq() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/rabbitmq
+  [[ -z ${POSTHORN_RABBITMQ_SERVER:-} && ! -x $prefix/bin/rabbitmq-server ]] || return 0
+  if command -v micromamba >/dev/null; then
+    rm -rf "$prefix"
+    quietly micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge rabbitmq-server=4 && return 0
+    rm -rf "$prefix"
+  fi
+  say "The tests against RabbitMQ 4 will be skipped: micromamba is missing, or could not install it." \
+    "To use another installation, set POSTHORN_RABBITMQ_SERVER to its sbin/rabbitmq-server."
+}
+
 os_release() {
   # shellcheck disable=SC1091
   (. /etc/os-release 2>/dev/null || true; printf '%s' "${!1:-unknown}")
@@ -363,6 +376,7 @@ prepare() {
   fetch_raft
   fetch_dashboard
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
+  if [[ $purpose == test ]] && wants e2e cluster; then install_rabbitmq; fi
   clean_up
   trap - EXIT
 }

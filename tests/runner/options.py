@@ -17,6 +17,8 @@ TIME_LIMIT = 900.0
 def _add_programs(add) -> None:
     add("--prefix", metavar="DIR", help="has bin/posthornd and bin/posthorn")
     add("--peer", type=int, metavar="PORT", help="test a broker that is already running on loopback instead")
+    add("--rabbitmq", metavar="AMQP_PORT,HTTP_PORT", default=os.environ.get("POSTHORN_RABBITMQ"),
+        help="a RabbitMQ 4 on loopback for the tests of links (default: $POSTHORN_RABBITMQ, or the run starts one)")
     add("--faulty-node", metavar="PATH", help="posthornd built with fault injection")
     add("--older-node", metavar="PATH", help="the posthornd of an earlier release, for rolling upgrades")
     add("--examples", metavar="DIR", help="where the examples were built")
