@@ -37,10 +37,10 @@ result<std::vector<std::string>> listed_actor_names(const node_context& node, ac
   });
   if (hidden == names->end()) return names;
   // There may be millions, so the page goes on after the whole kind: '0' follows '/'.
+  which.after = hidden->substr(0, hidden->find('/')) + '0';
   names->erase(hidden, names->end());
-  which.after = std::string{mqtt_kind} + '0';
   which.count_max -= names->size();
-  const auto rest = node.actors->names(which);
+  const auto rest = listed_actor_names(node, which);
   if (!rest) return rest.error();
   names->insert(names->end(), rest->begin(), rest->end());
   return names;
