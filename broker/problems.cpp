@@ -45,6 +45,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::certificate: return "certificate";
     case problem_kind::poison_message: return "poison_message";
     case problem_kind::workflow_stopped: return "workflow_stopped";
+    case problem_kind::link: return "link";
   }
   return "unknown";
 }
@@ -74,6 +75,7 @@ std::string remedy_of(const problem& which) {
     case problem_kind::memory:
     case problem_kind::disk: return "posthorn alarms list";
     case problem_kind::quota: return "posthorn limits list";
+    case problem_kind::link: return "posthorn links";
     case problem_kind::damaged:
       return "restore a backup, or discard its messages: posthorn delete_queue" + queue;
     case problem_kind::replica_damaged:

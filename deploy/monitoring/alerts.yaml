@@ -10,12 +10,19 @@ groups:
           summary: "{{ $labels.instance }} does not answer, or is still reading its store"
           description: "Look into its log: journalctl -u posthorn"
       - alert: PosthornHasProblems
-        expr: sum by (instance, code) (posthorn_problems) > 0
+        expr: sum by (instance, code) (posthorn_problems{code!="link"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} problems of the kind {{ $labels.code }} on {{ $labels.instance }}"
           description: "`posthorn status` names them, each with the command that mends it"
+      - alert: PosthornLinkIsDown
+        expr: sum by (instance) (posthorn_links{state=~"down|blocked"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} shovels or federation links on {{ $labels.instance }} are down or blocked"
+          description: "`posthorn links --down` shows the reasons"
       - alert: PosthornPublishersWait
         expr: posthorn_disk_alarm == 1 or posthorn_memory_alarm == 1
         for: 1m

@@ -273,7 +273,7 @@ void shorten_not_found(const request& asked, response& told) {
   constexpr auto resources = std::to_array<std::string_view>(
       {"users", "vhosts", "queues", "exchanges", "bindings", "policies", "operator-policies", "permissions",
        "topic-permissions", "parameters", "global-parameters", "vhost-limits", "user-limits", "connections",
-       "channels", "consumers", "nodes"});
+       "channels", "consumers", "nodes", "shovels", "federation-links"});
   if (told.status != 404 || (!asked.is_read() && asked.method != "DELETE")) return;
   const auto path = path_segments(asked.path).value_or(std::vector<std::string>{});
   if (path.size() < 2 || std::find(resources.begin(), resources.end(), path[1]) == resources.end()) return;

@@ -5,6 +5,7 @@
 #include "management/api/group_queues.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/history.hpp"
+#include "management/api/links.hpp"
 #include "management/api/merged.hpp"
 #include "management/api/park_actors.hpp"
 
@@ -14,7 +15,7 @@ namespace {
 using enum who_may;
 
 // Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed,
-// /api/problems, /api/workflows, /actors and /healthz are Posthorn's own.
+// /api/links, /api/problems, /api/workflows, /actors and /healthz are Posthorn's own.
 // A GET of the same path shows what a PUT made. A PUT is answered when the change is durable and holds: 201, or 204 when there
 // was one before. Errors: 400 wrong, and why; 401 not allowed; 404 there is none; 503 not just now.
 //
@@ -269,6 +270,20 @@ constexpr route table[] = {
   {"GET",    "/api/global-parameters/{name}",      policymakers_alone,        show_global_parameter},
   {"PUT",    "/api/global-parameters/{name}",      policymakers_alone,        set_global_parameter},
   {"DELETE", "/api/global-parameters/{name}",      policymakers_alone,        delete_global_parameter},
+
+  {"GET",    "/api/links",                         any_tag,              list_links},
+  {"GET",    "/api/links/{vhost}",                 any_tag,              list_links},
+  {"POST",   "/api/links/{vhost}/{id}/restart",    policymakers,         restart_link,       body_rule::none},
+  {"GET",    "/api/shovels",                       known_operators,      list_shovels},
+  {"GET",    "/api/shovels/{vhost}",               known_operators,      list_shovels},
+  {"GET",    "/api/shovels/vhost/{vhost}/{shovel}", policymakers,        show_shovel},
+  {"DELETE", "/api/shovels/vhost/{vhost}/{shovel}", policymakers,        delete_shovel},
+  {"DELETE", "/api/shovels/vhost/{vhost}/{shovel}/restart", policymakers, restart_link},
+  {"GET",    "/api/federation-links",              known_operators,      list_federation_links},
+  {"GET",    "/api/federation-links/{vhost}",      known_operators,      list_federation_links},
+  {"GET",    "/api/federation-links/state/down",   known_operators,      list_down_federation_links},
+  {"GET",    "/api/federation-links/{vhost}/state/down", known_operators, list_down_federation_links},
+  {"DELETE", "/api/federation-links/vhost/{vhost}/{id}/{node}/restart", policymakers, restart_link},
 
   {"GET",    "/api/vhost-limits",                  any_tag,              list_vhost_limits},
   {"*",      "/api/vhost-limits",                  any_tag,              nothing_here},

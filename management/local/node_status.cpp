@@ -12,6 +12,7 @@
 #include "broker/queues/working_port.hpp"
 #include "management/api/groups.hpp"
 #include "management/api/members.hpp"
+#include "management/local/link_metrics.hpp"
 #include "management/local/node_actors.hpp"
 #include "management/local/node_metrics.hpp"
 #include "management/local/node_queues.hpp"
@@ -257,6 +258,12 @@ std::optional<std::string> node_status::unkept_reason() const {
   return "the disk is full, and acknowledgements cannot be saved: free some space";
 }
 
+std::vector<link_report> node_status::list_links() const {
+  broker* const running = broker_;
+  const auto reports = running == nullptr ? nullptr : running->context().links.load();
+  return reports ? reports->all : std::vector<link_report>{};
+}
+
 void node_status::add_problem_if_forgotten(std::vector<http::problem_summary>& to) const {
   if (cluster_ != nullptr || service_ == nullptr || service_->own_service().fenced_because.empty()) return;
   to.insert(to.begin(),
@@ -352,7 +359,8 @@ std::string node_status::metrics_of_queues(const http::metrics_choice& chosen) c
   if (!found) return {};
   std::erase_if(found->queues, [this](const http::queue_summary& queue) { return queue.node != node_name_; });
   return rabbitmq_metrics_of_objects(*running, own_share(*running), cluster_name(*running), found->queues,
-                                     chosen);
+                                     chosen) +
+         metrics_of_each_link(list_links(), chosen);
 }
 
 std::string node_status::metrics() const {
@@ -378,7 +386,8 @@ std::string node_status::metrics() const {
   out.begin("posthorn_policies", "gauge", "Policies of all virtual hosts.");
   out.add(ordinary, {{"kind", "policy"}});
   out.add(of_operator, {{"kind", "operator_policy"}});
-  return out.text() + running->metrics() + (cluster_ == nullptr ? "" : cluster_->metrics()) +
+  return out.text() + running->metrics() + link_count_metrics(list_links()) +
+         (cluster_ == nullptr ? "" : cluster_->metrics()) +
          rabbitmq_metrics(*running, own_share(*running), cluster_name(*running));
 }
 

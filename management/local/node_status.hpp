@@ -71,6 +71,7 @@ public:
   [[nodiscard]] std::optional<std::string> unkept_reason() const override;
   [[nodiscard]] std::vector<http::problem_summary> list_problems() const override;
   [[nodiscard]] std::vector<http::problem_summary> list_actor_problems() const override;
+  [[nodiscard]] std::vector<link_report> list_links() const override;
   [[nodiscard]] boost::json::object health_since(std::int64_t from) const override;
   void note_refused_login(const std::string& user, const std::string& address) const override;
   [[nodiscard]] std::string metrics() const override;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "access/login_origin.hpp"
+#include "broker/link_reports.hpp"
 #include "management/views/rated_counter.hpp"
 
 #include <boost/json/value.hpp>
@@ -231,6 +232,8 @@ public:
   [[nodiscard]] virtual std::vector<problem_summary> list_problems() const { return {}; }
   // Gives only the alarms and the problems of single actors, which takes no look at all queues.
   [[nodiscard]] virtual std::vector<problem_summary> list_actor_problems() const { return list_problems(); }
+  // Returns the shovels and federation links that run on this node.
+  [[nodiscard]] virtual std::vector<link_report> list_links() const { return {}; }
   // Gives an array for each figure that was noted since `from`, and `at` with the times, in milliseconds since 1970.
   [[nodiscard]] virtual boost::json::object health_since(std::int64_t /*from*/) const { return {}; }
   // All metrics, in the Prometheus text format.
