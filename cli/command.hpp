@@ -46,6 +46,7 @@ void add_actor_lifecycle(CLI::App& app, command_context& context);
 void add_shards(CLI::App& app, command_context& context);
 void add_workflows(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
+void add_links(CLI::App& app, command_context& context);
 void add_trace(CLI::App& app, command_context& context);
 void add_delayed(CLI::App& app, command_context& context);
 void add_administration(CLI::App& app, command_context& context);

@@ -3,6 +3,7 @@
 #include "base/typed_text.hpp"
 #include "base/version.hpp"
 #include "cli/command.hpp"
+#include "cli/migrate/migrate.hpp"
 #include "cli/own_node.hpp"
 #include "cli/rabbitmq/rabbitmqctl_nodes.hpp"
 #include "cli/rabbitmq/rabbitmqctl_syntax.hpp"
@@ -77,6 +78,12 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "delete_member",
                                                                "rebalance",
                                                                "post_upgrade",
+                                                               "links",
+                                                               "shovel_status",
+                                                               "restart_shovel",
+                                                               "delete_shovel",
+                                                               "federation_status",
+                                                               "restart_federation_link",
                                                                "check_alarms"});
 
 // These commands check -n themselves.
@@ -89,9 +96,12 @@ constexpr std::array<std::string_view, 11> most_used{"status", "top",   "list", 
 
 // Commands that belong together share a line, so that --help fits a screen.
 constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
+    {"moves,bin", "Control message moves; undo actions from the trash"},
     {"vhosts,limits", "Manage virtual hosts; set limits and quotas"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
+    {"migrate,import-config", "Move a running RabbitMQ here; convert its settings"},
+    {"trace,events", "Trace messages; show past failures and alarms"},
     {"health,alarms", "Check node health; show memory and disk alarms"}};
 
 // Commands come before options: a reader looks for what can be done, then for how.
@@ -261,12 +271,14 @@ void add_commands(CLI::App& app, command_context& context) {
   add_shards(app, context);
   add_workflows(app, context);
   add_streams(app, context);
+  add_links(app, context);
   add_trace(app, context);
   add_health(app, context);
   add_alarms(app, context);
   add_events(app, context);
   add_delayed(app, context);
   add_verify(app, context);
+  add_migrate(app, context);
   add_import_config(app, context);
   add_new(app, context);
   add_rabbitmqctl_checks(app, context);

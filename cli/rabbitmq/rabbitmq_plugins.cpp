@@ -20,13 +20,31 @@ namespace {
 
 // Ansible disables every explicitly enabled plugin that a task does not name, so only this one counts as explicit.
 constexpr std::string_view explicit_plugin = "rabbitmq_management";
-constexpr auto built_in_plugins = std::to_array<std::string_view>(
-    {"rabbitmq_auth_mechanism_ssl", "rabbitmq_consistent_hash_exchange", "rabbitmq_delayed_message_exchange",
-     "rabbitmq_event_exchange", explicit_plugin, "rabbitmq_management_agent",
-     "rabbitmq_message_deduplication", "rabbitmq_mqtt", "rabbitmq_peer_discovery_common",
-     "rabbitmq_peer_discovery_etcd", "rabbitmq_peer_discovery_k8s", "rabbitmq_prometheus",
-     "rabbitmq_random_exchange", "rabbitmq_recent_history_exchange", "rabbitmq_stomp",
-     "rabbitmq_web_dispatch", "rabbitmq_web_mqtt", "rabbitmq_web_stomp"});
+constexpr auto built_in_plugins = std::to_array<std::string_view>({"rabbitmq_auth_mechanism_ssl",
+                                                                   "rabbitmq_consistent_hash_exchange",
+                                                                   "rabbitmq_delayed_message_exchange",
+                                                                   "rabbitmq_event_exchange",
+                                                                   "rabbitmq_exchange_federation",
+                                                                   "rabbitmq_federation",
+                                                                   "rabbitmq_federation_common",
+                                                                   "rabbitmq_federation_management",
+                                                                   explicit_plugin,
+                                                                   "rabbitmq_management_agent",
+                                                                   "rabbitmq_message_deduplication",
+                                                                   "rabbitmq_mqtt",
+                                                                   "rabbitmq_peer_discovery_common",
+                                                                   "rabbitmq_peer_discovery_etcd",
+                                                                   "rabbitmq_peer_discovery_k8s",
+                                                                   "rabbitmq_prometheus",
+                                                                   "rabbitmq_queue_federation",
+                                                                   "rabbitmq_random_exchange",
+                                                                   "rabbitmq_recent_history_exchange",
+                                                                   "rabbitmq_shovel",
+                                                                   "rabbitmq_shovel_management",
+                                                                   "rabbitmq_stomp",
+                                                                   "rabbitmq_web_dispatch",
+                                                                   "rabbitmq_web_mqtt",
+                                                                   "rabbitmq_web_stomp"});
 
 struct plugin_words {
   std::vector<std::string> names;
@@ -83,6 +101,11 @@ exit_code disable_plugins(const command_context& context, const plugin_words& gi
     if (const auto setting = listen_setting_of(name); !setting.empty()) {
       context.err << "posthorn: warning: " << name << " is built in: to disable it, set " << setting
                   << " to none\n";
+      continue;
+    }
+    if (name.find("shovel") != std::string::npos || name.find("federation") != std::string::npos) {
+      context.err << "posthorn: warning: " << name
+                  << " is built in: links run until their parameters are cleared\n";
       continue;
     }
     context.err << "posthorn: warning: " << name << " is built in, and stays enabled; the settings "

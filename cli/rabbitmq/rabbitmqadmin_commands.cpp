@@ -41,7 +41,7 @@ struct compat_object {
   std::string_view name, path;
   std::string_view fields;  // of the body, beside those of the path
 };
-constexpr std::array<compat_object, 8> objects = {
+constexpr std::array<compat_object, 11> objects = {
     {{"queue", "/api/queues/{vhost}/{name}", "durable auto_delete arguments node queue_type"},
      {"exchange", "/api/exchanges/{vhost}/{name}", "type durable auto_delete internal arguments"},
      {"binding", "/api/bindings/{vhost}/e/{source}/{destination_type}/{destination}",
@@ -50,6 +50,13 @@ constexpr std::array<compat_object, 8> objects = {
      {"user", "/api/users/{name}", "password password_hash hashing_algorithm tags"},
      {"permission", "/api/permissions/{vhost}/{user}", "configure write read"},
      {"policy", "/api/policies/{vhost}/{name}", "pattern definition priority apply-to"},
+     {"parameter", "/api/parameters/{component}/{vhost}/{name}", "value"},
+     {"shovel", "/api/parameters/shovel/{vhost}/{name}",
+      "source_uri source_queue source_exchange source_exchange_routing_key destination_uri destination_queue "
+      "destination_exchange destination_exchange_routing_key ackmode reconnect_delay"},
+     {"federation_upstream", "/api/parameters/federation-upstream/{vhost}/{name}",
+      "uri ackmode reconnect_delay prefetch_count trust_user_id queue_name consumer_tag exchange_name "
+      "queue_type max_hops ttl message_ttl resource_cleanup_mode"},
      {"operator_policy", "/api/operator-policies/{vhost}/{name}", "pattern definition priority apply-to"}}};
 
 // Words that people write for those that are meant.
@@ -91,6 +98,8 @@ result<std::string> path_for(std::string_view pattern, given_values& values) {
 result<json::value> json_in(const std::string& name, const std::string& text) {
   boost::system::error_code failed;
   auto out = json::parse(text, failed);
+  // A parameter may contain a password.
+  if (failed && name == "value") return refused("the value is not JSON: " + failed.message());
   if (failed) return refused("the value of " + name + " is not JSON: " + text.substr(0, 60));
   return out;
 }
@@ -112,11 +121,36 @@ result<void> check_words(std::string_view what, std::string_view fields, const g
   return {};
 }
 
+// Turns the options of a shovel or an upstream into the body of its parameter.
+result<json::object> link_parameter_of(const given_values& values) {
+  constexpr std::pair<std::string_view, std::string_view> parts[] = {{"source-", "src-"},
+                                                                     {"destination-", "dest-"},
+                                                                     {"routing-key", "key"},
+                                                                     {"ackmode", "ack-mode"},
+                                                                     {"-name", ""}};
+  const auto not_strings = words_of("reconnect_delay prefetch_count trust_user_id max_hops ttl message_ttl");
+  json::object value;
+  for (const auto& [name, text] : values) {
+    std::string key = name == "ttl" ? "expires" : name;
+    std::replace(key.begin(), key.end(), '_', '-');
+    for (const auto& [theirs, ours] : parts) {
+      if (const auto at = key.find(theirs); at != std::string::npos) key.replace(at, theirs.size(), ours);
+    }
+    value[key] = text;
+    if (std::find(not_strings.begin(), not_strings.end(), name) == not_strings.end()) continue;
+    auto parsed = json_in(name, text);
+    if (!parsed) return parsed.error();
+    value[key] = std::move(*parsed);
+  }
+  return json::object{{"value", std::move(value)}};
+}
+
 result<json::object> body_of(const compat_object& what, const given_values& values) {
   if (const auto known = check_words(what.name, what.fields, values); !known) return known.error();
+  if (what.name == "shovel" || what.name == "federation_upstream") return link_parameter_of(values);
   json::object out;
   for (const auto& [name, value] : values) {
-    if (name == "arguments" || name == "definition" || name == "priority") {
+    if (name == "arguments" || name == "definition" || name == "priority" || name == "value") {
       auto parsed = json_in(name, value);
       if (!parsed) return parsed.error();
       out[name] = std::move(*parsed);

@@ -38,15 +38,11 @@ constexpr word_pair admin_options[] = {{"-f", "format"},
                                        {"--ssl-key-file", "key"},
                                        {"--key", "key"}};
 
-constexpr word_pair admin_objects[] = {{"queues", "queue"},
-                                       {"exchanges", "exchange"},
-                                       {"bindings", "binding"},
-                                       {"vhosts", "vhost"},
-                                       {"users", "user"},
-                                       {"permissions", "permission"},
-                                       {"policies", "policy"},
-                                       {"operator_policies", "operator_policy"},
-                                       {"connections", "connection"}};
+constexpr word_pair admin_objects[] = {{"queues", "queue"},     {"exchanges", "exchange"},
+                                       {"bindings", "binding"}, {"vhosts", "vhost"},
+                                       {"users", "user"},       {"permissions", "permission"},
+                                       {"policies", "policy"},  {"operator_policies", "operator_policy"},
+                                       {"shovels", "shovel"},   {"connections", "connection"}};
 
 // The newer grammar has these commands where the older one, or another tool, has those.
 constexpr word_pair admin_commands[] = {
@@ -54,6 +50,16 @@ constexpr word_pair admin_commands[] = {
     {"exchanges unbind", "delete binding"},
     {"declare permissions", "declare permission"},
     {"delete permissions", "delete permission"},
+    {"parameters set", "declare parameter"},
+    {"parameters clear", "delete parameter"},
+    {"shovels list_all", "list shovels"},
+    {"shovels declare_amqp091", "declare shovel"},
+    {"federation list_all_links", "list federation_links"},
+    {"federation list_all_upstreams", "list federation_upstreams"},
+    {"federation declare_upstream", "declare federation_upstream"},
+    {"federation declare_upstream_for_exchanges", "declare federation_upstream"},
+    {"federation declare_upstream_for_queues", "declare federation_upstream"},
+    {"federation delete_upstream", "delete federation_upstream"},
     {"publish message", "publish"},
     {"get messages", "get"},
     {"amqp publish", "publish"},

@@ -32,7 +32,7 @@ struct compat_list {
   bool has_titles = true;
   std::string_view protocol{};  // keeps only the connections whose protocol begins with this
 };
-constexpr std::array<compat_list, 24> lists = {
+constexpr std::array<compat_list, 29> lists = {
     {{"list_queues", "/api/queues/{vhost}", "name messages", "Listing queues for vhost {vhost} ..."},
      {"list_exchanges", "/api/exchanges/{vhost}", "name type", "Listing exchanges for vhost {vhost} ..."},
      {"list_bindings", "/api/bindings/{vhost}",
@@ -75,6 +75,19 @@ constexpr std::array<compat_list, 24> lists = {
       "Listing operator policy overrides for vhost \"{vhost}\" ..."},
      {"list_parameters", "/api/parameters", "component name value",
       "Listing runtime parameters for vhost \"{vhost}\" ..."},
+     {"shovel_status", "/api/shovels/{vhost}",
+      "name vhost type state source source_protocol source_queue source_exchange source_exchange_key "
+      "destination destination_protocol destination_queue destination_exchange destination_exchange_key "
+      "forwarded pending remaining remaining_unacked last_changed termination_reason",
+      "Listing shovels for vhost {vhost} ..."},
+     {"federation_status", "/api/federation-links{down}",
+      "id vhost upstream type exchange upstream_exchange queue upstream_queue status uri last_changed error",
+      "Listing federation links ..."},
+     {"list_shovels", "/api/shovels/{vhost}", "name vhost type state node", "Listing shovels ..."},
+     {"list_federation_links", "/api/federation-links/{vhost}", "node vhost id uri status type upstream",
+      "Listing federation links ..."},
+     {"list_federation_upstreams", "/api/parameters/federation-upstream/{vhost}", "name vhost value",
+      "Listing federation upstreams ..."},
      {"list_global_parameters", "/api/global-parameters", "name value",
       "Listing global runtime parameters ..."}}};
 
@@ -115,7 +128,7 @@ struct wishes {
   std::string vhost = "/", formatter = "table";
   std::vector<std::string> words;
   bool is_quiet = false, is_silent = false, are_used = false, of_all_vhosts = false, are_offline = false;
-  bool are_online = false, are_local = false;
+  bool are_online = false, are_local = false, are_down = false;
   bool has_json_in_text = false;  // rabbitmqctl has JSON in a text in JSON
 };
 
@@ -135,6 +148,18 @@ json::value field_of(const json::object& entry, const std::string& column) {
   return value == nullptr ? json::value{} : *value;
 }
 
+// The commands for the status of links have their own names for some fields, and "" for a missing one.
+json::value link_field_of(const json::value& entry, std::string column) {
+  constexpr std::pair<std::string_view, std::string_view> prefixes[] = {
+      {"source_", "src_"},         {"source", "src_uri"},         {"destination_", "dest_"},
+      {"destination", "dest_uri"}, {"last_changed", "timestamp"}, {"termination_reason", "reason"}};
+  for (const auto& [theirs, ours] : prefixes) {
+    if (column.starts_with(theirs)) column.replace(0, theirs.size(), ours);
+  }
+  const auto& value = part(entry, column);
+  return value.is_null() ? json::value("") : value;
+}
+
 bool is_column(const json::array& entries, const std::string& column) {
   const auto first = column.substr(0, column.find('.'));
   return at_times.find(' ' + first + ' ') != std::string_view::npos ||
@@ -147,10 +172,12 @@ bool is_column(const json::array& entries, const std::string& column) {
 std::string filled(std::string text, const wishes& wanted, const std::string& name, bool is_path) {
   const auto put = [&](std::string_view mark, const std::string& value) {
     if (const auto at = text.find(mark); at != std::string::npos)
-      text.replace(at, mark.size(), is_path && mark != "{used}" ? percent_encoded(value) : value);
+      text.replace(at, mark.size(),
+                   is_path && mark != "{used}" && mark != "{down}" ? percent_encoded(value) : value);
   };
   put("{vhost}", wanted.vhost);
   put("{name}", name);
+  put("{down}", wanted.are_down ? "/state/down" : "");
   put("{used}", wanted.are_used ? "/used" : "");
   return text;
 }
@@ -192,17 +219,20 @@ exit_code print(const command_context& context, const compat_list& what, wishes 
   }
   const auto found = entries_for(context, what, wanted, name);
   if (!found) return context.fail(found.error());
+  const bool is_of_links = std::string_view{what.name}.ends_with("_status");
+  const auto usual = words_of(what.columns);
   for (const auto& column : wanted.words) {
+    if (std::find(usual.begin(), usual.end(), column) != usual.end()) continue;
     if (found->empty() || is_column(*found, column)) continue;
     context.err << "posthorn: this list has no column '" << printable(column) << "': columns are "
                 << what.columns << " and other fields of the management API\n";
     return exit_code::wrong_usage;
   }
-  printed_list out{wanted.words.empty() ? words_of(what.columns) : wanted.words, {}};
+  printed_list out{wanted.words.empty() ? usual : wanted.words, {}};
   for (const auto& each : *found) {
     auto& row = out.rows.emplace_back();
     for (const auto& column : out.columns) {
-      row.push_back(field_of(each.get_object(), column));
+      row.push_back(is_of_links ? link_field_of(each, column) : field_of(each.get_object(), column));
       const bool is_told_as_text = wanted.has_json_in_text && (column == "definition" || column == "value");
       if (is_told_as_text) row.back() = json::serialize(row.back());
     }
@@ -243,6 +273,8 @@ void add_rabbitmqctl_lists(CLI::App& app, command_context& context) {
     command->add_flag("--json-in-text", wanted->has_json_in_text)->group("");
     if (std::string_view{what.path}.ends_with("{used}"))
       command->add_flag("--used", wanted->are_used, "Only features that are in use");
+    if (std::string_view{what.path}.ends_with("{down}"))
+      command->add_flag("--only-down", wanted->are_down, "Only links that are down");
     command->callback([&context, what, wanted] {
       context.action = [&context, what, wanted] { return print(context, what, *wanted); };
     });

@@ -94,7 +94,8 @@ constexpr auto by_their_names =
 
 constexpr std::string_view no_stream_protocol =
     "streams are read and written over AMQP: list_connections, list_consumers";
-constexpr std::string_view no_plugins = "there are no plugins: all features are built in";
+constexpr std::string_view link_advice =
+    "`posthorn links` lists shovels and federation links, and set_parameter creates them";
 constexpr std::string_view built_in = "there are no plugins: `posthorn plugins list` shows what is built in";
 constexpr auto advices = std::to_array<translation>(
     {{"stop", "stop the process with systemctl stop posthorn; stop_app stops the node but keeps the process"},
@@ -114,8 +115,8 @@ constexpr auto advices = std::to_array<translation>(
      {"enable", built_in},
      {"disable", built_in},
      {"is_enabled", built_in},
-     {"shovels", no_plugins},
-     {"federation", no_plugins},
+     {"shovels", link_advice},
+     {"federation", link_advice},
      {"feature_flags", "list_feature_flags shows them; all are enabled"},
      {"log_tail", "the log goes to standard error: journalctl -u posthorn -n 50"},
      {"log_tail_stream", "the log goes to standard error: journalctl -u posthorn -f"},
@@ -166,6 +167,10 @@ bool has(const All& all, std::string_view word) {
   return std::find(all.begin(), all.end(), word) != all.end();
 }
 
+bool is_list_command(std::string_view word) {
+  return word.starts_with("list_") || word == "shovel_status" || word == "federation_status";
+}
+
 // Where the command stands; the end: there is none.
 std::size_t command_in(const std::vector<std::string>& arguments) {
   for (std::size_t i = 0; i < arguments.size(); ++i) {
@@ -177,9 +182,22 @@ std::size_t command_in(const std::vector<std::string>& arguments) {
 
 // `list connections user state`, as rabbitmqadmin has it. `list queues` without columns and format is a command of our own.
 bool lists_otherwise(const std::vector<std::string>& arguments, std::size_t at) {
-  constexpr std::array<std::string_view, 13> kinds = {
-      "nodes",  "exchanges",   "bindings", "connections",       "channels",   "consumers",        "users",
-      "vhosts", "permissions", "policies", "operator_policies", "parameters", "global_parameters"};
+  constexpr std::array<std::string_view, 16> kinds = {"nodes",
+                                                      "exchanges",
+                                                      "bindings",
+                                                      "connections",
+                                                      "channels",
+                                                      "consumers",
+                                                      "users",
+                                                      "vhosts",
+                                                      "permissions",
+                                                      "policies",
+                                                      "operator_policies",
+                                                      "parameters",
+                                                      "global_parameters",
+                                                      "shovels",
+                                                      "federation_links",
+                                                      "federation_upstreams"};
   if (arguments[at] != "queues") return has(kinds, arguments[at]);
   return has(arguments, "--formatter") || (at + 1 < arguments.size() && !arguments[at + 1].starts_with('-'));
 }
@@ -277,7 +295,7 @@ std::vector<std::string> in_own_words(std::vector<std::string> arguments) {
   }
   if (arguments[at] == "close_all_user_connections") put_user_behind_command(arguments, at);
   if (translate(arguments, at, translations)) return own_options(std::move(arguments));
-  if (const bool is_list = arguments[at].starts_with("list_"); is_list || has(node_verbs, arguments[at])) {
+  if (const bool is_list = is_list_command(arguments[at]); is_list || has(node_verbs, arguments[at])) {
     // Its options may stand before it.
     const auto command = arguments.begin() + static_cast<std::ptrdiff_t>(at);
     std::rotate(arguments.begin(), command, command + 1);
@@ -304,7 +322,7 @@ std::vector<std::string> arguments_of(std::string_view program, std::vector<std:
   }
   const auto at = command_in(arguments);
   if (!program.starts_with("rabbitmq") || at == arguments.size()) return arguments;
-  const bool is_list = arguments[at].starts_with("list_");
+  const bool is_list = is_list_command(arguments[at]);
   const auto names_whose = [](const std::string& word) {
     return word == "-p" || word == "--global" || word.starts_with("--vhost");
   };
@@ -337,6 +355,8 @@ int exit_code_of(std::string_view program, const std::vector<std::string>& argum
                             {"is_", "", not_so},
                             {"wait", "", not_so},
                             {"quorum_status", "", not_so},
+                            {"restart_", "", not_so},
+                            {"delete_shovel", "", not_so},
                             {"", "the node is stopped", wrong_usage},
                             {"", "give stop_app first", wrong_usage},
                             {"", "no virtual host", bad_value},

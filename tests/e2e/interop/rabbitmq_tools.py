@@ -180,7 +180,7 @@ def test_commands_of_setup_scripts(t):
     typed(t, node, f"rabbitmqctl wait --pid {node.process.pid}", 69, "is not running")
     typed(t, node, "rabbitmq-plugins enable --offline rabbitmq_management rabbitmq_prometheus; rabbitmq-plugins disable rabbitmq_mqtt")
     equal(typed(t, node, "rabbitmq-plugins list -E -m"), "rabbitmq_management\n")
-    typed(t, node, "rabbitmq-plugins enable rabbitmq_management rabbitmq_shovel", 70, "does not have rabbitmq_shovel")
+    typed(t, node, "rabbitmq-plugins enable rabbitmq_shovel rabbitmq_federation rabbitmq_top", 70, "does not have rabbitmq_top,")
     typed(t, node, "rabbitmq-plugins disable rabbitmq_prometheus", 0, "stays enabled")
     typed(t, node, "rabbitmq-plugins enable rabbitmq_mqtt rabbitmq_web_stomp", 0, "unless web_stomp.listen names")
 
@@ -221,7 +221,7 @@ def test_limits_and_operator_policies_are_parameters(t):
 def test_a_folder_of_definitions_is_read_and_its_links_are_named(t):
     folder = pathlib.Path(t.directory, "definitions.d")
     folder.mkdir()
-    links = [{"vhost": "shop", "component": component, "name": name, "value": {"uri": "amqp://anna:hidden@west"}}
+    links = [{"vhost": "shop", "component": component, "name": name, "value": {"uri": "amqp://anna:hidden@127.0.0.1:no-port"}}
              for component, name in (("shovel", "move"), ("federation-upstream", "west"))]
     (folder / "20-links.json").write_text(json.dumps({"parameters": links}), encoding="ascii")
     (folder / "10-hosts.json").write_text(json.dumps({"vhosts": [{"name": "shop"}]}), encoding="ascii")
