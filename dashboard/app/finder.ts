@@ -23,6 +23,8 @@ export function ordersOfPages(): Found[] {
     ['New user', '/access?do=new', isAdministrator.value],
     ['New virtual host', '/access?see=vhosts&do=new', isAdministrator.value],
     ['New policy', '/policies?do=new', isPolicymaker.value],
+    ['New shovel', '/links?do=shovel', isPolicymaker.value],
+    ['New federation upstream', '/links?do=upstream', isPolicymaker.value],
     ['Import definitions', '/policies?do=import', isAdministrator.value],
     ['Alarm drill', '/events?do=drill', isAdministrator.value],
   ];

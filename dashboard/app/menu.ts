@@ -1,6 +1,6 @@
 // The pages that there are, and who sees them.
 
-import { isAdministrator, isMonitoring } from './session';
+import { isAdministrator, isMonitoring, isPolicymaker } from './session';
 
 export interface Entry {
   path: string;
@@ -25,6 +25,7 @@ export const entries: (Entry | null)[] = [
   { path: '/workflows', name: 'Workflows', key: 'w', isSeen: monitoring },
   null,
   { path: '/cluster', name: 'Cluster', key: 'n', isSeen: monitoring },
+  { path: '/links', name: 'Links', key: 'l', isSeen: () => isMonitoring.value || isPolicymaker.value },
   { path: '/access', name: 'Access', key: 'a', isSeen: () => isAdministrator.value },
   { path: '/policies', name: 'Policies', key: 'p', isSeen: all },
   { path: '/events', name: 'Events', key: 'v', isSeen: monitoring },

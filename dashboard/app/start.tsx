@@ -20,7 +20,7 @@ import { reasonOf } from './api';
 import { startKeys } from './keys';
 import { startNews } from './news';
 import { address, names, startRouter } from './router';
-import { isAdministrator, isMonitoring, loadSession, me } from './session';
+import { isAdministrator, isMonitoring, isPolicymaker, loadSession, me } from './session';
 import { Shell } from './shell';
 
 const failure = signal('');
@@ -62,6 +62,7 @@ const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
 const Workflows = later(() => tables().then(module => module.Workflows));
 const Flow = later(() => tables().then(module => module.Flow));
+const Links = later(() => tables().then(module => module.Links));
 const Cluster = later(() => tables().then(module => module.Cluster));
 const Access = later(() => tables().then(module => module.AccessPage));
 const Policies = later(() => tables().then(module => module.Policies));
@@ -94,6 +95,8 @@ function Page() {
       return needs('monitoring', 'Durable actors', Actors);
     case 'workflows':
       return needs('monitoring', 'Workflows', Workflows);
+    case 'links':
+      return isPolicymaker.value ? <Links /> : needs('monitoring', 'Links', Links);
     case 'cluster':
       return needs('monitoring', 'Cluster', Cluster);
     case 'access':

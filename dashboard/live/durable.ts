@@ -90,4 +90,4 @@ export function useFailures(): (path: string) => Failure | undefined {
 }
 
 /** The node's own actors take no messages from users. `name` is that of an actor or a kind. */
-export const isInternal = (name: string): boolean => name.split('/')[0] === 'amq.mqtt';
+export const isInternal = (name: string): boolean => /^amq\.(mqtt|link)(\/|$)/.test(name);

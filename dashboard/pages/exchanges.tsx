@@ -57,6 +57,7 @@ const typeWords: Record<string, string> = {
   'x-recent-history': 'to all bindings; new bindings receive the most recent messages',
   'x-delayed-message': 'to its bindings after its delay',
   'x-message-deduplication': 'to all bindings, unless it is a duplicate',
+  'x-federation-upstream': 'to a downstream broker, unless it has been there or has used up its hops',
 };
 
 function traits(one: Declared): string {
@@ -430,9 +431,11 @@ function NewExchange({ vhost }: { vhost: string }) {
       <label class="field">
         <span>Type</span>
         <select value={type} onChange={event => setType(event.currentTarget.value)}>
-          {Object.keys(typeWords).map(one => (
-            <option key={one}>{one}</option>
-          ))}
+          {Object.keys(typeWords)
+            .filter(one => one !== 'x-federation-upstream')
+            .map(one => (
+              <option key={one}>{one}</option>
+            ))}
         </select>
       </label>
       <p class="hint">A message goes {typeWords[type]}.</p>

@@ -1,5 +1,7 @@
 // Places the boxes and lines of the flow map. An x is a percentage of the width, and a y is in pixels.
 
+import type { Link } from '../live/links';
+
 export interface Box {
   role: 'publisher' | 'actor' | 'exchange' | 'queue' | 'consumer';
   /** An object has a name and a virtual host, and a group has a pattern. */
@@ -13,6 +15,8 @@ export interface Box {
   failures?: number;
   activity?: boolean;
   stream?: boolean;
+  /** The publisher or consumer is an end of this link. */
+  link?: Link;
 }
 
 export interface Edge {

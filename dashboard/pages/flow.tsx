@@ -5,13 +5,16 @@ import { useMemo, useState } from 'preact/hooks';
 import { ask } from '../app/api';
 import { address, link, setQuery } from '../app/router';
 import { chosenNode } from '../app/scope';
+import { briefError, endText, hasProblem, type Link } from '../live/links';
 import { usePoll } from '../live/polled';
 import { Filter, filterOf } from '../parts/filter';
+import { LinkState } from '../parts/link-state';
 import { mqttSubscribers } from '../parts/queue-link';
 import { Shape } from '../parts/shapes';
 import { Answer, Empty } from '../parts/states';
 import { count, counted, printable, rate, trend } from '../parts/words';
 import { type Box, boxHeight, type Edge, layOut } from './flow-layout';
+import { withLinks } from './flow-links';
 
 interface FlowMap {
   boxes: Box[];
@@ -19,6 +22,8 @@ interface FlowMap {
   starting: boolean;
   refresh_ms: number;
   notes: string[];
+  /** The number of links that have no box. */
+  omitted: number;
 }
 
 /** The heading of each role, and the word for a member of its groups. */
@@ -33,15 +38,17 @@ const roles = {
 const queryOf = (values: Record<string, string | null | undefined>) =>
   `?${new URLSearchParams(Object.entries(values).filter((entry): entry is [string, string] => !!entry[1]))}`;
 
-const keyOf = (box: Box) => [box.role, box.vhost, box.name, box.pattern].join('\n');
+const keyOf = (box: Box) => [box.role, box.vhost, box.name, box.pattern, box.link?.id, box.link?.node].join('\n');
 
-function titleOf({ name, vhost, pattern, role }: Box): string {
+function titleOf({ name, vhost, pattern, role, link: via }: Box): string {
+  if (via) return printable(`${via.kind === 'shovel' ? 'Shovel' : 'Upstream'} ${name}`);
   if (pattern === '*') return `Other ${roles[role][0].toLowerCase()}`;
   const title = role === 'queue' && name === mqttSubscribers.name ? mqttSubscribers.title : name;
   return printable(pattern ?? (vhost === '/' ? title! : `${title} (${vhost})`));
 }
 
-function hrefOf({ role, name, vhost = '/', pattern, stream }: Box): string {
+function hrefOf({ role, name, vhost = '/', pattern, stream, link: via }: Box): string {
+  if (via) return `/links${queryOf({ name })}`;
   if (name === mqttSubscribers.name && role === 'queue') return mqttSubscribers.href;
   if (name && role === 'queue') return link(stream ? 'streams' : 'queues', vhost, name);
   if (name && role === 'exchange') return link('exchanges', vhost, name);
@@ -53,18 +60,28 @@ function hrefOf({ role, name, vhost = '/', pattern, stream }: Box): string {
 const pilesUp = ({ role, waiting, growth, count: members }: Box) =>
   role !== 'exchange' && waiting + 60 * growth > 0 && waiting >= Math.max(100, members * (growth < 0.5 ? 100 : 10));
 
+const classOf = (box: Box): string =>
+  `flow-box ${pilesUp(box) || box.link?.state === 'blocked' ? 'piles' : box.link?.state === 'down' ? 'link-down' : ''}`;
+
 function waitingIn({ waiting, name, activity, stream }: Box): string {
   if (name && activity) return `${counted(waiting, 'call')} open`;
   return `${count(waiting)} ${name && stream ? 'behind' : 'waiting'}`;
 }
 
 function troubleOf(box: Box): string {
+  if (box.link) return hasProblem(box.link) ? printable(briefError(box.link)) : '';
   const isUnread = box.consumers === 0 && box.waiting > 0;
   const failures = box.failures! >= 0.05 && `${rate(box.failures!)} failures/s`;
   return [trend(box.waiting, box.growth), isUnread && 'no consumer', failures].filter(Boolean).join(', ');
 }
 
 function aboutOf(box: Box): string {
+  if (box.link) {
+    const { source, destination } = box.link;
+    return printable(
+      box.role === 'publisher' ? `from ${endText(box.link, source)}` : `to ${endText(box.link, destination)}`,
+    );
+  }
   const isClient = roles[box.role][1] === 'connection';
   if (box.count > 0 && (box.pattern || isClient)) return counted(box.count, roles[box.role][1]);
   if (box.name && box.activity) return 'activity';
@@ -79,6 +96,13 @@ function Facts({ box }: { box: Box }) {
     box.waiting > 0 || (box.role === 'queue' && box.name !== mqttSubscribers.name) || box.role === 'actor';
   return (
     <>
+      {box.link && (
+        <span>
+          <LinkState of={box.link} />
+          {box.link.state === 'running' && `, ${rate(box.link.rate)}/s`}
+          {box.link.lag !== null && `, lag ${count(box.link.lag)}`}{' '}
+        </span>
+      )}
       {hasBacklog && (
         <span class="backlog">
           {pilesUp(box) && <Shape kind="trying" word="Piles up:" />} {waitingIn(box)}{' '}
@@ -120,7 +144,7 @@ function Picture({ map: { boxes, edges, starting } }: { map: FlowMap }) {
                       key={keyOf(box)}
                       href={hrefOf(box)}
                       title={`${titleOf(box)}\n${[aboutOf(box), troubleOf(box)].join(' ')}`}
-                      class={`flow-box ${box.pattern ? 'many' : ''} ${pilesUp(box) ? 'piles' : ''}`}
+                      class={`${classOf(box)} ${box.pattern ? 'many' : ''}`}
                       style={{
                         left: `${places[at]!.x}%`,
                         top: `${places[at]!.y}px`,
@@ -182,7 +206,7 @@ function List({ map: { boxes, edges, starting } }: { map: FlowMap }) {
               <h3>{heading}</h3>
               <ul>
                 {members.map(box => (
-                  <li key={keyOf(box)} class={`flow-box ${pilesUp(box) ? 'piles' : ''}`}>
+                  <li key={keyOf(box)} class={classOf(box)}>
                     <a href={hrefOf(box)}>{titleOf(box)}</a> <Facts box={box} />
                     <ul>
                       {ways('from', 'to', 'from', box)}
@@ -214,13 +238,37 @@ function Piles({ boxes }: { boxes: Box[] }) {
   );
 }
 
+/** A box of the map is too small for a whole error. */
+function LinkProblems({ map: { boxes, omitted } }: { map: FlowMap }) {
+  const troubled = new Map(boxes.filter(box => box.link && hasProblem(box.link)).map(box => [titleOf(box), box]));
+  if (troubled.size + omitted === 0) return null;
+  return (
+    <div class="flow-piles">
+      {[...troubled].slice(0, 3).map(([title, box]) => (
+        <a key={title} href={hrefOf(box)} class={classOf(box)}>
+          <b>{title}</b> <Facts box={box} />
+        </a>
+      ))}
+      {omitted > 0 && <a href="/links">{counted(omitted, 'more link')}</a>}
+    </div>
+  );
+}
+
 /** The node says how often its map is renewed: less often if it is large. */
-function useFlow(path: string) {
+function useFlow(node: string | null, role: string | null, name: string) {
+  const path = `/api/flow${queryOf({ node, role, name })}`;
   let last: FlowMap;
   let due = 0;
   const read = async (signal: AbortSignal) => {
     if (Date.now() >= due) {
-      last = await ask<FlowMap>('GET', path, undefined, { signal });
+      const [map, links] = await Promise.all([
+        ask<Omit<FlowMap, 'omitted'>>('GET', path, undefined, { signal }),
+        // Behind a load balancer, a node of an older release may get this request.
+        ask<Link[]>('GET', `/api/links${queryOf({ node })}`, undefined, { signal }).catch(error =>
+          error.status === 404 ? [] : Promise.reject(error),
+        ),
+      ]);
+      last = { ...map, ...withLinks(map, links, name) };
       due = Date.now() + last.refresh_ms - 100;
     }
     return last;
@@ -233,7 +281,7 @@ export function Flow() {
   const role = query.get('role');
   const name = filterOf();
   const view = query.get('view');
-  const answer = useFlow(`/api/flow${queryOf({ node: chosenNode.value, role, name })}`);
+  const answer = useFlow(chosenNode.value, role, name);
   return (
     <div class={`flow ${view === 'list' ? 'as-list' : ''}`}>
       <div class="bar">
@@ -262,6 +310,7 @@ export function Flow() {
             {map.boxes.length > 0 ? (
               <>
                 <Piles boxes={map.boxes} />
+                <LinkProblems map={map} />
                 <Picture map={map} />
                 <List map={map} />
               </>

@@ -8,6 +8,7 @@ export { ConnectionPage, Connections } from './connections';
 export { Events } from './events';
 export { ExchangePage, Exchanges } from './exchanges';
 export { Flow } from './flow';
+export { Links } from './links';
 export { Policies } from './policies';
 export { Queue } from './queue';
 export { Queues } from './queues';

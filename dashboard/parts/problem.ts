@@ -147,6 +147,14 @@ function tellOfNode(problem: Problem): ToldProblem {
         detail,
       };
     }
+    case 'link':
+      return {
+        ...seen,
+        title: `${many ? `${count(problem.count!)} links are` : 'A link is'} not forwarding messages`,
+        detail,
+        href: '/links',
+        look: 'See the links',
+      };
     case 'journal':
       return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
     case 'restarts_low':
@@ -215,6 +223,7 @@ export function summary(problems: Problem[]): string {
     sum('damaged') > 0 && `${counted(sum('damaged'), 'queue')} ${sum('damaged') === 1 ? 'is' : 'are'} damaged`,
     ended > 0 && `${counted(ended, 'actor')} failed permanently`,
     trying > 0 && `${ended > 0 ? count(trying) : counted(trying, 'actor')} ${trying === 1 ? 'is' : 'are'} retrying`,
+    sum('link') > 0 && `${counted(sum('link'), 'link')} down or blocked`,
     piled > 0 && `backlog in ${counted(piled, 'queue')}`,
     sum('dead_letters') > 0 && 'dead letters are waiting',
   ].filter(part => part !== false);
