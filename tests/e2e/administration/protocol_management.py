@@ -94,6 +94,7 @@ def test_metrics_count_each_protocol(t):
         for protocol, value in zip(("amqp091", "mqtt", "stomp"), (0, *values)):
             line = f'{name}{{protocol="{protocol}"}} {value}'
             poll(line, lambda line=line: line in node.http_get("/metrics", WAIT)[1].splitlines())
+    poll("the total includes deliveries that pass no queue", lambda: door(node).ask("GET", "overview")["message_stats"]["deliver_get"] == 6)
     attempts = "auth/attempts/" + door(node).ask("GET", "overview")["node"]
     equal([each["protocol"] for each in door(node).ask("GET", attempts) if each["auth_attempts_failed"]], ["mqtt", "stomp"])
     door(node).ask("DELETE", attempts, status=204)
