@@ -72,6 +72,7 @@ class vhost_port;
 class access_port;
 class channel_limit;
 class delivery_lease;
+struct link_request;
 struct outgoing;
 
 // A request carries a token of its asker's, and the answer carries it back. Answers are messages of their own rather
@@ -102,7 +103,8 @@ struct consume {
   consumer_spec consumer;
   bool exclusive = false;
   std::shared_ptr<const stream_reading> reading{};  // what only a stream looks at; null: the next messages
-  std::shared_ptr<channel_limit> limit{};  // that its channel has for all of its consumers; null: none
+  std::shared_ptr<channel_limit> limit{};      // that its channel has for all of its consumers; null: none
+  std::shared_ptr<const link_request> link{};  // Null unless it gets parcels: broker/queues/link_parcels.hpp.
 };
 // The channel of these consumers has a limit for all of them from now on. Answered when what they hold counts in it.
 struct share_limit {

@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_links() const noexcept {
+  constexpr std::uint16_t links_protocol = 8;
+  return schema == nullptr || schema->protocol() >= links_protocol;
+}
+
 bool node_context::members_support_gateways() const noexcept {
   constexpr std::uint16_t gateways_protocol = 7;
   return schema == nullptr || schema->protocol() >= gateways_protocol;

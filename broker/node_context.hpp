@@ -74,6 +74,7 @@ struct node_counters {
   }
 };
 
+struct link_reports;
 struct supervision_event;
 class direct_answers;
 class simulation;
@@ -160,6 +161,8 @@ struct node_context {
   // Returns true if every member supports MQTT, STOMP, selectors, browsing and scheduled delivery. That is always
   // so on a standalone node, and once true it stays true.
   [[nodiscard]] bool members_support_gateways() const noexcept;
+  // The same for shovels and federation.
+  [[nodiscard]] bool members_support_links() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 
@@ -204,6 +207,9 @@ struct node_context {
 
   // Set by the AMQP door while it is open.
   std::atomic<std::shared_ptr<const direct_answers>> answers;
+
+  // Null while no shovel or federation link runs here: broker/link_reports.hpp.
+  std::atomic<std::shared_ptr<const link_reports>> links;
 
   problem_list problems;  // with the actors
   // A door that has a certificate says here when that ends, in milliseconds since 1970; 0: none has.

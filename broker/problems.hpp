@@ -44,6 +44,7 @@ enum class problem_kind : std::uint8_t {
   certificate,       // the node's certificate expires within 14 days
   poison_message,    // a message was dead-lettered because its handler crashed the node
   workflow_stopped,  // the code of a workflow has thrown, or does not match the history of a run
+  link,              // a shovel or a federation link is down or blocked
 };
 inline constexpr std::array all_problem_kinds{
     problem_kind::journal,       problem_kind::memory,         problem_kind::disk,
@@ -52,7 +53,8 @@ inline constexpr std::array all_problem_kinds{
     problem_kind::handler_stuck, problem_kind::failing,        problem_kind::unknown_type,
     problem_kind::nobody_takes,  problem_kind::stuck,          problem_kind::filling,
     problem_kind::growing,       problem_kind::outbox,         problem_kind::dead_letters,
-    problem_kind::certificate,   problem_kind::poison_message, problem_kind::workflow_stopped};
+    problem_kind::certificate,   problem_kind::poison_message, problem_kind::workflow_stopped,
+    problem_kind::link};
 // Returns the enumerator's name, such as "given_up".
 [[nodiscard]] std::string_view to_string(problem_kind) noexcept;
 

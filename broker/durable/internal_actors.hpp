@@ -5,13 +5,14 @@
 
 namespace posthorn {
 
-inline constexpr std::string_view mqtt_kind = "amq.mqtt";
+inline constexpr std::string_view mqtt_kind = "amq.mqtt", link_kind_name = "amq.link";
 // Routes and reports show the connected MQTT subscribers as a queue of this name.
 inline constexpr std::string_view mqtt_subscribers_queue = "amq.mqtt.subscribers";
 
 // `name` is that of an actor or of a kind.
 [[nodiscard]] constexpr bool is_internal_actor(std::string_view name) noexcept {
-  return name.substr(0, name.find('/')) == mqtt_kind;
+  const auto kind = name.substr(0, name.find('/'));
+  return kind == mqtt_kind || kind == link_kind_name;
 }
 
 }  // namespace posthorn

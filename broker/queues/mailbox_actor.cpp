@@ -2,7 +2,9 @@
 
 #include "base/fault_injection.hpp"
 #include "broker/queues/channel_limit.hpp"
+#include "broker/queues/link_parcels.hpp"
 #include "broker/queues/removed_queue.hpp"
+#include "mailbox/queue/reserved_parcels.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -219,6 +221,7 @@ void mailbox_actor::handle(journal_lead_lost&) {
 
 void mailbox_actor::forget_everything() {
   records_.reset();
+  parcels_.reset();
   box_ = mailbox{false, {}};
   noted_.clear();
   limits_.take_room();  // nobody is left to have some
@@ -253,8 +256,8 @@ bool mailbox_actor::defers_write() {
 
 bool mailbox_actor::only_publishers_wait() const noexcept {
   return !box_.waits_for_memory() && purges_.empty() && unsettled_.empty() && noted_.empty() &&
-         next_.empty() && !records_ && !repairs_ && !writer_.is_finishing() && port_.path.empty() &&
-         port_.retires == queue_port::retirement::none;
+         next_.empty() && !records_ && !repairs_ && !parcels_ && !writer_.is_finishing() &&
+         port_.path.empty() && port_.retires == queue_port::retirement::none;
 }
 
 void mailbox_actor::write() {
@@ -283,6 +286,9 @@ void mailbox_actor::write() {
     records_->add_to(with, box_.settled_by_batch());
   if (repairs_) [[unlikely]]
     repairs_->on_batch_taken();
+  if (parcels_) [[unlikely]] {
+    if (const auto record = parcels_->take_record()) write_parcels(port_, *record, with);
+  }
   if (with.empty() && needs_no_answer(batch)) return writer_.write_unawaited(std::move(batch));
   writer_.write(std::move(batch), std::move(with));
 }
@@ -310,6 +316,8 @@ void mailbox_actor::handle(journal_written&) {
   release_noted(batch_count_);
   if (repairs_) [[unlikely]]
     repairs_->on_batch_answered(true);
+  if (parcels_) [[unlikely]]
+    parcels_->on_recorded(true);
   answer_purges();
   run();
 }
@@ -327,6 +335,7 @@ void mailbox_actor::handle(journal_unwritten& message) {
   box_.on_not_committed(std::move(message.batch), fx());
   release_noted(UINT64_MAX);
   if (repairs_) repairs_->on_batch_answered(message.with_written);
+  if (parcels_) parcels_->on_recorded(message.with_written);
   if (erased) answer_purges();
   for (auto& p : purges_) p.sent = false;
   if (writer_.is_finishing() && !box_.has_unsent_erasures() && next_.empty()) {
@@ -358,6 +367,8 @@ void mailbox_actor::run(std::int64_t now) {
   if (repairs_) [[unlikely]]
     repairs_->go_on(fx());
   dispatch(now);
+  if (parcels_) [[unlikely]]
+    collect_parcels();
   hold_back_noted();
   take_effects(now);
   fault_site("mailbox.dispatched", port_.described);
@@ -367,6 +378,12 @@ void mailbox_actor::run(std::int64_t now) {
   write();
   publish_counts(now);
   end_run(now);
+}
+
+void mailbox_actor::collect_parcels() {
+  const auto uncounted = parcels_->collect(fx());
+  node_.counters.delivered->inc(static_cast<std::int64_t>(uncounted));
+  port_.figures().add(queue_event::delivered, uncounted);
 }
 
 void mailbox_actor::load() {
@@ -432,6 +449,8 @@ void mailbox_actor::publish_lengths() {
   port_.dead_waiting.store(box_.waiting_dead_count(), std::memory_order_relaxed);
   port_.consumers.store(box_.consumer_count(), std::memory_order_relaxed);
   port_.ready_size.store(box_.ready_size(), std::memory_order_relaxed);
+  if (port_.is_federated.load(std::memory_order_relaxed)) [[unlikely]]
+    port_.is_starved = box_.has_starved_consumer();
   stored_.set(box_.whole_count(), box_.whole_size());
   const auto next = box_.next_in_turn();
   if (next) arrivals_.forget_before(*next);

@@ -36,6 +36,8 @@ namespace posthorn {
 // After a handler was left in the middle, on its thread: the next one starts with nothing left over.
 void drop_unfinished_effects();
 
+class reserved_parcels;
+
 class mailbox_actor : public salvageable_logic {
 public:
   mailbox_actor(queue_port& port, const recovered_mailbox& recovered);
@@ -153,9 +155,10 @@ protected:
   std::int64_t last_used_;  // milliseconds since 1970
   arrival_times arrivals_;
   head_timestamp head_timestamp_;
-  std::unique_ptr<mailbox_repairs> repairs_;  // null until an operator gives an order
-  std::unique_ptr<leader_records> records_;   // null: the mailbox is not replicated
-  bool is_linger_armed_ = false;              // a `linger_tick` will come
+  std::unique_ptr<mailbox_repairs> repairs_;   // null until an operator gives an order
+  std::unique_ptr<leader_records> records_;    // null: the mailbox is not replicated
+  std::unique_ptr<reserved_parcels> parcels_;  // null until a link consumes from the queue
+  bool is_linger_armed_ = false;               // a `linger_tick` will come
   bool removed_ = false;
 
 private:
@@ -175,6 +178,7 @@ private:
   void release_noted(std::uint64_t batch) {
     if (noted_.release(fx(), batch)) hand_over();
   }
+  void collect_parcels();
   void dispatch_plain(std::int64_t now);
   void dispatch_with_selectors(std::int64_t now);
   [[nodiscard]] bool lingers();

@@ -7,11 +7,13 @@
 #include "broker/queues/channel_limit.hpp"
 #include "broker/queues/claims.hpp"
 #include "broker/queues/leader_requests.hpp"
+#include "broker/queues/link_parcels.hpp"
 #include "broker/queues/mailbox_actor.hpp"
 #include "broker/queues/share_queues.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/vhost.hpp"
 #include "mailbox/queue/browser.hpp"
+#include "mailbox/queue/reserved_parcels.hpp"
 #include "persist/replicas/replicas.hpp"
 
 #include <algorithm>
@@ -28,7 +30,8 @@ namespace {
 
 class queue_actor final : public mailbox_actor {
 public:
-  queue_actor(queue_port& port, const recovered_mailbox& recovered) : mailbox_actor{port, recovered} {
+  queue_actor(queue_port& port, const recovered_mailbox& recovered)
+      : mailbox_actor{port, recovered}, stored_parcels_{read_stored_parcels(port, recovered)} {
     if (!records_) return;
     requests_ = std::make_unique<leader_requests>(port);
     had_consumer_ = records_->had_consumer();
@@ -40,7 +43,9 @@ public:
   void begin(worker_actor::pointer self, bool) override {
     if (!begin_work(self)) return;
     peers_.watch_all(self_);
-    if (is_open()) run();
+    if (!is_open()) return;
+    restore_parcels();
+    run();
   }
 
   void on(queue_message& message) override {
@@ -62,6 +67,7 @@ public:
       is_linger_armed_ = false;
     } else if (t.number == expiry_tick) {
       on_expiry_tick();
+      if (parcels_) parcels_->release_detached(node_.now() - reserved_parcels::abandoned_after.count());
       if (const auto unused = unused_at(); unused && node_.now() >= *unused) ask_for_removal();
     }
     run();
@@ -112,13 +118,17 @@ private:
   void end_run(std::int64_t now) override {
     if (!browsers_.empty()) [[unlikely]]
       serve_browsers(now);
+    if (parcels_) [[unlikely]] {
+      for (const auto id : parcels_->finished_consumers()) end_link_consumer(id);
+      arm_expiry(now, parcels_->next_abandoned_at());
+    }
     // They hear of it behind all that they still got.
     if (!late_.empty()) [[unlikely]] {
       for (const auto id : std::exchange(late_, {})) tell_timeout(id);
     }
     constexpr std::uint64_t few = 8;
     const bool hands_out_little = box_.ready_count() <= few || box_.consumer_count() == 0;
-    port_.is_brief.store(hands_out_little && !box_.may_load() && browsers_.empty(),
+    port_.is_brief.store(hands_out_little && !box_.may_load() && browsers_.empty() && !parcels_,
                          std::memory_order_relaxed);
   }
 
@@ -149,6 +159,8 @@ private:
     node_.tracer.on_answers(message);
     for (const auto& a : message.answers) {
       if (a.holder == watched_.by) look_for_watched(a);
+      if (parcels_) [[unlikely]]
+        acknowledge_parcels(a);
       switch (a.how) {
         case outcome::acknowledged:
           box_.acknowledge(a.holder, a.which, fx());
@@ -165,7 +177,9 @@ private:
       if (comes_back(a.how) && &a != &message.answers.back()) dispatch(node_.now());
     }
     fault_site("mailbox.answered", port_.described);
-    for (const auto& g : message.grants) box_.grant(g.to, g.bytes);
+    for (const auto& g : message.grants) {
+      if (!parcels_ || !parcels_->serves(g.to)) box_.grant(g.to, g.bytes);
+    }
     for (auto& one : browsers_) {
       for (const auto& g : message.grants) one.spec.credit += g.to == one.spec.id ? g.bytes : 0;
     }
@@ -257,6 +271,11 @@ private:
   void handle(consume& request) {
     if (!deletions_.empty() && is_share_queue(origin_.name))
       return refuse(request, refusal::kind::not_found, port_.described + " is being deleted");
+    if (request.link && !parcels().has_capacity_for(request.link->link)) {
+      return refuse(request, refusal::kind::precondition_failed,
+                    port_.described + " has reached its limit of " +
+                        std::to_string(reserved_parcels::links_max) + " links");
+    }
     if (!enter(request))
       return refuse(request, refusal::kind::access_refused, port_.described + " in exclusive use");
     fault_site("mailbox.consumer_added", port_.described);
@@ -270,6 +289,7 @@ private:
       add_browser(request);
       return true;
     }
+    if (request.link) return enter_link(request);
     const bool exclusive = request.exclusive && !port_.is_quorum;  // a quorum queue ignores it [amqp 38]
     const bool taken =
         exclusive_consumer_ || (exclusive && (box_.consumer_count() > 0 || rules_->single_active));
@@ -277,11 +297,15 @@ private:
     if (exclusive) exclusive_consumer_ = request.consumer.id;
     auto& consumer = peers_.enter(self_, request);
     consumer.acknowledges = request.consumer.acknowledges && !request.consumer.is_answered_by_proxy;
-    had_consumer_ = true;
-    if (records_ && origin_.auto_delete) records_->note_consumer();
+    note_consumer();
     if (request.limit) request.consumer.group = limits_.group_of(request.limit);
     box_.add_consumer(request.consumer);
     return true;
+  }
+
+  void note_consumer() {
+    had_consumer_ = true;
+    if (records_ && origin_.auto_delete) records_->note_consumer();
   }
 
   void handle(share_limit& request) {
@@ -348,6 +372,7 @@ private:
 
   void forget_consumer(consumer_id id) {
     std::erase_if(browsers_, [id](const queue_browser& one) { return one.spec.id == id; });
+    if (parcels_) parcels_->detach(id, node_.now());
     if (watched_.by == id) watched_ = {};
     last_used_ = node_.now();
     if (exclusive_consumer_ == id) exclusive_consumer_.reset();
@@ -394,6 +419,46 @@ private:
     self_->send(peers_.find(id)->of->handle,
                 consumer_cancelled{.consumer = id, .is_browse_end = is_complete});
     forget_consumer(id);
+  }
+
+  // --- exactly-once links: mailbox/queue/reserved_parcels.hpp ---
+
+  reserved_parcels& parcels() {
+    using survivors = reserved_parcels::survivors;
+    const auto stored = records_ ? survivors::all : port_.durable ? survivors::persistent : survivors::none;
+    // The generator of this thread has a seed of only 32 bits.
+    if (!parcels_)
+      parcels_ = std::make_unique<reserved_parcels>(box_, reader(), stored,
+                                                    next_random() ^ static_cast<std::uint64_t>(node_.now()));
+    return *parcels_;
+  }
+
+  void restore_parcels() {
+    if (!stored_parcels_.empty()) parcels().restore(std::exchange(stored_parcels_, {}), node_.now());
+  }
+
+  // The link's earlier consumer may belong to a connection that was cut.
+  bool enter_link(const consume& request) {
+    const bool takes = request.link->what == link_request::mode::take;
+    if ((takes && exclusive_consumer_) || is_retiring()) return false;
+    if (const auto earlier = parcels().consumer_of(request.link->link)) end_link_consumer(*earlier);
+    peers_.enter(self_, request);
+    if (takes) note_consumer();
+    parcels_->attach(request.consumer, *request.link, fx());
+    return true;
+  }
+
+  void end_link_consumer(consumer_id id) {
+    self_->send(peers_.find(id)->of->handle, consumer_cancelled{.consumer = id, .is_browse_end = true});
+    release(id);
+  }
+
+  // The parcel itself is counted as one message elsewhere.
+  void acknowledge_parcels(const held_answer& answer) {
+    const auto count = answer.how == outcome::acknowledged ? parcels_->acknowledge(answer.which, fx()) : 0;
+    if (count == 0) return;
+    port_.figures().add(queue_event::acknowledged, count - 1);
+    node_.counters.acknowledged->inc(static_cast<std::int64_t>(count - 1));
   }
 
   // --- removal ---
@@ -477,6 +542,11 @@ private:
       box_.release(id);
       peers_.send_to_successor(self_, id);
     }
+    // The record stays as it is, so the successor reserves the same messages again.
+    if (const auto reserved = std::move(parcels_)) {
+      for (const auto id : consumers) reserved->detach(id, 0);
+      reserved->release_detached(INT64_MAX);
+    }
     box_.store_ready();
     box_.store_parked();
     run();
@@ -495,6 +565,7 @@ private:
 
   void handle(take_over& message) {
     if (const auto recovered = std::move(recovered_)) weigh_notes(*recovered, message.of.get());
+    restore_parcels();
     if (message.of) {
       auto& holders = message.of->holders;
       if (rules_->single_active)
@@ -539,6 +610,7 @@ private:
 
   void take_on(const held_answer& answer) {
     if (comes_back(answer.how)) return;
+    if (parcels_) acknowledge_parcels(answer);
     constexpr consumer_id nobody{};
     claim(nobody, answer.which);
     if (answer.how == outcome::acknowledged) return box_.acknowledge(nobody, answer.which, fx());
@@ -573,7 +645,8 @@ private:
     mailbox_actor::handle(message);
   }
 
-  std::unique_ptr<leader_requests> requests_;  // null: the queue is not replicated
+  std::vector<recorded_parcel> stored_parcels_;  // until the mailbox is open
+  std::unique_ptr<leader_requests> requests_;    // null: the queue is not replicated
   // A replicated queue with a delivery limit keeps this until its claims come.
   std::unique_ptr<recovered_mailbox> recovered_;
   std::optional<consumer_id> exclusive_consumer_;

@@ -252,6 +252,8 @@ struct queue_port final : mailbox_port, std::enable_shared_from_this<queue_port>
   std::atomic<std::uint64_t> resident{0};  // bytes of memory for messages
   // Its actor has little to do for a message, and reads nothing from the store: whoever wakes it may run it (run_here.hpp).
   std::atomic<bool> is_brief{false};
+  // A federation link sets the first. From then on, the queue keeps the second at `mailbox::has_starved_consumer`.
+  std::atomic<bool> is_federated{false}, is_starved{false};
   response_time response;
   turn_stats turns;
   std::atomic<std::shared_ptr<const departed_consumer>> last_consumer;  // its connection writes this

@@ -5,6 +5,7 @@
 #include "broker/queues/claims.hpp"
 #include "broker/queues/leader_records.hpp"
 #include "broker/queues/leader_requests.hpp"
+#include "broker/queues/link_parcels.hpp"
 #include "broker/queues/queue_peers.hpp"
 #include "broker/queues/quota_account.hpp"
 #include "broker/queues/removed_queue.hpp"
@@ -175,6 +176,7 @@ private:
     if (auto no = check_stream_reader({}, spec.prefetch, spec.acknowledges && !spec.is_answered_by_proxy,
                                       port_.described))
       return refuse(request, std::move(*no));
+    if (request.link) resume_link(port_, request);
     enter(request);
     const auto first_offset = records_ ? first_offset_of(spec.id) : 0;
     fault_site("mailbox.consumer_added", port_.described);
@@ -184,6 +186,7 @@ private:
 
   void enter(const consume& request) {
     auto& reader = peers_.enter(self_, request);
+    has_had_link_ = has_had_link_ || request.link;
     auto wishes = request.reading ? *request.reading : stream_reading{};
     log_.add_reader(request.consumer, wishes.start, wishes.filter);
     // In a rebuilt stream, "next" and "last" would mean other messages.
@@ -417,7 +420,19 @@ private:
   void send_out() {
     if (records_) records_->answer(self_, out_.settlements, removed_);
     node_.counters.delivered->inc(static_cast<std::int64_t>(out_.deliveries.size()));
+    if (has_had_link_) wrap_for_links();
     peers_.send(self_, out_, &port_.figures());
+  }
+
+  // The connection returns the credit of the parcel, and not that of its message.
+  void wrap_for_links() {
+    for (auto& one : out_.deliveries) {
+      const auto* const reader = peers_.find(one.to);
+      if (reader == nullptr || !reader->request || !reader->request->link) continue;
+      const auto spent = static_cast<std::int64_t>(one.message->footprint());
+      wrap_for_link(port_, one);
+      log_.grant(one.to, spent - static_cast<std::int64_t>(one.message->footprint()));
+    }
   }
 
   void arm_retention() {
@@ -478,6 +493,7 @@ private:
   std::size_t memory_max_ = 0;  // this stream's share of the node's memory, in bytes
   batch_writer writer_;
   queue_peers peers_;
+  bool has_had_link_ = false;
   std::unique_ptr<leader_records> records_;  // null, as the next is: the stream is not replicated
   std::unique_ptr<leader_requests> requests_;
   std::vector<waiting> deletions_;

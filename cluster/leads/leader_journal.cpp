@@ -4,6 +4,7 @@
 #include "actors/woken_together.hpp"
 #include "broker/journal/batch_work.hpp"
 #include "broker/queues/outgoing.hpp"
+#include "mailbox/queue/parcel_record.hpp"
 #include "persist/replicas/group_change.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
@@ -193,7 +194,10 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
     add_removed(one, dropped);
     auto& [what, held_back] = sent.emplace_back(sent_batch{std::move(one)});
     if (goes_back) held_back = std::exchange(what.batch.appends, {});
-    if (!held_back.empty() && what.with) what.with->writes.records.clear();
+    // A link's parcel lists only written messages, and must go on so that the queue can drain.
+    if (!held_back.empty() && what.with)
+      std::erase_if(what.with->writes.records,
+                    [](const auto& record) { return record.key != parcel_record_key; });
     writes.push_back(write_of(what));
   }
   // Damage may have ended the journal meanwhile. Its ports close then, although their queues were not removed.

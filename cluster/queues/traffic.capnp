@@ -131,6 +131,13 @@ struct Traffic {
     answeredByProxy @9 :Bool;
     selector @10 :Data;
     browseFrom @11 :UInt64;  # 0 unless it is a browser
+    link @12 :LinkRequest;  # if it asks for parcels
+  }
+  struct LinkRequest {
+    link @0 :UInt64;
+    mode @1 :UInt8;
+    parcel @2 :UInt64;
+    position @3 :UInt64;
   }
   struct Reading {
     from @0 :UInt8;  # 0: first, 1: last, 2: next, 3: offset, 4: time

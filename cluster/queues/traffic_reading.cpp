@@ -2,6 +2,7 @@
 #include "cluster/queues/traffic.hpp"
 
 #include "cluster/queues/traffic.capnp.h"
+#include "mailbox/message/link_parcel.hpp"
 
 namespace posthorn::cluster {
 
@@ -97,6 +98,12 @@ private:
       fault_ = "an invalid selector";
     }
     if (r.hasReading()) out.reading = std::make_shared<const stream_reading>(get(r.getReading()));
+    if (r.hasLink()) {
+      const auto link = r.getLink();
+      out.link = std::make_shared<const link_request>(
+          link_request{link.getLink(), static_cast<link_request::mode>(link.getMode()), link.getParcel(),
+                       link.getPosition()});
+    }
     return out;
   }
 

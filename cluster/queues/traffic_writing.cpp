@@ -2,6 +2,7 @@
 #include "cluster/queues/traffic.hpp"
 
 #include "cluster/queues/traffic.capnp.h"
+#include "mailbox/message/link_parcel.hpp"
 
 #include <algorithm>
 #include <unordered_map>
@@ -140,6 +141,12 @@ private:
     if (m.consumer.selector) consumer.setSelector(as_data(m.consumer.selector->text()));
     consumer.setBrowseFrom(m.consumer.browse_from.value);
     if (m.reading) put(consumer.initReading(), *m.reading);
+    if (!m.link) return;
+    auto link = consumer.initLink();
+    link.setLink(m.link->link);
+    link.setMode(static_cast<std::uint8_t>(m.link->what));
+    link.setParcel(m.link->parcel);
+    link.setPosition(m.link->position);
   }
   static void put(Call to, const cancel_consumer& m) { to.setCancel(m.consumer.value); }
   static void put(Call to, const fetch_message& m) {

@@ -1,6 +1,7 @@
 #include "gateway/amqp091/server.hpp"
 
 #include "gateway/amqp091/connection.hpp"
+#include "gateway/link_service.hpp"
 
 namespace posthorn::amqp091 {
 
@@ -16,10 +17,16 @@ public:
   [[nodiscard]] std::unique_ptr<gateway::protocol> make_protocol(gateway::connection& client) override {
     return std::make_unique<connection>(client, settings_, oversized_);
   }
+  // A standby has the definitions of its main site, and must not run its links.
+  void on_started(gateway::server_context& server) override {
+    if (server.is_first_server && server.settings.closed_because.empty()) links_.emplace(server);
+  }
+  void begin_stop() override { links_.reset(); }
 
 private:
   const server_settings settings_;
   headers_told oversized_;
+  std::optional<gateway::link_service> links_;
 };
 
 gateway::server_settings core_settings_of(const server_settings& given) {

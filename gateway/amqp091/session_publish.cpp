@@ -3,6 +3,7 @@
 
 #include "gateway/amqp091/connection.hpp"
 #include "mailbox/message/carbon_copies.hpp"
+#include "mailbox/message/link_parcel.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -100,9 +101,14 @@ bool session::on_content_header(channel& c, bytes payload) {
                                   " exceeds maximum allowed size " + std::to_string(body_size_most),
                               about);
   }
-  if (const auto no = core_.check_message(header.properties, header.body_size)) [[unlikely]]
-    return header.body_size > server_.settings.message_size_max ? refuse(c, about, *no)
-                                                                : refuse_properties(c, *no);
+  if (const auto no = core_.check_message(header.properties, header.body_size)) [[unlikely]] {
+    const auto size_max = server_.settings.message_size_max;
+    if (header.body_size <= size_max) return refuse_properties(c, *no);
+    // The limit applies to each message of a parcel.
+    const auto parcel_max =
+        std::min(size_max + parcel_size_max + envelope::metadata_size_max, envelope::body_size_max);
+    if (content.exchange != parcel_exchange || header.body_size > parcel_max) return refuse(c, about, *no);
+  }
   std::string rewritten;
   if (const auto reply_to = reply_to_of(header.properties);
       reply_to && *reply_to == reply_queue) {  // [amqp 35]
@@ -148,8 +154,9 @@ void session::on_message(channel& c) {
   auto message = content.builder.finish();
   const auto counted_until_forwarded = std::move(content.upload);
   constexpr auto about = id_of<method::basic_publish>;
-  if (const auto no = core_.route(c, message)) [[unlikely]] {
-    refuse(c, about, *no);
+  if (auto no = core_.route(c, message)) [[unlikely]] {
+    if (content.exchange == parcel_exchange) no = core_.forward_parcel(c, *message);
+    if (no) refuse(c, about, *no);
   } else if (c.tx != nullptr) [[unlikely]] {
     if (const auto full = core_.hold(*c.tx, c, std::move(message), content.mandatory))
       refuse(c, about, *full);

@@ -41,6 +41,10 @@ void broker_session::log_in(login_request request, std::function<void(broker::lo
       then(verdict);
     });
   };
+  if (const auto* const link = connection_.link()) {
+    user_ = link->owner;
+    return decide(broker::login::accepted);
+  }
   switch (request.by) {
     case login_by::malformed: return decide(broker::login::refused);
     case login_by::certificate:

@@ -161,6 +161,8 @@ public:
   // message in: one for several queues is copied if it has another owner.
   std::uint64_t forward(session_channel& c, envelope_ptr message, const std::vector<queue_ptr>& queues,
                         bool mandatory = false);
+  // Takes the place of `route` and `forward` for a message to `parcel_exchange`: broker_session_links.cpp.
+  [[nodiscard]] std::optional<refusal> forward_parcel(session_channel& c, const envelope& message);
   // Only counts and traces the message that was routed last, because something else takes it to `queues`.
   void count_publish(session_channel& c, const envelope& message, const std::vector<queue_ptr>& queues);
   // Calls `protocol::on_settled` now if there is progress, instead of at the end of the event.
@@ -272,6 +274,8 @@ private:
                                                                           std::string_view name);
   [[nodiscard]] std::optional<refusal> find_route(session_channel& c, const envelope_ptr& message,
                                                   std::string_view key);
+  [[nodiscard]] std::string_view link_queue() const noexcept;
+  [[nodiscard]] std::optional<refusal> route_to_link_queue(session_channel& c);
   std::uint64_t send_publish(session_channel& c, const envelope_ptr& message,
                              const std::vector<queue_ptr>& queues, const reply_route& replies,
                              const std::shared_ptr<exchange_stats>& figures, bool mandatory, bool has_lease);

@@ -1,8 +1,10 @@
 // A session's consumers, the deliveries to them, and the client's answers.
 #include "base/fault_injection.hpp"
 #include "broker/queues/consumer_selection.hpp"
+#include "broker/queues/link_parcels.hpp"
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/message/delivered_properties.hpp"
+#include "mailbox/message/link_parcel.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/consumer_arguments.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
@@ -57,6 +59,13 @@ void post_consume(connection& client, const session_channel& c, const channel_ho
     return caf::anon_send(client.self(), reply{token, std::move(*no)});
   if (holder.shares_limit) wanted.limit = c.limit;
   if (port.stream && is_new) wanted.reading = reading_of(arguments, node.clock);
+  if (auto no = apply_link_request(node, port, arguments, wanted))
+    return caf::anon_send(client.self(), reply{token, std::move(*no)});
+  // A stream reserves no parcel, so there is none to drain or release.
+  if (port.stream && wanted.link && wanted.link->what != link_request::mode::take) {
+    caf::anon_send(client.self(), reply{token, done{}});
+    return caf::anon_send(client.self(), consumer_cancelled{.consumer = holder.id, .is_browse_end = true});
+  }
   port.post(std::move(wanted));
 }
 
@@ -324,6 +333,10 @@ void broker_session::flush_queueless_deliveries() {
   queueless_total_ += count;
   connection_.served().deliveries->inc(count);
   node_.counters.delivered->inc(count);
+  // The node's totals count these as deliveries of a classic queue.
+  node_.figures.queues[static_cast<std::size_t>(queue_type::classic)]
+      .events[static_cast<std::size_t>(queue_event::delivered_no_ack)]
+      .fetch_add(count, std::memory_order_relaxed);
   if (!node_.flows.is_on() || queueless_source_.empty()) return;
   flow_batch batch;
   batch.add(node_.flows,

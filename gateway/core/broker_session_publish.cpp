@@ -2,6 +2,8 @@
 #include "broker/queues/scheduled_delivery.hpp"
 #include "gateway/core/session_activity.hpp"
 #include "mailbox/message/carbon_copies.hpp"
+#include "mailbox/message/expiration.hpp"
+#include "mailbox/message/link_parcel.hpp"
 #include "mailbox/message/properties.hpp"
 
 #include <algorithm>
@@ -129,8 +131,14 @@ void broker_session::set_blocked(std::string_view reason) {
 std::optional<refusal> broker_session::check_message(bytes properties, std::uint64_t body_size) const {
   if (const auto size_max = connection_.server().settings.message_size_max; body_size > size_max) [[unlikely]]
     return body_too_large(body_size, size_max);
-  if (auto wrong = permissions_->fault_in(properties)) [[unlikely]]
+  if (auto wrong = permissions_->fault_in(properties)) [[unlikely]] {
+    // An administrator's link keeps any user-id.
+    const auto* const who = permissions_->who();
+    if (connection_.link() != nullptr && who != nullptr && who->may_administer() &&
+        !invalid_expiration(expiration_of(properties).value_or("0")))
+      return std::nullopt;
     return refusal{refusal::kind::precondition_failed, std::move(*wrong)};
+  }
   return std::nullopt;
 }
 
@@ -165,6 +173,9 @@ std::optional<refusal> broker_session::route(session_channel& c, const envelope_
 
 std::optional<refusal> broker_session::find_route(session_channel& c, const envelope_ptr& message,
                                                   std::string_view key) {
+  if (connection_.link() != nullptr && !link_queue().empty() && message->exchange() != parcel_exchange)
+      [[unlikely]]
+    return route_to_link_queue(c);
   auto source = exchange_for(c, message->exchange());
   if (auto* no = std::get_if<refusal>(&source)) return std::move(*no);
   const auto& exchange = *std::get<const exchange_state*>(source);

@@ -175,7 +175,7 @@ std::optional<client_report> connection::describe() {
   out.id = id_.value;
   std::tie(out.peer_host, out.peer_port) = split(peer_);
   const auto local = socket_.line().local_endpoint();
-  out.host = text_of(local.address());
+  out.host = local.port() != 0 ? text_of(local.address()) : out.peer_host;  // A socket pair has no address.
   out.port = local.port();
   out.tls = socket_.line().tls_description();
   out.connected_at = connected_at_;

@@ -79,6 +79,7 @@ void connection::start(accepted_client& client) {
   guarded([&] {
     if (!client.upgrade_response.empty())
       socket_.begin_websocket(client.upgrade_response, served_.traits.is_binary_only);
+    if (client.link) link_ = std::make_unique<const link_login>(*client.link);
     if (client.credentials)
       credentials_ = std::make_unique<http::credentials>(std::move(*client.credentials));
     arm_timer(

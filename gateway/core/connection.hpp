@@ -37,6 +37,7 @@ struct accepted_client {
   std::chrono::steady_clock::time_point deadline;  // The session has to be open by then.
   std::string upgrade_response{};                  // Empty unless it is a WebSocket.
   std::optional<http::credentials> credentials{};  // Those of the upgrade request.
+  std::optional<link_login> link{};
 };
 
 // Reaches a connection from any thread, also after the connection or the server has ended.
@@ -76,6 +77,8 @@ public:
   }
   // The basic credentials of the WebSocket upgrade. Null if there were none, and once the session is open.
   [[nodiscard]] const http::credentials* http_credentials() const noexcept { return credentials_.get(); }
+  // Null unless this is the local end of a link.
+  [[nodiscard]] const link_login* link() const noexcept { return link_.get(); }
   // The address for messages from queues. The first call creates the actor, which takes about 3 KB.
   [[nodiscard]] const connection_actor& self();
   void log(node_context::severity level, const std::string& text) const;
@@ -222,6 +225,7 @@ private:
 
   client_socket socket_;
   std::unique_ptr<http::credentials> credentials_;
+  std::unique_ptr<const link_login> link_;
   std::unique_ptr<actor_state> actor_;  // null until `self` is called
   broker_session session_;
   std::unique_ptr<protocol> protocol_;

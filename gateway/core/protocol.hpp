@@ -119,6 +119,9 @@ public:
   virtual result<void> start(server_context& /*server*/, std::span<io_worker* const> /*workers*/) {
     return {};
   }
+  // Called when the server has started, and when it begins to stop.
+  virtual void on_started(server_context& /*server*/) {}
+  virtual void begin_stop() {}
   // Called after the I/O threads were joined and all connections have ended, and before the workers are destroyed.
   virtual void stop() {}
   // Called on the connection's I/O thread. The connection owns the result.

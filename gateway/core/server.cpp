@@ -6,6 +6,7 @@
 #include "broker/access_registry.hpp"
 #include "broker/connection_failures.hpp"
 #include "gateway/core/connection.hpp"
+#include "gateway/core/link_actor.hpp"
 #include "gateway/core/protocol_detector.hpp"
 
 #include <boost/asio.hpp>
@@ -91,6 +92,7 @@ struct server::impl {
   std::vector<std::unique_ptr<worker>> workers;
   std::vector<io_worker*> shared_workers;
   std::size_t next_worker = 0;
+  std::atomic<std::uint64_t> in_process_count{0};
 
   // The listening sockets stay when the listener's actor is killed: clients that come meanwhile wait in their backlog.
   boost::asio::io_context acceptor_io{1};
@@ -280,11 +282,30 @@ struct server::impl {
   void on_recognised(worker& w, protocol_detector& a, std::optional<accepted_client> becomes) {
     // Its own functions are still on the stack, so it is destroyed later.
     boost::asio::post(w.shared.io, [&w, key = &a] { w.detectors.erase(key); });
-    if (!becomes || w.is_closed) return;
+    if (becomes) start_connection(w, *becomes);
+  }
+
+  void serve_in_process(int socket, std::optional<link_login> link) {
+    const auto number = ++in_process_count;
+    auto& w = *workers[number % workers.size()];
+    accepted_client client{.line = net::transport{tcp::socket{w.shared.io, tcp::v4(), socket}},
+                           .from = {"link-" + std::to_string(context.node.context().number.value) + '-' +
+                                        std::to_string(number) + ":0",
+                                    true},
+                           .speaks = &context.protocols.front(),
+                           .first = {},
+                           .deadline = std::chrono::steady_clock::now() + context.settings.handshake_timeout,
+                           .link = std::move(link)};
+    boost::asio::post(w.shared.io,
+                      [this, &w, client = std::move(client)]() mutable { start_connection(w, client); });
+  }
+
+  void start_connection(worker& w, accepted_client& client) {
+    if (w.is_closed) return;
     auto made =
-        std::make_shared<connection>(context, w.shared, *becomes, [&w](connection& c) { on_gone(w, c); });
+        std::make_shared<connection>(context, w.shared, client, [&w](connection& c) { on_gone(w, c); });
     w.connections.emplace(made.get(), made);
-    made->start(*becomes);
+    made->start(client);
   }
 
   // The listener accepts connections as long as its actor lives. Called in the actor of its supervisor.
@@ -365,6 +386,7 @@ struct server::impl {
 
   // An import makes many changes in a row, which share one pass over the connections.
   void on_access_changed() {
+    if (context.link_kind.exists()) context.link_kind.add_soon();
     for (auto& w : workers) {
       if (w->is_access_stale.exchange(true)) continue;
       boost::asio::post(w->shared.io, [worker = w.get()] {
@@ -398,6 +420,8 @@ result<void> server::start() {
   const auto shared_replies = std::dynamic_pointer_cast<const reply_addresses>(node.context().answers.load());
   if (shared_replies) impl_->context.replies = std::const_pointer_cast<reply_addresses>(shared_replies);
   impl_->context.is_first_server = !shared_replies;
+  impl_->context.serve_in_process = std::bind_front(&impl::serve_in_process, impl_.get());
+  if (auto started = impl_->context.link_kind.start(make_link_kind(node)); !started) return started;
   if (auto started = impl_->start_protocols(); !started) return started;
   for (auto& w : impl_->workers) {
     w->thread = std::thread{[io = &w->shared.io, &shared = node.context()] { serve(*io, shared); }};
@@ -416,6 +440,8 @@ result<void> server::start() {
       c.run([&] { c.session().on(alarm_changed{!reason.empty(), reason}); });
     });
   });
+  impl_->on_access_changed();
+  for (const auto& served : impl_->context.protocols) served.entry.gateway->on_started(impl_->context);
   return {};
 }
 
@@ -507,6 +533,7 @@ server_counts server::counts() const noexcept {
 
 void server::stop(std::chrono::milliseconds timeout) {
   if (!impl_ || impl_->workers.empty()) return;
+  for (const auto& served : impl_->context.protocols) served.entry.gateway->begin_stop();
   impl_->context.node.alarms().listen(nullptr);
   impl_->context.node.on_eviction(nullptr);
   impl_->context.node.context().access->listen(impl_.get(), nullptr);
@@ -530,6 +557,7 @@ void server::stop(std::chrono::milliseconds timeout) {
   // An accept that was cancelled holds a socket of a worker, which it lets go of in its handler.
   impl_->acceptor_io.restart();
   impl_->acceptor_io.poll();
+  impl_->context.link_kind.stop();
   impl_->stop_protocols();
 }
 

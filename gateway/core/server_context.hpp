@@ -3,6 +3,8 @@
 
 #include "actors/supervisor.hpp"
 #include "broker/broker.hpp"
+#include "broker/durable/internal_actors.hpp"
+#include "gateway/core/builtin_kind.hpp"
 #include "gateway/core/connection_counts.hpp"
 #include "gateway/core/protocol.hpp"
 #include "gateway/core/reply_to.hpp"
@@ -38,6 +40,12 @@ struct client_address {
   std::string via{};                             // address and port of the proxy that said so
 };
 
+// The local end of a shovel or federation link.
+struct link_login {
+  std::string owner;  // It logs in as this user, without a password.
+  std::string queue;  // Unless it is empty, all messages go there, whatever their exchange and routing key.
+};
+
 // A protocol of a server, with its metrics. Any thread may use it.
 struct served_protocol {
   served_protocol(node_context& node, protocol_entry given);
@@ -69,6 +77,10 @@ struct server_context {
   net::current_tls tls{};
   std::deque<served_protocol> protocols{};  // in the order of the settings
   bool is_first_server = true;              // The node had no other server when this one started.
+  builtin_kind link_kind{node, link_kind_name};
+  // Serves one end of a socket pair, which it then owns, as a client of the first protocol.
+  // It may be called until `protocol_gateway::begin_stop` has returned.
+  std::function<void(int socket, std::optional<link_login> link)> serve_in_process{};
 };
 
 // Lets other threads post to an I/O thread that may have ended.

@@ -20,6 +20,15 @@ struct live_routes::vhost_routes final : live_subscriptions {
     return targets.any(topic) ? queue : nullptr;
   }
 
+  [[nodiscard]] std::vector<std::string> binding_keys(std::string_view through) const override {
+    std::vector<std::string> keys;
+    if (through != exchange) return keys;
+    const std::shared_lock guard{*mutex};
+    targets.for_each(
+        [&](const std::string& filter, const target&) { keys.push_back(binding_key_of(filter)); });
+    return keys;
+  }
+
   std::shared_ptr<std::shared_mutex> mutex;
   std::string exchange;
   queue_ptr queue;

@@ -301,6 +301,8 @@ public:
   // The count that clients are told. In a quorum queue with a single active consumer, only that one counts [amqp 52]; and
   // every quorum queue counts cancelled consumers, as long as they hold something, and each message that was fetched.
   [[nodiscard]] std::size_t told_consumer_count() const noexcept;
+  // Returns true if no message is ready, and a consumer whose priority is not negative could take one.
+  [[nodiscard]] bool has_starved_consumer() const noexcept;
   // The consumer that gets all, if the queue has a single active consumer.
   [[nodiscard]] std::optional<consumer_id> active_consumer() const noexcept {
     return order_ ? order_->active() : std::nullopt;

@@ -235,6 +235,12 @@ std::size_t mailbox::told_consumer_count() const noexcept {
   return count;
 }
 
+bool mailbox::has_starved_consumer() const noexcept {
+  return ready_count() == 0 && std::any_of(holders_.begin(), holders_.end(), [](const auto& one) {
+           return one.second->spec.priority >= 0 && has_capacity(*one.second);
+         });
+}
+
 bool mailbox::fetch(consumer_id id, bool acknowledges, effects& out, std::int64_t now) {
   entry* next = next_ready(out);
   for (; next != nullptr; next = next_ready(out)) {

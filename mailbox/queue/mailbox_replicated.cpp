@@ -19,7 +19,9 @@ void mailbox::replicate(bool may_end_node) {
 void mailbox::claim(consumer_id id, std::span<const sequence_range> which, const store_reader& read,
                     std::int64_t now) {
   sequence_set wanted;
-  for (const auto& range : which) wanted.add({range.first, std::min(range.last, {next_.value - 1})});
+  for (const auto& range : which) {
+    if (range.first < next_) wanted.add({range.first, std::min(range.last, {next_.value - 1})});
+  }
   std::vector<loaded_message> page;
   std::size_t size = 0;
   for (auto rest : wanted.ranges()) {

@@ -7,8 +7,10 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace posthorn {
 
@@ -25,6 +27,10 @@ public:
   // Returns a pseudo queue that passes messages to the subscribers, or null if no subscription matches.
   // The queue is not durable, its port has no origin, and its id differs from those of all real queues.
   [[nodiscard]] virtual queue_ptr route(std::string_view exchange, std::string_view key) const = 0;
+  // Returns the binding keys that would bring the subscribers of all nodes their messages.
+  [[nodiscard]] virtual std::vector<std::string> binding_keys(std::string_view /*exchange*/) const {
+    return {};
+  }
 };
 
 // All copies of a virtual host's topology share one slot.
@@ -46,6 +52,10 @@ public:
     if (!was_set_.load(std::memory_order_relaxed)) return nullptr;
     const auto subscriptions = subscriptions_.load();
     return subscriptions ? subscriptions->route(exchange, key) : nullptr;
+  }
+  [[nodiscard]] std::vector<std::string> binding_keys(std::string_view exchange) const {
+    const auto subscriptions = subscriptions_.load();
+    return subscriptions ? subscriptions->binding_keys(exchange) : std::vector<std::string>{};
   }
 
 private:

@@ -1,5 +1,6 @@
 #include "persist/replicas/replica_writer.hpp"
 
+#include "mailbox/queue/parcel_record.hpp"
 #include "persist/store.hpp"
 
 #include <algorithm>
@@ -302,8 +303,17 @@ result<void> replica_writer::forget_receipts() {
     table_id table = 0;
     if (auto r = check_lmdb(mdb_dbi_open(txn.handle(), "receipts", 0, &table), "opening a table"); !r)
       return r;
-    if (size_of_table(txn.handle(), table) == 0) return {};
-    return check_lmdb(mdb_drop(txn.handle(), table, 0), "clearing a table");
+    auto rows = cursor::open(txn.handle(), table);
+    if (!rows) return rows.error();
+    auto item = rows->first();
+    for (; item && *item; item = rows->next()) {
+      // A queue's link parcels have nothing to do with its cluster.
+      const auto one = read_receipt_record(**item);
+      if (one && one->from == parcel_receipt_sender) continue;
+      if (auto r = rows->erase(); !r) return r;
+    }
+    if (!item) return item.error();
+    return {};
   });
 }
 

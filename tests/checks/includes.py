@@ -15,7 +15,7 @@ import tempfile
 LAYERS = {
     "base": [],
     "mailbox": ["message", "queue", "routing", "stream"],
-    "access": ["definitions"],
+    "access": ["definitions", "links"],
     "persist": ["lmdb", "tables", "store", "replicas", "tools"],
     "actors": [],
     "net": ["http"],
@@ -23,16 +23,16 @@ LAYERS = {
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],
-    "gateway": ["core", "amqp091", "mqtt", "stomp"],
+    "gateway": ["core", "amqp091", "mqtt", "stomp", "links"],
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "posthorn": ["slim"],
     "node": ["config"],
-    "cli": ["terminal", "bench", "cluster", "rabbitmq", "commands"],
+    "cli": ["terminal", "bench", "cluster", "rabbitmq", "migrate", "commands"],
 }
 ORDER = list(LAYERS)
 # No protocol includes another, whatever their order. What they share is in gateway/core.
-PROTOCOLS = {f"gateway/{name}" for name in LAYERS["gateway"] if name != "core"}
+PROTOCOLS = {f"gateway/{name}" for name in LAYERS["gateway"] if name not in ("core", "links")}
 
 # A layer never includes these, whatever library brings them.
 BARRED = {

@@ -20,6 +20,7 @@ fuzz_libraries = {
       'access/definitions/topology_definitions.cpp', 'access/definitions/unread_definitions.cpp', 'access/json_term.cpp',
       'access/limits.cpp', 'access/password.cpp', 'access/pattern.cpp', 'access/permissions.cpp', 'access/policy.cpp',
       'access/policy_index.cpp', 'access/policy_json.cpp', 'access/policy_key.cpp', 'access/promotion.cpp',
+      'access/links/link_parameters.cpp', 'access/links/link_uri.cpp', 'access/links/parameter_reader.cpp',
       'access/replica_count.cpp', 'access/user.cpp'],
     'packages': ['re2'],
   },
@@ -36,6 +37,11 @@ fuzz_libraries = {
     'packages': ['lmdb'],
   },
   'http': {'sources': ['net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'], 'packages': ['openssl']},
+  'shovel': {
+    'sources': ['access/links/link_uri.cpp', 'gateway/links/declarations.cpp', 'gateway/links/link_client.cpp',
+      'gateway/links/link_headers.cpp', 'gateway/links/link_session.cpp', 'gateway/links/link_spec.cpp',
+      'gateway/links/parcel_transfer.cpp', 'gateway/links/plain_transfer.cpp', 'gateway/links/position_client.cpp'],
+  },
   'form': {'sources': ['net/http/form.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
@@ -44,7 +50,7 @@ fuzz_libraries = {
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
-  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt',
+  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel',
   'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
 fuzz_deps = {'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep}

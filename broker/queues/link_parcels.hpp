@@ -1,0 +1,26 @@
+// What queues and streams do for exactly-once links, beside mailbox/queue/reserved_parcels.hpp.
+//
+// Threads   plain functions.
+#pragma once
+
+#include "broker/queues/outgoing.hpp"
+#include "broker/queues/queue_port.hpp"
+#include "mailbox/queue/parcel_record.hpp"
+
+namespace posthorn {
+
+// Sets `wanted.link` if the arguments ask for parcels. The other fields of `wanted` are set already.
+[[nodiscard]] std::optional<refusal> apply_link_request(const node_context& node, const queue_port& queue,
+                                                        const field_table& arguments, consume& wanted);
+
+// Ends the node if the store cannot be read.
+[[nodiscard]] std::vector<recorded_parcel> read_stored_parcels(const queue_port& queue,
+                                                               const recovered_mailbox& recovered);
+void write_parcels(const queue_port& queue, std::span<const recorded_parcel> parcels, outgoing& with);
+
+// Makes a link's consumer of a stream continue after the destination's position.
+void resume_link(const queue_port& stream, consume& wanted);
+// Replaces the message by a parcel that contains it.
+void wrap_for_link(const queue_port& stream, delivery& one);
+
+}  // namespace posthorn

@@ -1,0 +1,61 @@
+// The publishes that only shovels and federation links make.
+#include "broker/actor_registry.hpp"
+#include "gateway/core/broker_session.hpp"
+#include "gateway/core/connection.hpp"
+#include "gateway/core/link_actor.hpp"
+#include "gateway/core/session_activity.hpp"
+#include "mailbox/message/carbon_copies.hpp"
+#include "mailbox/message/link_parcel.hpp"
+
+namespace posthorn::gateway {
+
+std::string_view broker_session::link_queue() const noexcept {
+  return connection_.link() != nullptr ? std::string_view{connection_.link()->queue} : "";
+}
+
+std::optional<refusal> broker_session::route_to_link_queue(session_channel& c) {
+  auto exchange = exchange_for(c, "");
+  if (auto* no = std::get_if<refusal>(&exchange)) return std::move(*no);
+  auto queue = find_queue(link_queue());
+  if (auto* no = std::get_if<refusal>(&queue)) return std::move(*no);
+  c.route.figures = std::get<const exchange_state*>(exchange)->figures;
+  c.route.queues.assign(1, std::get<queue_ptr>(queue));
+  return std::nullopt;
+}
+
+std::optional<refusal> broker_session::forward_parcel(session_channel& c, const envelope& message) {
+  constexpr auto invalid = refusal::kind::precondition_failed;
+  if (!node_.members_support_links()) return node_context::needs_upgrade("an exactly-once link");
+  if (!c.replies || !c.confirming)
+    return refusal{invalid, "a parcel needs confirms and a consumer of direct replies"};
+  const auto parcel = read_parcel(message.body());
+  if (!parcel) return refusal{invalid, parcel.error().text};
+  connection_.worker().turn.spend(parcel->messages.size());
+  for (const auto& one : parcel->messages) {
+    auto exchange = exchange_for(c, link_queue().empty() ? one.exchange : "");
+    if (auto* no = std::get_if<refusal>(&exchange)) return std::move(*no);
+    if (auto no = check_message(one.properties, one.body.size())) return no;
+    if (auto wrong = invalid_copies(one.properties)) return refusal{invalid, std::move(*wrong)};
+    if (auto no = permissions_->publish_topics(*std::get<const exchange_state*>(exchange), one.routing_key,
+                                               one.properties))
+      return no;
+  }
+
+  // This node's own links keep their position when another user sets their parameter.
+  const auto actor =
+      link_actor_name(vhost_->name(), connection_.link() != nullptr ? "" : user_, parcel->head.link);
+  auto& kind = connection_.server().link_kind;
+  kind.add_soon();
+  std::vector<queue_ptr> to;
+  if (kind.is_added()) to.push_back(actor_definition(node_, actor));
+  if (traffic().publish(c, link_actor_request(actor, identity(), c.replies->address, link_queue(), message),
+                        to) == 1)
+    node_.figures.publishers.fetch_add(1, std::memory_order_relaxed);
+  if (to.empty()) {
+    c.published.reject_last();
+    report_settled(c);
+  }
+  return std::nullopt;
+}
+
+}  // namespace posthorn::gateway

@@ -1,0 +1,49 @@
+// What a link changes in the messages that it forwards, and in the bindings that it propagates. The headers are
+// RabbitMQ's, so that mixed networks stop loops in the same way [link 4].
+//
+// Threads   plain values.
+#pragma once
+
+#include "gateway/links/link_spec.hpp"
+#include "mailbox/message/link_parcel.hpp"
+
+#include <set>
+
+namespace posthorn::gateway {
+
+// The ends to which a link is connected now.
+struct link_peers {
+  link_uri source{}, destination{};
+  std::string source_cluster{};
+};
+
+class message_rewriter {
+public:
+  // `spec` outlives it.
+  message_rewriter(const link_spec& spec, link_peers peers);
+
+  // The properties of `message` are well-formed. The result is valid until the next call. `date` is in milliseconds.
+  [[nodiscard]] parcel_message rewrite(parcel_message message, std::int64_t date);
+
+private:
+  void add_hop(const parcel_message& message, field_table& headers) const;
+
+  const link_spec& spec_;
+  const link_peers peers_;
+  const std::string source_uri_;
+  field_table shovelled_;
+  bool replaces_properties_, changes_properties_;
+  bool keeps_routing_ = !spec_.fixed_queue(peers_.destination).empty();
+  std::string properties_;
+};
+
+// Returns the table without its length, as methods and definitions have it.
+[[nodiscard]] std::string encoded_arguments(const field_table& table);
+
+// Routing keys with their encoded arguments.
+using upstream_bindings = std::set<std::pair<std::string, std::string>>;
+// Returns the bindings that a federated exchange needs at its upstream, also for MQTT subscribers.
+[[nodiscard]] upstream_bindings bindings_to_propagate(const link_spec& spec, const link_peers& peers,
+                                                      const topology& where);
+
+}  // namespace posthorn::gateway

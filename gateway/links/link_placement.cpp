@@ -1,0 +1,45 @@
+#include "gateway/links/link_placement.hpp"
+
+#include "broker/actor_registry.hpp"
+#include "broker/queues/vhost.hpp"
+#include "broker/replication.hpp"
+#include "gateway/core/link_actor.hpp"
+
+namespace posthorn::gateway {
+
+bool link_placement::runs_here(const link_spec& spec) {
+  if (node_.others == nullptr) return true;
+  if (spec.kind == link_kind::federated_queue) {
+    const auto vhost = server_.node.find_vhost(spec.vhost);
+    const auto where = vhost ? vhost->snapshot() : nullptr;
+    const auto* const queue = where ? where->find_queue(spec.local_name()) : nullptr;
+    if (queue == nullptr) return false;
+    return (*queue)->group != group_id{} ? leads((*queue)->group) : node_.is_home((*queue)->id);
+  }
+  server_.link_kind.add_soon();
+  // A link into its own virtual host thus runs beside the actor that takes its parcels.
+  const auto actor = link_actor_name(spec.vhost, "", spec.id);
+  const auto group = node_.actors->group_of(actor);
+  return group != group_id{} ? leads(group) : node_.actors->home_of_actor(actor) == node_.number;
+}
+
+// A leader whose lease is not confirmed in time stops its links, and its successor waits longer than that.
+bool link_placement::leads(group_id group) {
+  constexpr std::int64_t ask_interval = 100, confirm_timeout = 400, takeover_delay = 700;
+  const auto lead = node_.groups->journal_of(group);
+  if (!lead || lead->is_over()) {
+    leases_.erase(group);
+    return false;
+  }
+  const auto now = node_.now();
+  auto& known = leases_[group];
+  if (known.lead.lock() != lead) known = {lead, now};
+  if (!known.is_confirmed || (*known.is_confirmed && now - known.asked_at >= ask_interval)) {
+    known.asked_at = now;
+    known.is_confirmed = std::make_shared<std::atomic<bool>>();
+    lead->when_leading([flag = known.is_confirmed] { *flag = true; });
+  }
+  return now - known.asked_at < confirm_timeout && now - known.led_since >= takeover_delay;
+}
+
+}  // namespace posthorn::gateway

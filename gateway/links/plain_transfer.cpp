@@ -1,0 +1,113 @@
+#include "gateway/links/transfer.hpp"
+
+#include <algorithm>
+
+namespace posthorn::gateway {
+namespace {
+
+// A rejected message stays here and is published again. Requeueing it could use up its delivery limit [link 7].
+class plain_transfer final : public link_transfer {
+public:
+  plain_transfer(const link_spec& spec, const link_peers& peers, link_client& destination)
+      : rewriter_{spec, peers},
+        destination_{destination},
+        confirms_{spec.route.options.ack_mode == link_ack_mode::on_confirm},
+        is_mandatory_{spec.route.destination.queue.has_value()} {
+    if (!confirms_) return;
+    destination_.on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
+    destination_.request(link_client::data_channel, method::confirm_select{});
+  }
+
+  void on_delivery(std::uint64_t tag, const parcel_message& message, std::int64_t date) override {
+    if (counts_.pending >= remaining()) return;
+    auto& one = items_.emplace_back(item{tag});
+    const auto rewritten = rewriter_.rewrite(message, date);
+    constexpr std::size_t framing_size = 64;
+    one.frames.reserve(rewritten.exchange.size() + rewritten.routing_key.size() +
+                       rewritten.properties.size() + rewritten.body.size() + framing_size);
+    destination_.encode_publish(rewritten, is_mandatory_, one.frames);
+    counts_.buffered_size += one.frames.size();
+    ++counts_.pending;
+  }
+
+  void step(std::int64_t now) override {
+    if (has_rejected_ && in_flight_.empty()) begin_retry(now);
+    if (!has_rejected_ && now >= retry_at_ && destination_.blocked_by().empty()) send();
+    for (; !items_.empty() && items_.front().is_done; items_.pop_front()) {
+      counts_.done_tag = items_.front().tag;
+      counts_.buffered_size -= items_.front().frames.size();
+      --counts_.pending;
+      ++counts_.forwarded;
+      if (next_ != 0) --next_;
+    }
+  }
+
+  [[nodiscard]] std::string obstacle() const override {
+    return retry_delay_ != 0 ? "the destination rejects messages: a queue there is full or unavailable" : "";
+  }
+
+private:
+  static constexpr std::size_t window_max = UINT16_MAX;
+  struct item {
+    std::uint64_t tag = 0;
+    std::string frames{};
+    bool is_done = false;
+  };
+
+  void send() {
+    constexpr std::size_t output_max = std::size_t{1} << 20;
+    for (; next_ < items_.size() && in_flight_.size() < window_ && destination_.out().size() < output_max;
+         ++next_) {
+      auto& one = items_[next_];
+      if (one.is_done) continue;
+      destination_.out() += one.frames;
+      one.is_done = !confirms_;
+      if (confirms_) in_flight_.push_back(&one);
+    }
+  }
+
+  // One message is enough to find out whether the destination takes any.
+  void begin_retry(std::int64_t now) {
+    constexpr std::int64_t delay_min = 20, delay_max = 1000;
+    retry_delay_ = std::clamp(2 * retry_delay_, delay_min, delay_max);
+    retry_at_ = now + retry_delay_;
+    has_rejected_ = false;
+    next_ = 0;
+    window_ = 1;
+  }
+
+  void on_confirm(std::uint64_t number, bool multiple, bool is_accepted) {
+    if (number < first_number_) return;
+    const auto last = number - first_number_;
+    if (last >= in_flight_.size()) destination_.fail("it confirmed a message that was not published");
+    for (auto index = multiple ? 0 : last; index <= last; ++index) {
+      auto* const one = std::exchange(in_flight_[index], nullptr);
+      if (one == nullptr) continue;
+      one->is_done = is_accepted;
+      has_rejected_ = has_rejected_ || !is_accepted;
+      window_ = std::min(window_ + 1, window_max);
+    }
+    if (is_accepted) retry_delay_ = 0;
+    for (; !in_flight_.empty() && in_flight_.front() == nullptr; ++first_number_) in_flight_.pop_front();
+  }
+
+  message_rewriter rewriter_;
+  link_client& destination_;
+  const bool confirms_, is_mandatory_;
+  std::deque<item> items_;       // in the order of their deliveries
+  std::size_t next_ = 0;         // The first of them that is still to be published.
+  std::deque<item*> in_flight_;  // By publish number, from `first_number_`. Null once it is confirmed.
+  std::uint64_t first_number_ = 1;
+  std::size_t window_ = window_max;
+  bool has_rejected_ = false;
+  std::int64_t retry_at_ = 0, retry_delay_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<link_transfer> make_plain_transfer(const link_spec& spec, const link_peers& peers,
+                                                   link_client& destination) {
+  return std::make_unique<plain_transfer>(spec, peers, destination);
+}
+
+}  // namespace posthorn::gateway

@@ -1,0 +1,38 @@
+// A parcel of an exactly-once link. The input is also read as a response and as a queue's record of parcels.
+//
+// Beyond not crashing, this must hold: an accepted message fits an envelope, and is encoded to the same fields.
+#include "mailbox/message/link_parcel.hpp"
+#include "mailbox/message/properties.hpp"
+#include "mailbox/queue/parcel_record.hpp"
+#include "tests/fuzz/invariant.hpp"
+
+#include <algorithm>
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace posthorn;
+  using namespace posthorn::fuzz;
+  const auto input = std::as_bytes(std::span{data, size});
+  if (const auto response = read_response(input); is_accepted(response))
+    require(chars_of(input).starts_with(encode_response(*response)), "a response is encoded as it was read");
+
+  std::vector<sequence_range> pairs;
+  for (std::size_t i = 1; i < size; i += 2) pairs.push_back({{data[i - 1]}, {data[i]}});
+  if (const auto record = read_parcel_record(pairs); is_accepted(record))
+    require(encode_parcel_record(*record).size() == pairs.size(), "all of a record is read");
+
+  const auto parcel = read_parcel(input);
+  if (!is_accepted(parcel)) return 0;
+  for (const auto& one : parcel->messages) {
+    require(decode_properties(one.properties).has_value(), "the properties are valid");
+    const auto made =
+        make_envelope(one.exchange, one.routing_key, one.properties, true, one.body, {}, one.source);
+    require(envelope::read(made->bytes()).has_value(), "the store can read the message");
+    std::string encoded;
+    append_to_parcel(encoded, parcel->head);
+    append_to_parcel(encoded, one);
+    const auto again = read_parcel(bytes_of(encoded)).value().messages.at(0);
+    require(again.position == one.position && std::ranges::equal(again.body, one.body),
+            "a message is unchanged");
+  }
+  return 0;
+}
