@@ -33,6 +33,19 @@ std::optional<refusal> enable_selector(topology_command& command, const node_con
   return node_context::needs_upgrade(selector_argument);
 }
 
+// Rejects a command that an older member would not understand.
+std::optional<refusal> enable_features(topology_command& command, const node_context& node,
+                                       const vhost_port& vhost) {
+  const auto* declared = std::get_if<declare_exchange>(&command);
+  if (declared != nullptr && !declared->passive && !node.members_support_links()) {
+    const auto type = exchange_type_of(declared->type);
+    const auto arguments = decode_arguments(declared->arguments);
+    if (type && arguments && routing_type_of(*type, *arguments) == exchange_type::federation_upstream)
+      return node_context::needs_upgrade(to_string(exchange_type::federation_upstream));
+  }
+  return enable_selector(command, node, vhost);
+}
+
 void reply_to_asker(const connection_actor& asker, reply what) {
   if (asker) caf::anon_send(asker, std::move(what));
 }
@@ -72,7 +85,7 @@ std::optional<vhost_message> topology_proposer::take_interrupted() {
 
 void topology_proposer::on(topology_request asked) {
   name_actor(asked.command);
-  if (auto no = enable_selector(asked.command, node_, port_)) return answer(asked, {std::move(no)});
+  if (auto no = enable_features(asked.command, node_, port_)) return answer(asked, {std::move(no)});
   fault_site("vhost.proposing", port_.name());
   if (!askers_.contains(asked.from) && !is_about_a_leaving_queue(asked.command)) {
     if (const auto outcome = try_out(asked.command); !outcome.has_changed) {
@@ -216,7 +229,7 @@ void topology_proposer::go_on(running_import& import) {
     auto& command = commands[import.next];
     if (is_there(*port_.snapshot(), command)) continue;
     name_actor(command);
-    if (const auto no = enable_selector(command, node_, port_)) {
+    if (const auto no = enable_features(command, node_, port_)) {
       import.refused.push_back(described(command) + ": " + no->text);
       continue;
     }

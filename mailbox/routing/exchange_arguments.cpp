@@ -3,6 +3,7 @@
 #include "mailbox/message/refusal.hpp"
 #include "mailbox/queue/deduplication.hpp"
 #include "mailbox/routing/delayed.hpp"
+#include "mailbox/routing/federation.hpp"
 #include "mailbox/routing/recent_history.hpp"
 
 #include <algorithm>
@@ -73,6 +74,7 @@ std::optional<std::string> invalid_exchange_arguments(exchange_type type, const 
   if (const auto* wrong = std::get_if<std::string>(&deduplication)) return *wrong;
   const auto routes_as = routing_type_of(type, arguments);
   if (routes_as == exchange_type::recent_history) return recent_history::invalid(arguments);
+  if (routes_as == exchange_type::federation_upstream) return hop_limit::invalid(arguments);
   if (routes_as == exchange_type::consistent_hash) return invalid_hash_source(arguments, described);
   return std::nullopt;
 }

@@ -15,7 +15,8 @@ constexpr std::size_t depth_max = 64;
 constexpr std::size_t value_size_max = 64;
 
 bool counts(const header_match& match, std::string_view name) noexcept {
-  if (name == "x-match") return false;
+  // Federation adds x-bound-from to the bindings that it copies upstream.
+  if (name == "x-match" || name == "x-bound-from") return false;
   return match.with_x || !name.starts_with("x-");
 }
 

@@ -3,6 +3,7 @@
 #include "base/result.hpp"
 #include "mailbox/routing/binding_arguments.hpp"
 #include "mailbox/routing/exchange_arguments.hpp"
+#include "mailbox/routing/federation.hpp"
 
 #include <algorithm>
 
@@ -84,6 +85,8 @@ void topology::add_exchange(exchange_definition definition) {
     state.delays = definition.type == exchange_type::delayed;
     state.remembers = remembers_messages(definition.type, *arguments);
     if (state.routes_as == exchange_type::consistent_hash) state.hashed = hash_source_of(*arguments);
+    if (state.routes_as == exchange_type::federation_upstream)
+      state.hops = std::make_shared<const hop_limit>(hop_limit::of(*arguments));
   }
   state.definition = std::move(definition);
   state.figures = std::make_shared<exchange_stats>();
@@ -285,6 +288,7 @@ void topology::add_binding(const binding_ptr& binding, const std::string& key) {
     case exchange_type::local_random: source.choice.add(binding); break;
     case exchange_type::recent_history:
     case exchange_type::delayed:
+    case exchange_type::federation_upstream:
     case exchange_type::deduplicating: break;
   }
   by_destination_.edit(destination_key(binding->kind, binding->destination))
@@ -346,6 +350,7 @@ bool topology::remove_binding(const binding_ptr& binding, const std::string& key
     case exchange_type::local_random: source.choice.remove(*binding); break;
     case exchange_type::recent_history:
     case exchange_type::delayed:
+    case exchange_type::federation_upstream:
     case exchange_type::deduplicating: break;
   }
   return source.bindings.empty() && source.definition.auto_delete;

@@ -81,6 +81,8 @@ struct binding_definition {
   selector_ptr selector{};
 };
 
+struct hop_limit;
+
 struct exchange_state {
   exchange_definition definition;
   exchange_type routes_as = exchange_type::direct;  // a plain type, whatever the exchange does besides
@@ -97,6 +99,7 @@ struct exchange_state {
   binding_choice choice;                    // consistent hash, modulus hash, random, local random
   std::shared_ptr<exchange_stats> figures;  // whoever routes a message counts it here; never null
   std::size_t selector_count = 0;           // the number of bindings that have a selector
+  std::shared_ptr<const hop_limit> hops{};  // federation upstream
 
   // Whether messages with the same routing keys go the same way from here, and leave no trace: as long as nothing is
   // bound or unbound, and no other exchange stands behind it, a caller may route one of them and send others after it.

@@ -2,6 +2,7 @@
 #include "mailbox/routing/topology.hpp"
 
 #include "mailbox/routing/exchange_arguments.hpp"
+#include "mailbox/routing/federation.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
 
 namespace posthorn {
@@ -72,10 +73,12 @@ std::optional<refusal> topology::check_equivalent(const exchange_definition& pre
   if (present.internal != c.internal)
     return differs("internal", bool_text(c.internal), bool_text(present.internal));
   const auto current = decode_arguments(present.arguments);
-  if (auto text =
-          inequivalent_argument(current ? *current : field_table{}, arguments, "alternate-exchange")) {
-    return refusal{kind::precondition_failed,
-                   "inequivalent arg 'alternate-exchange' for " + described + ": " + *text};
+  for (const auto name : {max_hops_argument, std::string_view{"alternate-exchange"}}) {
+    if (name == max_hops_argument && present.type != exchange_type::federation_upstream) continue;
+    if (auto text = inequivalent_argument(current ? *current : field_table{}, arguments, name)) {
+      return refusal{kind::precondition_failed,
+                     "inequivalent arg " + quoted_name(name) + " for " + described + ": " + *text};
+    }
   }
   return std::nullopt;
 }

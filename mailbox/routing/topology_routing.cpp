@@ -5,6 +5,7 @@
 #include "mailbox/message/properties.hpp"
 #include "mailbox/queue/balance.hpp"
 #include "mailbox/routing/delayed.hpp"
+#include "mailbox/routing/federation.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -25,6 +26,7 @@ bool exchange_state::key_decides() const noexcept {
     case exchange_type::local_random:
     case exchange_type::recent_history:
     case exchange_type::delayed:
+    case exchange_type::federation_upstream:
     case exchange_type::deduplicating: return false;
   }
   return false;
@@ -189,6 +191,10 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
       case exchange_type::recent_history:
         exchange->bindings.for_each(follow_each);
         if (with.histories != nullptr) with.histories->push_back(exchange->definition.name);
+        break;
+      case exchange_type::federation_upstream:
+        if (!exchange->hops || exchange->hops->lets_pass(decoded_headers()))
+          exchange->bindings.for_each(follow_each);
         break;
       case exchange_type::delayed:
       case exchange_type::deduplicating: break;  // no plain types

@@ -54,8 +54,10 @@ node_summary node_as_seen_by(const call& asked) {
 
 json::array exchange_types_shown() {
   json::array out;
-  for (const auto type : exchange_types)
+  for (const auto type : exchange_types) {
     out.push_back({{"name", text_of(to_string(type))}, {"description", ""}, {"enabled", true}});
+    if (type == exchange_type::federation_upstream) out.back().as_object()["internal_purpose"] = "federation";
+  }
   return out;
 }
 

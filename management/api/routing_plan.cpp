@@ -2,6 +2,7 @@
 
 #include "mailbox/message/carbon_copies.hpp"
 #include "mailbox/message/field_table.hpp"
+#include "mailbox/routing/federation.hpp"
 #include "mailbox/routing/headers_index.hpp"
 
 #include <algorithm>
@@ -23,6 +24,7 @@ public:
 
   [[nodiscard]] std::vector<binding_ptr> of(const exchange_state& exchange) const {
     std::vector<binding_ptr> out;
+    if (exchange.hops && !exchange.hops->lets_pass(headers_)) return out;
     const auto add = [&](const binding_ptr& one) {
       if (one->selector && !one->selector->matches(properties_, headers_)) return;
       if (std::find(out.begin(), out.end(), one) == out.end()) out.push_back(one);
@@ -53,6 +55,7 @@ public:
       case exchange_type::fanout:
       case exchange_type::recent_history:
       case exchange_type::delayed:
+      case exchange_type::federation_upstream:
       case exchange_type::deduplicating: add_if([](const binding_definition&) { return true; }); break;
     }
     return out;

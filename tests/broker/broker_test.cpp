@@ -153,6 +153,7 @@ TEST_CASE("exchanges of all types come back as what they were", "[actors]") {
       field_table arguments;
       if (type == exchange_type::delayed) arguments.set("x-delayed-type", field_value::of_string("direct"));
       if (type == exchange_type::deduplicating) arguments.set("x-cache-size", field_value::of_int(1));
+      if (type == exchange_type::federation_upstream) arguments.set("x-max-hops", field_value::of_long(1));
       encode_table(arguments, command.arguments);
       command.arguments.erase(0, 4);  // its length
       c.answer<done>(c.ask_vhost(std::move(command)));

@@ -67,10 +67,11 @@ TEST_CASE("every type of exchange can be declared by its name, and is told apart
     field_table arguments;
     if (type == exchange_type::delayed) arguments.set("x-delayed-type", field_value::of_string("direct"));
     if (type == exchange_type::deduplicating) arguments.set("x-cache-size", field_value::of_int(1));
+    if (type == exchange_type::federation_upstream) arguments.set("x-max-hops", field_value::of_long(1));
     CHECK(h.tell(with_arguments(name, name, arguments)).empty());
     CHECK(h.t.find_exchange(name)->definition.type == type);
   }
-  CHECK(std::set<exchange_type>(std::begin(exchange_types), std::end(exchange_types)).size() == 11);
+  CHECK(std::set<exchange_type>(std::begin(exchange_types), std::end(exchange_types)).size() == 12);
   CHECK(
       h.tell(host::an_exchange("x-random", "x-local-random")) ==
       "inequivalent arg 'type' for exchange 'x-random' in vhost '/': received ''x-local-random'' but current "
