@@ -2,6 +2,8 @@
 
 #include "access/access_record.hpp"
 #include "access/definitions/definitions_entry.hpp"
+#include "access/links/federation_policy.hpp"
+#include "access/links/vhost_links.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 
@@ -77,6 +79,30 @@ result<std::optional<std::string>> default_type_of(const std::optional<std::stri
                    " is not known: it must be classic, quorum or stream");
   }
   return std::optional{name};
+}
+
+constexpr std::string_view links_need_upgrade = "set it again when all members of the cluster are upgraded";
+
+// Activates an imported parameter if it belongs to a link. An invalid one is kept inactive, unless it would
+// replace a link that runs.
+result<void> import_link(vhost_entry& vhost, const json::object& fields,
+                         const std::optional<link_author>& author, const user_accounts& users,
+                         import_report& report) {
+  put_parameter command{vhost.what.name, string_field(fields, "component"), string_field(fields, "name"),
+                        json::value{}, author};
+  if (!is_link_component(command.component)) return {};
+  if (const auto* value = fields.if_contains("value")) command.value = *value;
+  auto failure = author ? fault_of("parameter", command.name) : refused(std::string{links_need_upgrade});
+  if (!failure) {
+    const auto active = activate_link(vhost, command, users);
+    if (active) return {};
+    failure = active.error();
+  }
+  if (find_active_link(vhost, command.component, command.name) != nullptr) return *failure;
+  report.warnings.push_back(command.component + ' ' + in_quotes(shortened(command.name)) +
+                            " in virtual host " + in_quotes(shortened(vhost.what.name)) +
+                            " will not run: " + failure->text + "; it is kept for an export");
+  return {};
 }
 
 }  // namespace
@@ -318,8 +344,8 @@ result<access_answer> access_registry::apply(const import_definitions& c, touche
   // In this order: what comes later names what came before.
   auto taken = import_vhosts(all, report, out);
   taken += import_users(all, report, out);
-  taken += import_rules(all, report, out);
-  taken += import_parameters(all, report, out);
+  taken += import_rules(c, report, out);
+  taken += import_parameters(c, report, out);
   if (c.is_alone && taken == 0 && !report.left_out.empty()) return refused(report.left_out.front());
   if (!all.unread.empty()) {
     if (const auto kept = apply(keep_unread{all.unread}, out); !kept)
@@ -426,7 +452,8 @@ std::size_t access_registry::import_users(const definitions& all, import_report&
   return taken;
 }
 
-std::size_t access_registry::import_rules(const definitions& all, import_report& report, touched& out) {
+std::size_t access_registry::import_rules(const import_definitions& c, import_report& report, touched& out) {
+  const auto& all = *c.what;
   std::size_t taken = 0;
   const auto note = [&](const result<access_answer>& put, const auto& described) {
     if (put) {
@@ -444,7 +471,14 @@ std::size_t access_registry::import_rules(const definitions& all, import_report&
     note(apply(put_topic_permissions{p.user, p.vhost, p.exchange, p.given}, out),
          [&] { return "topic permissions of user " + in_quotes(shortened(p.user)) + in(p.vhost); });
   }
-  for (const auto& p : all.policies) {
+  for (auto p : all.policies) {
+    // A standalone node keeps its links while it founds a cluster.
+    const auto vhost = find_vhost(p.vhost);
+    if (!c.author && has_active_federation(p.value) && !(vhost && has_links(*vhost))) {
+      deactivate_federation(p.value);
+      report.warnings.push_back("policy " + in_quotes(shortened(p.value.name)) + in(p.vhost) +
+                                " will not federate: " + std::string{links_need_upgrade});
+    }
     note(apply(put_policy{p.kind, p.vhost, p.value}, out),
          [&] { return "policy " + in_quotes(shortened(p.value.name)) + in(p.vhost); });
   }
@@ -487,9 +521,19 @@ result<access_answer> access_registry::apply(const put_parameter& c, touched& ou
     return true;
   };
   if (c.vhost) {
-    const auto put =
-        edit_vhost(*c.vhost, out, [&](vhost_entry& entry) { return put_into(entry.parameters); });
+    result<void> valid;
+    const auto put = edit_vhost(*c.vhost, out, [&](vhost_entry& entry) {
+      if (c.value && c.author && is_link_component(c.component)) {
+        valid = activate_link(entry, c, users_);
+      } else {
+        deactivate_link(entry, c.component, c.name);
+      }
+      return valid && put_into(entry.parameters);
+    });
     if (!put) return put.error();
+    if (!valid)
+      return refused("Validation failed\n\n" + c.component + ' ' + in_quotes(c.name) + ": " +
+                     valid.error().text);
   } else if (put_into(global_parameters_)) {
     out.insert(record_name(record_kind::node, ""));
   }
@@ -498,7 +542,9 @@ result<access_answer> access_registry::apply(const put_parameter& c, touched& ou
   return access_answer::removed;
 }
 
-std::size_t access_registry::import_parameters(const definitions& all, import_report& report, touched& out) {
+std::size_t access_registry::import_parameters(const import_definitions& c, import_report& report,
+                                               touched& out) {
+  const auto& all = *c.what;
   const auto is_same = [](const json::value& a, const json::value& b,
                           std::initializer_list<json::string_view> keys) {
     const auto *x = a.if_object(), *y = b.if_object();
@@ -515,20 +561,26 @@ std::size_t access_registry::import_parameters(const definitions& all, import_re
     known.push_back(parameter);
   };
   std::size_t taken = 0;
+  std::map<std::string, vhost_entry> edited;  // Each is copied once, however many parameters it gets.
+  const auto import_one = [&](const json::value& parameter) -> result<void> {
+    const auto present = open_vhost(string_field(parameter.get_object(), "vhost"));
+    if (!present) return present.error();
+    auto& entry = edited.try_emplace((*present)->what.name, **present).first->second;
+    auto kept = import_link(entry, parameter.get_object(), c.author, users_, report);
+    if (kept) put_into(entry.parameters, parameter, {"name", "component"});
+    return kept;
+  };
   for (const auto& parameter : all.parameters) {
-    const auto& fields = parameter.get_object();  // it was read as an entry, and has a virtual host
-    const std::string vhost{std::string_view{fields.at("vhost").get_string()}};
-    const auto put = edit_vhost(vhost, out, [&](vhost_entry& entry) {
-      put_into(entry.parameters, parameter, {"component", "name"});
-      return true;
-    });
-    if (put) {
+    if (const auto put = import_one(parameter)) {
       ++taken;
     } else {
-      const auto* name = fields.if_contains("name");
-      const auto called = name != nullptr && name->is_string() ? std::string_view{name->get_string()} : "";
-      report.left_out.push_back("parameter " + in_quotes(shortened(called)) + ": " + put.error().text);
+      const auto name = string_field(parameter.get_object(), "name");
+      report.left_out.push_back("parameter " + in_quotes(shortened(name)) + ": " + put.error().text);
     }
+  }
+  for (auto& [name, entry] : edited) {
+    vhosts_.set(name, std::make_shared<const vhost_entry>(std::move(entry)));
+    out.insert(record_name(record_kind::vhost, name));
   }
   for (const auto& parameter : all.global_parameters) {
     put_into(global_parameters_, parameter, {"name"});

@@ -105,11 +105,18 @@ struct put_user_limit {
   std::string user, name;             // "max-connections", "max-channels"
   std::optional<std::int64_t> value;  // nothing: no limit
 };
+// Who sets a shovel or a federation upstream, and when (access/links/vhost_links.hpp).
+struct link_author {
+  std::string user{};        // Empty for the node's operator, who has no login.
+  std::uint64_t random = 0;  // A new number for each command.
+  std::int64_t now = 0;      // milliseconds since 1970
+};
 // A parameter that means nothing here is kept for others who know it.
 struct put_parameter {
   std::optional<std::string> vhost;  // nothing: it is one of the node, and has no component
   std::string component, name;
   std::optional<boost::json::value> value;  // nothing: it goes
+  std::optional<link_author> author{};      // Without one, the parameter of a link is inactive.
 };
 // The cluster has this name, if the node has such a parameter.
 inline constexpr std::string_view cluster_name_parameter = "cluster_name";
@@ -121,6 +128,8 @@ struct import_definitions {
   std::shared_ptr<import_report> report{};
   // True: the file has nothing else, and is refused if none of it can be taken.
   bool is_alone = false;
+  // Without one, links and the federation keys of policies are inactive.
+  std::optional<link_author> author{};
 };
 // Keeps parts of files of definitions that mean nothing here, so that exports give them back
 // (access/definitions/unread_definitions.hpp).
@@ -169,11 +178,14 @@ enum class access_answer : std::uint8_t { created, changed, removed };
 
 // -----------------------------------------------------------------------------------------------------------
 
+struct vhost_links;
+
 struct vhost_entry {
   virtual_host what;
   vhost_policies policies;
-  boost::json::array parameters;  // of components that mean nothing here
-  bool closing = false;           // it is being deleted
+  boost::json::array parameters;               // of links, and of components that mean nothing here
+  bool closing = false;                        // it is being deleted
+  std::shared_ptr<const vhost_links> links{};  // The active ones. Null until the first is set.
 };
 using vhost_entry_ptr = std::shared_ptr<const vhost_entry>;
 
@@ -283,8 +295,8 @@ private:
   // Each says how many entries were taken, and adds what was not to the report.
   std::size_t import_vhosts(const definitions& all, import_report& report, touched& out);
   std::size_t import_users(const definitions& all, import_report& report, touched& out);
-  std::size_t import_rules(const definitions& all, import_report& report, touched& out);
-  std::size_t import_parameters(const definitions& all, import_report& report, touched& out);
+  std::size_t import_rules(const import_definitions& c, import_report& report, touched& out);
+  std::size_t import_parameters(const import_definitions& c, import_report& report, touched& out);
   // False: there was none.
   bool forget_kept(const unread_choice& chosen, touched& out);
   // Calls `edit` with a copy of the entry, and keeps the copy if it returns true.

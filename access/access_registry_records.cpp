@@ -3,6 +3,8 @@
 #include "access/access_registry.hpp"
 #include "access/definitions/definitions_entry.hpp"
 #include "access/group_record.hpp"
+#include "access/links/federation_policy.hpp"
+#include "access/links/vhost_links.hpp"
 #include "access/shard_json.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
@@ -23,14 +25,17 @@ namespace json = boost::json;
 // A record has these beside what every file of definitions has.
 constexpr std::string_view closing_key = "posthorn-closing", unread_key = "posthorn-unread",
                            later_key = "posthorn-later", passes_key = "posthorn-passes",
-                           kinds_key = "posthorn-kinds", shards_key = "posthorn-shards";
+                           kinds_key = "posthorn-kinds", shards_key = "posthorn-shards",
+                           links_key = "posthorn-links";
 
 // Takes out what the versions before this would call damage: policies with keys, and users with hashes, that mean nothing
 // here. The record has them as a text under a name that those versions pass over, and they open the store as ever.
+// Older releases stored federation keys there, so they are inactive there and active elsewhere [link 10].
 definitions take_later(definitions& content) {
   definitions out;
-  const auto later = std::stable_partition(content.policies.begin(), content.policies.end(),
-                                           [](const auto& p) { return p.value.unread.empty(); });
+  const auto later = std::stable_partition(
+      content.policies.begin(), content.policies.end(),
+      [](const auto& p) { return p.value.unread.empty() || has_active_federation(p.value); });
   out.policies.assign(later, content.policies.end());
   content.policies.erase(later, content.policies.end());
   for (auto& entry : content.users) {
@@ -42,6 +47,7 @@ definitions take_later(definitions& content) {
 }
 
 void put_back_later(definitions& content, definitions later) {
+  for (auto& p : later.policies) deactivate_federation(p.value);
   content.policies.insert(content.policies.end(), later.policies.begin(), later.policies.end());
   for (const auto& entry : later.users) {
     for (auto& known : content.users) {
@@ -155,6 +161,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   definitions content;
   const auto rest = name.substr(1);
   bool is_closing = false;
+  std::shared_ptr<const vhost_links> links;
   if (name.front() == record_kind::user) {
     export_user(rest, content);
     if (content.users.empty()) return std::nullopt;
@@ -163,6 +170,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
     if (!entry) return std::nullopt;
     export_vhost(*entry, content);
     is_closing = entry->closing;
+    links = entry->links;
   } else {
     content.global_parameters = global_parameters_;
   }
@@ -175,6 +183,7 @@ std::optional<std::string> access_registry::record(std::string_view name) const 
   }
   for (const auto& key : unsaid) out.erase(key);
   if (is_closing) out.emplace(closing_key, true);
+  if (links) out.emplace(links_key, json_text(links_record(*links)));
   if (name.front() == record_kind::node && !unread_->empty()) out.emplace(unread_key, json_text(*unread_));
   if (name.front() == record_kind::node && !passes_->key().empty()) out.emplace(passes_key, passes_->text());
   if (name.front() == record_kind::node && !kind_homes_.empty()) {
@@ -234,6 +243,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
   const auto passes = taken_text(fields, passes_key);
   const auto homes = taken_text(fields, kinds_key);
   const auto shards = taken_text(fields, shards_key);
+  const auto links = taken_text(fields, links_key);
   auto content = definitions_in(fields);
   put_back_later(content, definitions_in(later));
   if (!content.report.left_out.empty()) return damaged(content.report.left_out.front());
@@ -244,6 +254,7 @@ result<void> access_registry::restore(std::string_view name, std::string_view te
       entry.what = vhost;
       entry.parameters = content.parameters;
       entry.closing = is_closing;
+      if (const auto read = restore_links(entry, links); !read) return damaged(read.error().text);
       for (const auto& p : content.policies) entry.policies.of(p.kind).set(p.value);
       vhosts_.set(vhost.name, std::make_shared<const vhost_entry>(std::move(entry)));
     }

@@ -1,6 +1,7 @@
 // Policies as JSON: how they are checked, read and written. Complaints have RabbitMQ's words.
 #include "access/definitions/definitions_entry.hpp"
 #include "access/json_term.hpp"
+#include "access/links/federation_policy.hpp"
 #include "access/policy.hpp"
 #include "access/policy_key.hpp"
 #include "access/replica_count.hpp"
@@ -54,6 +55,14 @@ complaint check_delayed_retry(const sorted_fields& fields) {
   return std::nullopt;
 }
 
+complaint check_federation(const sorted_fields& fields) {
+  std::size_t count = 0;
+  for (const auto key : federation_policy_keys) count += fields.count(key);
+  if (count <= 1) return std::nullopt;
+  return "cannot specify federation-upstream, federation-upstream-set or federation-upstream-pattern "
+         "together";
+}
+
 complaint check_fields(policy_kind kind, const sorted_fields& fields) {
   sorted_fields unknown = fields;
   for (const auto whose : {group::locator, group::general, group::quorum_queues, group::ours}) {
@@ -73,7 +82,7 @@ complaint check_fields(policy_kind kind, const sorted_fields& fields) {
     }
   }
   if (!unknown.empty()) return printed(unknown) + " are not recognised policy settings";
-  return std::nullopt;
+  return check_federation(fields);
 }
 
 complaint check_definition(policy_kind kind, const json::value* value) {
@@ -248,13 +257,16 @@ result<checked_policy> imported_policy_of(policy_kind kind, std::string name, co
   }
   sorted_fields sorted;
   for (const auto& [key, value] : known) sorted.emplace(key, &value);
-  if (const auto wrong = check_delayed_retry(sorted)) {
-    for (const auto* key : {"delayed-retry-type", "delayed-retry-min", "delayed-retry-max"}) {
-      if (const auto* value = known.if_contains(key))
-        set_aside(key, json::value(*value), "was ignored: " + *wrong);
-      known.erase(key);
-    }
-  }
+  const auto wrong_retry = check_delayed_retry(sorted), wrong_federation = check_federation(sorted);
+  const auto ignore = [&](std::string_view key, const complaint& wrong) {
+    const auto* value = known.if_contains(key);
+    if (!wrong || value == nullptr) return;
+    set_aside(key, *value, "was ignored: " + *wrong);
+    known.erase(key);
+  };
+  for (const auto* key : {"delayed-retry-type", "delayed-retry-min", "delayed-retry-max"})
+    ignore(key, wrong_retry);
+  for (const auto key : federation_policy_keys) ignore(key, wrong_federation);
   read_definition(known, out);
   if (const auto ha = check_ha_keys(out.value.definition); !ha)
     out.warnings.push_back("it replicates nothing: " + ha.error().text);

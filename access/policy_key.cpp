@@ -49,6 +49,9 @@ bool is_plain(const json::value& v) {
   return single(v) || (v.is_array() && std::all_of(v.get_array().begin(), v.get_array().end(), single));
 }
 bool is_promotion(const json::value& v) { return is_one_of(v, {"always", "when-synced"}); }
+bool is_pattern(const json::value& v) {
+  return v.is_string() && pattern::compile(std::string{std::string_view{v.get_string()}}).has_value();
+}
 bool never(const json::value&) { return false; }
 
 constexpr std::string_view mirrored =
@@ -62,7 +65,7 @@ constexpr std::string_view no_other_replica =
 constexpr std::string_view ignored = " does nothing; RabbitMQ ignores it since version 4, too";
 
 // Sorted by key.
-constexpr std::array<policy_key, 36> keys = {{
+constexpr std::array<policy_key, 39> keys = {{
     {"alternate-exchange",
      group::general,
      is_text,
@@ -196,6 +199,12 @@ constexpr std::array<policy_key, 36> keys = {{
      keep::none,
      stream,
      {}},
+    {"federation-upstream", group::general, is_text, "is not a valid federation upstream name", false,
+     keep::none, keep::none, keep::none, keep::none, nobody, ""},
+    {"federation-upstream-pattern", group::general, is_pattern, "is not a valid federation upstream pattern",
+     false, keep::none, keep::none, keep::none, keep::none, nobody, ""},
+    {"federation-upstream-set", group::general, is_text, "is not a valid federation upstream set name", false,
+     keep::none, keep::none, keep::none, keep::none, nobody, ""},
     {"ha-mode", group::ours, is_plain, "is not a valid ha-mode value", true, keep::second, keep::none,
      keep::none, keep::none, quorum_and_stream, mirrored},
     {"ha-params", group::ours, is_plain, "is not a valid ha-params value", true, keep::second, keep::none,

@@ -1,5 +1,9 @@
 #include "node/first_definitions.hpp"
 
+#include "access/directory_admin.hpp"
+#include "access/links/federation_policy.hpp"
+#include "access/links/vhost_links.hpp"
+#include "cluster/schema/protocol_level.hpp"
 #include "management/api/definitions_import.hpp"
 #include "node/first_start.hpp"
 #include "node/private_file.hpp"
@@ -10,6 +14,7 @@
 #include <optional>
 #include <string>
 #include <system_error>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -67,6 +72,29 @@ result<std::vector<std::filesystem::path>> files_of_definitions(const std::files
   return out;
 }
 
+bool defines_links(std::string_view file) {
+  const auto all = definitions_of(file);
+  const auto is_link = [](const auto& one) { return is_link_component(one.at("component").as_string()); };
+  const auto federates = [](const auto& one) { return has_active_federation(one.value); };
+  return all && (std::any_of(all->parameters.begin(), all->parameters.end(), is_link) ||
+                 std::any_of(all->policies.begin(), all->policies.end(), federates));
+}
+
+// A new cluster enables links only after it has waited for its listed nodes. An earlier import would leave them inactive.
+void await_link_support(const std::function<bool()>& supports_links) {
+  const auto deadline = std::chrono::steady_clock::now() + 2 * cluster::listed_nodes_wait_max;
+  while (!supports_links() && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+}
+
+void log_inactive_links(const access_registry& access, node_log& log) {
+  for (const auto& vhost : access.vhosts()) {
+    for (const auto& link : inactive_links_of(*vhost))
+      log.write(log_level::warning, link + " is inactive until it is set again",
+                {{"vhost", vhost->what.name}});
+  }
+}
+
 }  // namespace
 
 result<first_definitions> first_definitions::prepare(const settings& chosen, bool has_changed_store) {
@@ -83,7 +111,8 @@ result<first_definitions> first_definitions::prepare(const settings& chosen, boo
   return first_definitions{chosen, std::move(mark), is_first};
 }
 
-result<void> first_definitions::load(http::administration& node, node_log& log) const {
+result<void> first_definitions::load(http::administration& node, node_log& log,
+                                     const std::function<bool()>& supports_links) const {
   const auto& given = settings_.access_definitions;
   result<std::vector<std::filesystem::path>> files = std::vector<std::filesystem::path>{};
   if (given && (is_first_ || settings_.access_definitions_at == definitions_time::each_start))
@@ -92,8 +121,10 @@ result<void> first_definitions::load(http::administration& node, node_log& log) 
   for (const auto& file : *files) {
     const auto octets = whole_input(file.string());
     if (!octets) return refused("access.definitions: " + octets.error().text);
-    const auto taken = answer_of<import_report>(
-        [&](auto answer) { http::import_file(node, *octets, std::nullopt, std::move(answer)); });
+    if (is_first_ && !supports_links() && defines_links(*octets)) await_link_support(supports_links);
+    const auto taken = answer_of<import_report>([&](auto answer) {
+      http::import_file(node, *octets, std::nullopt, directory_admin_name, std::move(answer));
+    });
     // A member that ended for lack of a majority would be missing from that majority.
     if (!taken && !is_first_ && settings_.cluster_listen && taken.error().code != errc::refused) {
       log.write(log_level::warning, "access.definitions is skipped at this start: " + taken.error().text);
@@ -102,6 +133,7 @@ result<void> first_definitions::load(http::administration& node, node_log& log) 
     if (!taken)
       return error{taken.error().code, "access.definitions: " + file.string() + ": " + taken.error().text};
   }
+  log_inactive_links(*node.access(), log);
   if (!is_first_) return {};
   if (node.access()->users().size() == 0) {
     if (auto made = make_first_user(settings_, node); !made) return made;

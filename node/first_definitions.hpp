@@ -12,6 +12,7 @@
 #include "node/config/settings.hpp"
 
 #include <filesystem>
+#include <functional>
 
 namespace posthorn {
 
@@ -24,7 +25,8 @@ public:
   [[nodiscard]] bool may_bring_users() const noexcept { return is_first_; }
   // Once the store is open, and before there are clients. What was left out is in the log; an error is a file that cannot be
   // read, or is of no use as a whole.
-  [[nodiscard]] result<void> load(http::administration& node, node_log& log) const;
+  [[nodiscard]] result<void> load(http::administration& node, node_log& log,
+                                  const std::function<bool()>& supports_links) const;
 
 private:
   first_definitions(const settings& chosen, std::filesystem::path mark, bool is_first)

@@ -268,7 +268,8 @@ private:
     if (membership_.is_removed()) return exit_code::ok;
     node_administration loading;
     loading.attach(*broker_);
-    if (const auto taken = first->load(loading, log_); !taken)
+    const auto supports_links = [this] { return broker_->context().members_support_links(); };
+    if (const auto taken = first->load(loading, log_, supports_links); !taken)
       return fail(exit_code::bad_config, taken.error().text);
     return exit_code::ok;
   }

@@ -108,4 +108,9 @@ bool says(const boost::json::object& entry, std::string_view key, std::string_vi
   return value != nullptr && value->is_string() && std::string_view{value->get_string()} == text;
 }
 
+std::string string_field(const boost::json::object& entry, std::string_view key) {
+  const auto* value = entry.if_contains(key);
+  return value != nullptr && value->is_string() ? std::string{std::string_view{value->get_string()}} : "";
+}
+
 }  // namespace posthorn

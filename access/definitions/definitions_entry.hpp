@@ -56,5 +56,7 @@ private:
 
 // Whether the entry has this text under the key: it belongs to this virtual host, user, …
 [[nodiscard]] bool says(const boost::json::object& entry, std::string_view key, std::string_view text);
+// Returns an empty string if the field is missing or is not a string.
+[[nodiscard]] std::string string_field(const boost::json::object& entry, std::string_view key);
 
 }  // namespace posthorn

@@ -134,7 +134,8 @@ void load_definitions(const call& asked, const responder& answer) {
       answer(json_response(out));
     });
   };
-  import_file(node, asked.request.body, vhost, on_done, asked.imports->begin(wish_in_query(asked, "id")));
+  import_file(node, asked.request.body, vhost, asked.who->name, on_done,
+              asked.imports->begin(wish_in_query(asked, "id")));
 }
 
 response list_imports(const call& asked) {

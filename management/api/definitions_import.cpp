@@ -2,6 +2,7 @@
 
 #include "access/definitions/definitions_entry.hpp"
 #include "access/definitions/topology_definitions.hpp"
+#include "management/api/link_author.hpp"
 #include "management/api/running_imports.hpp"
 #include "management/views/administration.hpp"
 
@@ -25,39 +26,21 @@ void append(std::vector<std::string>& to, std::vector<std::string> more) {
   to.insert(to.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
 }
 
-// These parameters are kept for an export, but their messages would pile up unnoticed. Values may contain
-// passwords, so a warning has only names.
-std::vector<std::string> links_that_do_not_run(const boost::json::array& parameters) {
-  std::vector<std::string> out;
-  for (const auto& each : parameters) {
-    const auto field = [&each](std::string_view name) {
-      const auto* const value = each.get_object().if_contains(name);
-      return value != nullptr && value->is_string() ? shortened(std::string_view{value->get_string()}) : "";
-    };
-    const auto component = field("component");
-    if (component != "shovel" && !component.starts_with("federation")) continue;
-    out.push_back(component + " '" + field("name") + "' in virtual host '" + field("vhost") +
-                  "' will not run: Posthorn has no " + (component == "shovel" ? "shovels" : "federation") +
-                  "; it is kept for an export");
-  }
-  return out;
-}
-
 // The import of one file, from its first step to its answer.
 class file_import : public std::enable_shared_from_this<file_import> {
 public:
   using answer_function = std::function<void(const result<import_report>&)>;
 
-  file_import(administration& node, definitions file, std::optional<std::string> vhost,
+  file_import(administration& node, definitions file, std::optional<std::string> vhost, std::string_view user,
               answer_function answer, std::shared_ptr<import_progress> progress)
       : node_{node},
         file_{std::move(file)},
         vhost_{std::move(vhost)},
+        author_{new_link_author(user)},
         topology_{topology_of(file_, vhost_)},
         answer_{std::move(answer)},
         progress_{progress ? std::move(progress) : std::make_shared<import_progress>()} {
     report_ = std::exchange(file_.report, {});
-    append(report_.warnings, links_that_do_not_run(file_.parameters));
     append(report_.left_out, std::exchange(topology_.report.left_out, {}));
     append(report_.warnings, std::exchange(topology_.report.warnings, {}));
   }
@@ -121,7 +104,7 @@ private:
   void apply_rules() {
     const auto self = shared_from_this();
     const auto left_out = std::make_shared<import_report>();
-    node_.change(import_definitions{{self, &file_}, left_out, topology_.commands.empty()},
+    node_.change(import_definitions{{self, &file_}, left_out, topology_.commands.empty(), author_},
                  [self, left_out](const result<access_answer>& done) {
                    if (!done) return self->answer_(done.error());
                    self->report_.taken += left_out->taken;
@@ -190,6 +173,7 @@ private:
   administration& node_;
   definitions file_;
   std::optional<std::string> vhost_;
+  link_author author_;
   imported_topology topology_;
   import_report report_;
   answer_function answer_;
@@ -201,13 +185,13 @@ private:
 }  // namespace
 
 void import_file(administration& node, std::string_view octets, std::optional<std::string> vhost,
-                 std::function<void(const result<import_report>&)> answer,
+                 std::string_view user, std::function<void(const result<import_report>&)> answer,
                  std::shared_ptr<import_progress> progress) {
   const auto now = node.access();
   if (!now) return answer(overloaded("the node is starting: try again when /healthz says ok"));
   auto file = definitions_of(octets, vhost);
   if (!file) return answer(file.error());
-  std::make_shared<file_import>(node, std::move(*file), std::move(vhost), std::move(answer),
+  std::make_shared<file_import>(node, std::move(*file), std::move(vhost), user, std::move(answer),
                                 std::move(progress))
       ->begin(*now);
 }

@@ -23,9 +23,9 @@ struct import_progress;
 
 // `octets` is the file as it was saved, in any encoding of Unicode. `vhost`: what is in it is for this virtual host, whatever
 // the file says. The answer is an error when the file is of no use as a whole, with a sentence, and then nothing has changed; or
-// when not all of it could be made durable. `node` outlives the answer.
+// when not all of it could be made durable. `node` outlives the answer. `user` becomes the owner of the file's links.
 void import_file(administration& node, std::string_view octets, std::optional<std::string> vhost,
-                 std::function<void(const result<import_report>&)> answer,
+                 std::string_view user, std::function<void(const result<import_report>&)> answer,
                  std::shared_ptr<import_progress> progress = nullptr);
 
 }  // namespace posthorn::http

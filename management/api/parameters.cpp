@@ -1,11 +1,13 @@
-// Parameters, as in RabbitMQ: those of the node, and those of virtual hosts, which belong to parts of the broker. Here, limits and
-// operator policies are such; what a file of definitions brought for others is shown, and can be deleted.
+// Parameters, as in RabbitMQ: those of the node, and those of virtual hosts, which belong to parts of the broker. Here, limits,
+// operator policies and links are such; what a file of definitions brought for others is shown, and can be deleted.
 #include "access/definitions/definitions.hpp"
+#include "access/links/vhost_links.hpp"
 #include "access/policy.hpp"
 #include "access/quota.hpp"
 #include "access/replica_count.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
+#include "management/api/link_author.hpp"
 #include "management/views/cluster_view.hpp"
 #include "management/views/json_body.hpp"
 
@@ -31,11 +33,12 @@ bool says(const json::object& entry, std::string_view field, const std::string* 
 json::array chosen(const call& asked) {
   json::array out;
   for (auto& each : parameters_of(asked.access->exported())) {
-    const auto& entry = each.get_object();
+    auto& entry = each.get_object();
     const auto* const vhost = entry.if_contains("vhost");
     const bool may_see = vhost != nullptr && vhost->is_string() && asked.may_see(vhost->get_string());
     if (may_see && says(entry, "component", asked.find("component")) &&
         says(entry, "vhost", asked.find("vhost")) && says(entry, "name", asked.find("name"))) {
+      if (is_inactive_link(*asked.access->find_vhost(vhost->get_string()), entry)) entry["inactive"] = true;
       out.push_back(std::move(each));
     }
   }
@@ -104,6 +107,17 @@ void set_policy_parameter(const call& asked, const json::object& fields, const r
          });
 }
 
+void set_link_parameter(const call& asked, const responder& answer) {
+  auto fields = json_body(asked.request);
+  if (!fields) return answer(error_response(fields.error()));
+  auto* const value = fields->if_contains("value");
+  if (value == nullptr) return answer(error_response(400, "the field 'value' is missing"));
+  change(asked,
+         put_parameter{asked["vhost"], asked["component"], asked["name"], std::move(*value),
+                       new_link_author(asked.who->name)},
+         answer);
+}
+
 }  // namespace
 
 response list_parameters(const call& asked) {
@@ -118,9 +132,12 @@ response show_parameter(const call& asked) {
 
 void set_parameter(const call& asked, const responder& answer) {
   const auto& component = asked["component"];
+  if (is_link_component(component)) return set_link_parameter(asked, answer);
   if (component != limits_component && component != policy_component) {
-    return answer(error_response(
-        400, "component " + component + " not found: only vhost-limits and operator_policy take parameters"));
+    return answer(
+        error_response(400, "component " + component +
+                                " not found: only shovel, federation-upstream, federation-upstream-set, "
+                                "vhost-limits and operator_policy take parameters"));
   }
   if (auto refused = refusal_of(who_may::vhost_administrators, asked)) return answer(std::move(*refused));
   const auto fields = json_body(asked.request);

@@ -252,8 +252,8 @@ constexpr auto rows = std::to_array<known_key>({
     {"anonymous_login_user", "access.anonymous_login_user"},
     {"anonymous_login_pass", "access.anonymous_login_pass"},
     {"amqp1_0.*", "", {}, "AMQP 1.0 is not supported"},
-    {"shovel.*", "", {}, "shovels are not supported"},
-    {"federation.*", "", {}, "federation is not supported"},
+    {"shovel.*", "", {}, "shovels are configured by their parameters: see docs/links.md"},
+    {"federation.*", "", {}, "federation is configured by parameters and policies: see docs/links.md"},
     {"collect_statistics*", "", {}, "statistics are always collected"},
     {"reverse_dns_lookups", "", {}, "the node shows IP addresses, not host names"},
 });

@@ -201,7 +201,7 @@ TEST_CASE("what is null, empty, or a number in quotes is no mistake", "[access]"
 TEST_CASE("a policy of a plugin keeps the keys that mean something, and is exported with all", "[access]") {
   constexpr auto text = R"({"policies":[
     {"vhost":"/","name":"fed","pattern":"^a","apply-to":"all","priority":0,
-     "definition":{"federation-upstream-set":"all","message-ttl":60000,"queue-master-locator":"min-masters","x":{"y":[1]}}},
+     "definition":{"routing-key":"1234","message-ttl":60000,"queue-master-locator":"min-masters","x":{"y":[1]}}},
     {"vhost":"/","name":"only","pattern":"^b","apply-to":"queues","priority":9,"definition":{"shards-per-node":2}}]})";
   const auto all = read(text);
   REQUIRE(all.policies.size() == 2);
@@ -210,7 +210,7 @@ TEST_CASE("a policy of a plugin keeps the keys that mean something, and is expor
   CHECK(all.report.left_out.empty());
   CHECK(all.report.warnings.size() == 4);
   CHECK(all.report.warnings[0] ==
-        "policy 'fed' in vhost '/': federation-upstream-set is not supported; it is kept for an export");
+        "policy 'fed' in vhost '/': routing-key is not supported; it is kept for an export");
   CHECK(sorted(to_json(all, "")).at("policies") == sorted(json::parse(text)).at("policies"));
   // One that matches comes before others, as in RabbitMQ, even if it does nothing here.
   vhost_policies vhost_rules;

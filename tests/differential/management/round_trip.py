@@ -88,7 +88,8 @@ def record(options):
 
 def check(options):
     with lzma.open(RECORDED, "rt", encoding="utf-8") as file:
-        recorded = json.load(file)
+        # Imported links run. These name a missing user of the same broker instead of the recorded port, so they change nothing.
+        recorded = json.loads(file.read().replace("amqp://127.0.0.1:5673", "amqp://nobody:none@/%2F"))
     count = sum(len(entries(each)) for each in recorded.values())
     with api.broker(options) as (_, port):
         here = door(port)

@@ -21,7 +21,7 @@ def of_policy(definition, pattern="^none$", **more):
 
 # These entries are of no use here; beside each stand the words by which the answer names it.
 ODD = {
-    "a policy of the federation plugin": (of_policy({"federation-upstream-set": "all"}), "federation-upstream-set"),
+    "a policy with two federation keys": (of_policy({"federation-upstream-set": "all", "federation-upstream": "west"}), "together"),
     "a policy of the sharding plugin": (of_policy({"shards-per-node": 2, "message-ttl": 60000}), "shards-per-node"),
     "a retired locator": (of_policy({"queue-master-locator": "min-masters", "message-ttl": 1}), "queue-master-locator"),
     "a value that is none": (of_policy({"message-ttl": "soon", "max-length": 5}), "message-ttl"),
@@ -53,7 +53,7 @@ def test_one_entry_spoils_no_file(t):
     for number, (what, (odd, word)) in enumerate(ODD.items()):
         name = f"q{number}"
         file = {"rabbit_version": "3.8.9", "vhosts": [{"name": "/", "metadata": None}], "global_parameters": None,
-                "parameters": [{"vhost": "/", "component": "federation-upstream", "name": "west", "value": {"uri": "amqp://west"}}],
+                "parameters": [{"vhost": "/", "component": "federation-upstream", "name": "west", "value": {"uri": "amqp:///west"}}],
                 "queues": [{"vhost": "/", "name": name, "durable": True, "auto_delete": False,
                             "arguments": {"x-queue-version": 2}}], **odd}
         status, _, warnings = ask.ask("POST", "/api/definitions", file)
@@ -79,7 +79,7 @@ def test_what_was_not_understood_is_exported_again(t):
                           "definition": {"federation-upstream-set": "all", "alternate-exchange": "a"}},
                          {"vhost": "/", "name": "behind", "pattern": "(?<!_error)$", "apply-to": "all", "priority": 0,
                           "definition": {"max-length": 5}}],
-            "parameters": [{"vhost": "/", "component": "federation-upstream", "name": "w", "value": {"uri": "amqp://w"}}],
+            "parameters": [{"vhost": "/", "component": "federation-upstream", "name": "w", "value": {"uri": "amqp:///w"}}],
             "exchanges": [{"vhost": "/", "name": "jms", "type": "x-jms-topic", "durable": True, "auto_delete": False,
                            "internal": False, "arguments": {}}]}
     equal(ask.ask("POST", "/api/definitions", file)[0], 204)
