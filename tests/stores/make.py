@@ -6,7 +6,7 @@ usage: make.py PREFIX ACTORS FILE
 PREFIX/bin has posthornd and posthorn; ACTORS is actors.cpp of this directory, built with the library of the same release.
 Each format has one FILE, format-N.tar.gz, made once; `stored` in ../e2e opens all of them. Beside it stands killed-N.tar.gz,
 whose node was killed, so that the log has what the tables do not have yet. turns-N.tar.gz is the same for the turns of actors.
-protocols-N.tar.gz has what protocols_content.py describes.
+protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
 """
 import json
 import os
@@ -17,6 +17,7 @@ import tarfile
 import tempfile
 
 import content
+import links_content
 import protocols_content
 from harness import equal, node, require
 
@@ -36,12 +37,12 @@ def make_killed(prefix, directory, target):
     pack_with_log(prefix, running.data_dir, target)
 
 
-def make_protocols(prefix, directory, target):
+def make_filled(prefix, directory, target, fill):
     # The stored session must never expire.
     running = node(os.path.join(prefix, "bin", "posthornd"), directory, options=["--mqtt-max-session-expiry-interval-seconds", str(2**32 - 1)])
     running.start()
     try:
-        protocols_content.fill(running)
+        fill(running)
     finally:
         equal(running.terminate()[0], 0, "an orderly stop")
     pack(running.data_dir, target)
@@ -73,7 +74,8 @@ def main():
         make_killed(prefix, os.path.join(directory, "killed"), target.replace("format-", "killed-"))
         subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
-        make_protocols(prefix, os.path.join(directory, "protocols"), target.replace("format-", "protocols-"))
+        for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill)):
+            make_filled(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
     finally:
         shutil.rmtree(directory)
 

@@ -12,6 +12,7 @@ from subjects import ROOT
 STORES = os.path.join(ROOT, "tests", "stores")
 sys.path.append(STORES)
 import content  # noqa: E402
+import links_content  # noqa: E402
 import protocols_content  # noqa: E402
 
 
@@ -52,6 +53,13 @@ def test_a_node_finds_stored_mqtt_and_stomp_messages(t):
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         node = t.node(name)
         protocols_content.check(lambda *arguments, n=node: t.posthorn("--url", f"http://127.0.0.1:{n.http_port}", *arguments), node)
+
+
+def test_stored_links_go_on(t):
+    for name, directory in each_store(t, "links"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        links_content.check(t.node(name))
 
 
 def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
