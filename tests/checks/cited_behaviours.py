@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that each numbered behaviour of MQTT and STOMP is on its page of the manual, and that a test cites it.
+"""Checks that each numbered behaviour of MQTT, STOMP and links is on its page of the manual, and that a test cites it.
 
 A page lists them below a heading with the word "behaviours", as table rows or list items that begin with the number. An
 end-to-end test cites one as [mqtt 7] in its docstring; a unit test or a browser test does so in its name or tags.
@@ -15,7 +15,8 @@ from pathlib import Path
 from behaviours import only_skips
 
 ROOT = Path(__file__).resolve().parents[2]
-COUNTS = {"mqtt": 21, "stomp": 13}
+COUNTS = {"mqtt": 21, "stomp": 13, "link": 10}
+PAGES = {"mqtt": "docs/mqtt.md", "stomp": "docs/stomp.md", "link": "docs/links.md"}
 TESTS = ("tests/e2e/**/*.py", "tests/**/*_test.cpp", "dashboard/tests/browser/*.test.ts")
 
 
@@ -38,7 +39,7 @@ def errors_of(protocol: str, count: int, page: str, titles: Iterable[str]) -> It
     cited = {int(number) for title in titles for number in re.findall(rf"\[{protocol} (\d+)\]", title)}
     for number in numbers:
         if listed.count(number) != 1:
-            yield f"docs/{protocol}.md lists behaviour {number} {listed.count(number)} times"
+            yield f"{PAGES[protocol]} lists behaviour {number} {listed.count(number)} times"
         if number not in cited:
             yield f"no test cites [{protocol} {number}]"
     for number in sorted({*listed, *cited} - {*numbers}):
@@ -49,7 +50,7 @@ def check() -> Iterator[str]:
     titles = [title for pattern in TESTS for path in ROOT.glob(pattern)
               for title in test_titles(path.suffix, path.read_text(encoding="utf-8"))]
     for protocol, count in COUNTS.items():
-        yield from errors_of(protocol, count, (ROOT / "docs" / f"{protocol}.md").read_text(encoding="utf-8"), titles)
+        yield from errors_of(protocol, count, (ROOT / PAGES[protocol]).read_text(encoding="utf-8"), titles)
 
 
 def self_test() -> Iterator[str]:

@@ -14,10 +14,12 @@ from harness import equal, poll, require
 LEFT_OUT = {
     "they make clusters of their own": ["cluster_"],
     "they start their nodes as a page of the manual says": ["manual."],
+    "they move one broker to another": ["migration."],
     "cluster_protocols.py repeats them on several nodes": ["protocol_management."],
     "they are about the listeners of one process": ["protocol_listeners."],
     "they are about the listeners, limits and metrics of one process": ["stomp_node.", "bench_protocols."],
     "cluster_mqtt.py runs MQTT's scenarios on three nodes": ["mqtt_"],
+    "cluster_shovels.py runs links in clusters": ["link_"],
     "they have no node": ["scheduler."],
     "they are about the settings, the start or the output of one process": [
         "settings.", "commands.", "operating.", "rabbitmq_tools.", "start.", "transport.mistakes_of_tls_settings", "problems.a_certificate_becomes"],

@@ -132,7 +132,7 @@ def _supervise(owner_pid, program, directory):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     children = []
     try:
-        owner = os.pidfd_open(int(owner_pid))
+        owner = os.pidfd_open(owner_pid)
         # Erlang would otherwise start epmd as a daemon, which never ends.
         children.append(subprocess.Popen(["epmd"], start_new_session=True))
         poll("epmd listens", lambda: is_listening(int(os.environ["ERL_EPMD_PORT"])), 60)
@@ -147,4 +147,4 @@ def _supervise(owner_pid, program, directory):
 
 
 if __name__ == "__main__":
-    _supervise(*sys.argv[1:])
+    _supervise(int(sys.argv[1]), sys.argv[2], sys.argv[3])

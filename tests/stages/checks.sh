@@ -36,7 +36,7 @@ stage_checks() {
   check 'the check of includes can fail' python3 tests/checks/includes.py --self-test
   check 'every numbered behaviour of AMQP has its line and its test' python3 tests/checks/behaviours.py
   check 'the check of behaviours can fail' python3 tests/checks/behaviours.py --self-test
-  check 'every numbered behaviour of MQTT and STOMP has its line and its test' python3 tests/checks/cited_behaviours.py
+  check 'every numbered behaviour of MQTT, STOMP and links has its line and its test' python3 tests/checks/cited_behaviours.py
   check 'the check of cited behaviours can fail' python3 tests/checks/cited_behaviours.py --self-test
   check 'all of the API has a comment, and Doxygen reads it' tests/checks/documentation.sh
   check 'the check of comments can fail' tests/checks/documentation.sh --self-test
