@@ -34,7 +34,7 @@ public:
   impl& operator=(const impl&) = delete;
 
 private:
-  static constexpr std::chrono::milliseconds tick_interval{50}, closing_time_max{300};
+  static constexpr std::chrono::milliseconds closing_time_max{300};
 
   struct vhost_links {
     vhost_entry_ptr entry{};
@@ -60,12 +60,17 @@ private:
     io_.run_for(closing_time_max);
   }
 
+  // A tick costs about 7 µs for each idle link, so 1,000 links would take a seventh of a core at the shortest interval.
+  [[nodiscard]] std::chrono::milliseconds tick_interval() const {
+    return std::chrono::milliseconds{std::clamp<std::size_t>(runners_.size() / 5, 50, 150)};
+  }
+
   // Any thread. A node without links has no timer running.
   void wake() {
     if (is_awake_.exchange(true)) return;
     boost::asio::post(io_, [this] {
       if (is_stopping_) return;
-      timer_.expires_after(tick_interval);
+      timer_.expires_after(tick_interval());
       timer_.async_wait([this](const auto&) {
         is_awake_ = false;
         if (!is_stopping_) tick();

@@ -20,8 +20,12 @@ public:
     const auto parcel = read_parcel(message.body);
     if (!parcel) throw link_failure{"source: " + parcel.error().text};
     if (parcel->messages.empty()) throw link_failure{"source: it sent an empty parcel"};
-    // A stream sends one message at a time. They are joined, except with the first batch, which may be on its way.
     const auto id = parcel->head.parcel;
+    if (id >= parcel_id_min && !batches_.empty() && batches_.back().parcel == id) {
+      batches_.back().tag = tag;
+      return;
+    }
+    // A stream sends one message at a time. They are joined, except with the first batch, which may be on its way.
     if (id >= parcel_id_min || batches_.size() < 2 || batches_.back().encoded.size() >= parcel_size_max)
       batches_.emplace_back(batch{.parcel = id})
           .encoded.reserve(message.body.size() + message.body.size() / 8);

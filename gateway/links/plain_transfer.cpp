@@ -12,7 +12,8 @@ public:
       : rewriter_{spec, peers},
         destination_{destination},
         confirms_{spec.route.options.ack_mode == link_ack_mode::on_confirm},
-        is_mandatory_{spec.route.destination.queue.has_value()} {
+        is_mandatory_{spec.route.destination.queue.has_value()},
+        has_other_uris_{spec.route.destination.uris.size() > 1} {
     if (!confirms_) return;
     destination_.on_confirm = std::bind_front(&plain_transfer::on_confirm, this);
     destination_.request(link_client::data_channel, method::confirm_select{});
@@ -68,7 +69,11 @@ private:
 
   // One message is enough to find out whether the destination takes any.
   void begin_retry(std::int64_t now) {
-    constexpr std::int64_t delay_min = 20, delay_max = 1000;
+    constexpr std::int64_t delay_min = 20, delay_max = 1000, rejection_time_max = 30'000;
+    if (retry_delay_ == 0) rejected_since_ = now;
+    // This node of the destination may be cut off from the others.
+    if (has_other_uris_ && now - rejected_since_ > rejection_time_max)
+      destination_.fail("it has rejected all messages for 30 s");
     retry_delay_ = std::clamp(2 * retry_delay_, delay_min, delay_max);
     retry_at_ = now + retry_delay_;
     has_rejected_ = false;
@@ -93,14 +98,14 @@ private:
 
   message_rewriter rewriter_;
   link_client& destination_;
-  const bool confirms_, is_mandatory_;
+  const bool confirms_, is_mandatory_, has_other_uris_;
   std::deque<item> items_;       // in the order of their deliveries
   std::size_t next_ = 0;         // The first of them that is still to be published.
   std::deque<item*> in_flight_;  // By publish number, from `first_number_`. Null once it is confirmed.
   std::uint64_t first_number_ = 1;
   std::size_t window_ = window_max;
   bool has_rejected_ = false;
-  std::int64_t retry_at_ = 0, retry_delay_ = 0;
+  std::int64_t rejected_since_ = 0, retry_at_ = 0, retry_delay_ = 0;
 };
 
 }  // namespace

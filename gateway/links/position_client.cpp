@@ -52,10 +52,11 @@ void position_client::on_response(const parcel_message& message) {
   is_waiting_ = false;
   answered_at_ = now_;
   timeout_ = 0;
+  give_up_at_ = INT64_MAX;
 }
 
 void position_client::step(std::int64_t now) {
-  constexpr std::int64_t rejected_delay = 100, timeout_min = 500, timeout_max = 30'000;
+  constexpr std::int64_t rejected_delay = 100, timeout_min = 500, timeout_max = 4000, commit_timeout = 8000;
   // The destination forgets a link that sends nothing for 30 days.
   constexpr std::int64_t idle_time_max = 86'400'000;
   if (std::exchange(now_, now) == 0) answered_at_ = idle_at_ = now;
@@ -67,7 +68,11 @@ void position_client::step(std::int64_t now) {
   if (const auto is_accepted = std::exchange(confirm_, std::nullopt)) {
     if (*is_accepted) timeout_ = std::clamp(2 * timeout_, timeout_min, timeout_max);
     retry_at_ = now + (*is_accepted ? timeout_ : rejected_delay);
+    give_up_at_ = std::min(give_up_at_, now + commit_timeout);
   }
+  if (!client_.blocked_by().empty()) give_up_at_ = INT64_MAX;
+  if (now >= give_up_at_)
+    client_.fail("it has committed nothing for 8 s, and may be cut off from its cluster");
   if (now >= retry_at_) send({});
 }
 
