@@ -11,6 +11,7 @@ def federated_exchange(here, there, **keys):
     """Federates `x`, to which `out` is bound with the key `k`. Returns the names of the upstream and of its queue."""
     here.subscribe("out", "x", "k")
     name = here.federate("^x$", there.uri(), **keys)
+    here.wait_link(name)  # While it starts, a link replaces one internal exchange with the other.
     there.wait_bound(keys.get("exchange", "x"), "k")
     queue, = there.names("queues", PREFIX)
     return name, queue
@@ -63,7 +64,7 @@ def test_what_an_exchange_link_declares_and_removes(here, there):
 def test_a_headers_exchange(here, there):
     here.declare("out")
     here.channel.bind("out", "amq.match", colour="red")
-    here.federate(r"^amq\.match$", there.uri())
+    here.wait_link(here.federate(r"^amq\.match$", there.uri()))
     there.wait_bound("amq.match", "")
     for colour in ("blue", "red"):
         there.publish("", [colour], "amq.match", headers={"colour": colour})

@@ -24,6 +24,8 @@ def connect(sites, edges, hops):
         sites[downstream].upstream(sites[upstream].uri(), max_hops=hops)
     for each in sites:
         each.policy("^x$", federation_upstream_set="all")
+    for at, each in enumerate(sites):
+        eventually("links", lambda: [link["state"] for link in each.links()], ["running" for _, downstream in edges if downstream == at])
 
 
 def check_once_per_path(sites, edges, hops):
