@@ -204,6 +204,14 @@ bool has_alternatives(std::string_view text) {
   return false;
 }
 
+// When alternatives share a prefix, older versions of RE2 search for it as UTF-8 even in Latin-1 mode, and so miss
+// bytes above 127. Returns an alternative that never matches and shares no prefix, if the pattern may need one.
+std::string guard_against_shared_prefix(std::string_view text) {
+  const bool has_high_bytes = text.find("\\x") != std::string_view::npos ||
+                              std::ranges::any_of(text, [](unsigned char byte) { return byte > 127; });
+  return has_high_bytes && text.find('|') != std::string_view::npos ? "\\b\\B|" : "";
+}
+
 result<std::unique_ptr<RE2>> compiled(std::string_view text, std::size_t offset, std::string_view before,
                                       std::string_view after) {
   auto translated = translation{text, offset}.run();
@@ -216,8 +224,9 @@ result<std::unique_ptr<RE2>> compiled(std::string_view text, std::size_t offset,
   // By itself first: what is put around it must not make a pattern of it.
   auto out = std::make_unique<RE2>(*translated, options);
   if (!out->ok()) return refused(described(*out));
-  if (before.empty()) return out;
-  out = std::make_unique<RE2>(std::string{before} + *translated + std::string{after}, options);
+  const auto prefix = guard_against_shared_prefix(text) + std::string{before};
+  if (prefix.empty()) return out;
+  out = std::make_unique<RE2>(prefix + *translated + std::string{after}, options);
   if (!out->ok()) return refused(described(*out));
   return out;
 }

@@ -18,9 +18,7 @@ std::vector<std::string> patterns_for(const std::vector<std::string>& names) {
   for (const auto& name : names) {
     const auto literal = pattern::quote(name);
     if (out.empty() || out.back().size() + 1 + literal.size() > pattern::length_max) {
-      // No queue has an empty name. That alternative keeps RE2 from extracting a prefix that all names share,
-      // which it does not match if it is not ASCII.
-      out.push_back("^(|" + literal + ")$");
+      out.push_back("^(" + literal + ")$");
     } else {
       out.back().insert(out.back().size() - 2, '|' + literal);
     }

@@ -38,6 +38,15 @@ TEST_CASE("a pattern matches anywhere in a name unless it is anchored", "[access
   CHECK_FALSE(matches("^(orders|amq\\.gen.*)$", "amqXgen-x"));
 }
 
+TEST_CASE("alternatives may share a prefix that is not ASCII", "[access]") {
+  for (const auto* text : {"^(üa|üb)$", "üa|üb", "^(\\xc3\\xbca|\\xc3\\xbcb)", "^(?=üa|üb)"}) {
+    CHECK(matches(text, "üb"));
+    CHECK_FALSE(matches(text, "üc"));
+    CHECK_FALSE(matches(text, ""));
+  }
+  CHECK_FALSE(matches("^(?!üa|üb)", "üa"));
+}
+
 TEST_CASE("an empty pattern and those that take everything match every name", "[access]") {
   for (const auto* text : {"", ".*", "^", "^.*"}) {
     CHECK(matches(text, ""));
