@@ -1,4 +1,7 @@
 """Exactly-once links between standalone nodes: kills, cuts, and the parcel that the source reserves."""
+import os
+import shutil
+
 from behaviours_stage import bodies
 from harness import equal, poll, require
 from link_stage import WITHIN, eventually, numbers, posthorn_site, quoted, rejecting, two_sites, wire
@@ -162,3 +165,37 @@ def test_delete_after_counts_across_a_kill(t):
         eventually("shovels", lambda: here.names("parameters/shovel"), [])
         here.wait_ready("in", 20)
         here.expect("in", numbers(20, 40))
+
+
+def test_a_restored_end_skips_no_new_message(t):
+    """The other end remembers positions that the backup does not have."""
+    here, there = two_sites(t)
+    sources = {"queue": {}, "stream": {"x-queue-type": "stream"}}
+    for name, arguments in sources.items():
+        here.declare(name, arguments)
+        there.declare(name)
+        here.shovel(name, src_queue=name, dest_queue=name, dest_uri=there.uri())
+        here.wait_consumers(name, 1)
+
+    def forward(*limits):
+        for name in sources:
+            here.publish(name, numbers(*limits))
+            there.expect(name, numbers(*limits))
+
+    backups = {each: os.path.join(t.directory, f"backup{number}") for number, each in enumerate((here, there))}
+    for each, path in backups.items():
+        equal(t.posthorn("backup", each.node.data_dir, path).returncode, 0)
+
+    def restore(site):
+        site.node.stop()
+        shutil.rmtree(site.node.data_dir)
+        equal(t.posthorn("restore", backups[site], site.node.data_dir).returncode, 0)
+        site.node.start()
+
+    forward(10)
+    restore(here)
+    forward(10, 15)
+    del sources["stream"]  # Its position is at the destination, so it is copied again from there.
+    here.wait_stored("queue", 0)
+    restore(there)
+    forward(15, 20)
