@@ -73,7 +73,7 @@ def main() -> None:
     add("--loader", required=True, metavar="PATH", help="the program built from tests/e2e/loader.cpp")
     add("--rabbitmq", metavar="AMQP_PORT,HTTP_PORT")
     add("--rounds", type=int, default=3, help="runs of each size and side (default: 3)")
-    add("--count", type=int, default=300_000, help="messages in the backlog (default: 300000)")
+    add("--count", type=int, default=100_000, help="messages in the backlog (default: 100000)")
     chosen = parser.parse_args()
     if chosen.rounds < 1 or chosen.count < 1:
         parser.error("--rounds and --count are 1 or more")
