@@ -4,6 +4,7 @@
 #include <caf/logger.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <random>
 
 namespace posthorn {
@@ -27,6 +28,13 @@ std::uint64_t seed_for(const caf::actor_system& system, const std::string& path)
     return *seed ^ std::hash<std::string>{}(path);
   }
   return std::random_device{}();
+}
+
+// A child that failed to start is forgotten before its actor has ended. Each added child counts its incarnations in
+// its own range, so that this late exit is not taken for that of a new child with the same name.
+std::uint64_t first_incarnation() {
+  static std::atomic<std::uint64_t> added{0};
+  return ++added << 32U;
 }
 
 caf::error error_from(const failure& why) {
@@ -404,7 +412,7 @@ void supervisor::on(add_note& add, time_point now, supervisor_effects& fx) {
   auto made = std::make_unique<child_record>();
   made->definition = std::move(add.child);
   made->handle = add.running;
-  made->incarnation = 1;
+  made->incarnation = first_incarnation();
   children_.emplace(name, std::move(made));
   if (add.running) adopted_.emplace_back(name, add.running);
 }

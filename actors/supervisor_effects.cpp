@@ -50,7 +50,8 @@ void supervisor::carry_out(supervisor_effects& fx, const std::function<void(cons
     }
   }
   for (const auto& sub : std::exchange(orphaned_, {})) sub->kill_everything();
-  for (const auto& [name, running] : std::exchange(adopted_, {})) watch(running, name, 1);
+  for (const auto& [name, running] : std::exchange(adopted_, {}))
+    watch(running, name, children_.at(name)->incarnation);
   for (const auto& name : std::exchange(to_revive_, {})) revive(name);
   forget_ended_children();
 }
