@@ -374,6 +374,20 @@ TEST_CASE("a group that cannot start says why, and leaves nothing behind", "[pla
       has(text_of(g->start(child("c", [](caf::actor_system&) { return caf::actor{}; }))), "nothing to run"));
 }
 
+TEST_CASE("the late exit of a group that did not start leaves its successor alone", "[plain]") {
+  a_node n;
+  const auto broken = [](caf::actor_system&) -> caf::actor { throw std::runtime_error{"no file"}; };
+  constexpr int rounds = 50;
+  for (int i = 0; i < rounds; ++i) {
+    const auto name = std::to_string(i);
+    REQUIRE_FALSE(n.running->supervise(group(name).with(child("a", broken))));
+    REQUIRE(eventually([&] { return !n.is_there("/user/" + name); }));
+    REQUIRE(n.running->supervise(group(name).with(obedient("a", n.seen))));
+  }
+  for (int i = 0; i < rounds; ++i)
+    CHECK(n.running->tree().show("/user/" + std::to_string(i)).value().restarts == 0);
+}
+
 TEST_CASE("wrong specifications are refused with what to do, and run nothing", "[plain]") {
   a_node n;
   const auto refused = [&](const group& g) {
