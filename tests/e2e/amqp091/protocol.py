@@ -29,6 +29,7 @@ def test_start_says_who_it_is(t):
     with t.shared_node().connect() as connection:
         properties = connection.start.server_properties
         equal(set(properties), {"product", "version", "platform", "capabilities", "information", "copyright", "cluster_name"})
+        equal(properties["capabilities"].pop("posthorn_once", False), not t.suite.peer, "exactly-once links")
         equal(properties["capabilities"], dict.fromkeys((
             "publisher_confirms", "exchange_exchange_bindings", "basic.nack", "consumer_cancel_notify", "connection.blocked",
             "consumer_priorities", "authentication_failure_close", "per_consumer_qos", "direct_reply_to"), True))
