@@ -5,6 +5,7 @@
 #include "actors/node_clock.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
+#include "broker/outbox_order.hpp"
 #include "mailbox/message/addressed_message.hpp"
 #include "mailbox/message/outbox_ids.hpp"
 #include "mailbox/routing/delayed.hpp"
@@ -14,6 +15,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 
 namespace posthorn {
 
@@ -21,6 +23,27 @@ namespace {
 
 bool is_filled_outbox(const std::pair<const mailbox_id, recovered_mailbox>& one) {
   return source_of(one.first) == id_source::outbox && one.second.count != 0;
+}
+
+// Returns the outboxes that have to be emptied before this one, in order.
+result<std::vector<mailbox_id>> earlier_outboxes(store& in, const access_registry& access,
+                                                 mailbox_id outbox) {
+  std::vector<mailbox_id> out;
+  if (!is_outbox_for_actors(outbox)) return out;
+  const auto first = in.load(outbox, {{{1}, sequence_end}, 1, 0, true});
+  if (!first) return first.error();
+  if (first->empty()) return out;
+  const auto letter = take_address(*first->front().message);
+  if (!letter) return letter.error();
+  // The id is a hash, so the sender is found by trying each.
+  const auto try_sender = [&](node_number node, group_id group) {
+    const auto all = outboxes_in_order(access, node, group, letter->to);
+    if (const auto own = std::find(all.begin(), all.end(), outbox); own != all.end())
+      out.assign(all.begin(), own);
+  };
+  for (const auto& group : access.groups()) try_sender({}, group->id);
+  for (node_number node; out.empty() && node.value <= node_number_max; ++node.value) try_sender(node, {});
+  return out;
 }
 
 class stranded_post {
@@ -183,8 +206,18 @@ result<stranded_counts> deliver_stranded_letters(store& in, recovered_store& rec
   node_clock clock;
   clock.go_on(*kept);
   stranded_post post{in, recovered, access, clock.now()};
+  std::set<mailbox_id> filled;
   for (const auto& one : recovered.mailboxes) {
-    if (auto r = is_filled_outbox(one) ? post.empty(one.first) : result<void>{}; !r) return r.error();
+    if (is_filled_outbox(one)) filled.insert(one.first);
+  }
+  for (const auto& one : recovered.mailboxes) {
+    if (!filled.contains(one.first)) continue;
+    auto outboxes = earlier_outboxes(in, access, one.first);
+    if (!outboxes) return outboxes.error();
+    outboxes->push_back(one.first);
+    for (const auto id : *outboxes) {
+      if (auto r = filled.erase(id) != 0 ? post.empty(id) : result<void>{}; !r) return r.error();
+    }
   }
   return post.counts;
 }

@@ -3,6 +3,7 @@
 #include "broker/access_registry.hpp"
 #include "broker/actor_registry.hpp"
 #include "broker/durable/actor_owners.hpp"
+#include "broker/outbox_order.hpp"
 #include "broker/port_factory.hpp"
 #include "cluster/queues/traffic_transport.hpp"
 #include "mailbox/message/addressed_message.hpp"
@@ -15,20 +16,8 @@ namespace posthorn::cluster {
 
 namespace {
 
-// The name is part of ids that are stored, so it never changes.
-std::string name_of_journal(const node_context& node, group_id group) {
-  return group != group_id{} ? "group " + std::to_string(group.value)
-                             : "node " + std::to_string(node.number.value);
-}
 std::string name_of_journal(const node_context& node, const journal* lead) {
-  return name_of_journal(node, lead != nullptr ? lead->group() : group_id{});
-}
-
-std::vector<group_id> with_ancestors(const access_registry& access, group_id group) {
-  const auto* const found = access.find_group(group);
-  auto out = found != nullptr ? found->ancestors : std::vector<group_id>{};
-  out.push_back(group);
-  return out;
+  return journal_name(node.number, lead != nullptr ? lead->group() : group_id{});
 }
 
 bool is_delivered(queue_port& outbox) {
@@ -58,18 +47,8 @@ mailbox_id journal_outboxes::outbox_for_actor(std::string_view name) const {
 }
 
 std::vector<mailbox_id> journal_outboxes::line_for(std::string_view actor) const {
-  const auto access = node_.access->snapshot();
-  const std::string kind{kind_in_name(actor)};
-  std::vector<std::string> receivers{kind};
-  for (const auto group : with_ancestors(*access, access->group_of_actor(actor)))
-    receivers.push_back(kind + '/' + std::to_string(group.value));
-  std::vector<mailbox_id> out;
-  for (const auto sender : with_ancestors(*access, lead_ ? lead_->group() : group_id{})) {
-    for (const auto& to : receivers)
-      out.push_back(
-          outbox_between(lasting_hash(name_of_journal(node_, sender) + " to " + to), outbox_for::actors));
-  }
-  return out;
+  return outboxes_in_order(*node_.access->snapshot(), node_.number, lead_ ? lead_->group() : group_id{},
+                           actor);
 }
 
 bool journal_outboxes::has_earlier_messages(mailbox_id id, std::string_view actor) const {
