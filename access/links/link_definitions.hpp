@@ -18,7 +18,7 @@ inline constexpr std::string_view shovel_component = "shovel", upstream_componen
 
 enum class link_ack_mode : std::uint8_t { on_confirm, on_publish, no_ack };
 
-// What shovels and upstreams have in common.
+// The options that shovels and upstreams share.
 struct link_options {
   std::string name{};
   // Local ends have this user's permissions. It is empty if the node's operator set the parameter without a

@@ -1,4 +1,4 @@
-// What is left on the source, and the next step of `finish`.
+// The backlog at the source, and the next step of `finish`.
 //
 // Threads   pure functions.
 #pragma once

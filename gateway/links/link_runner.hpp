@@ -11,7 +11,7 @@ namespace posthorn::gateway {
 
 class link_socket;
 
-// What all links of a node share. It outlives them.
+// The state that all links of a node share. It outlives them.
 struct link_context {
   server_context& server;
   boost::asio::io_context& io;

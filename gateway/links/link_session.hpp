@@ -25,7 +25,7 @@ public:
     link_client* destination;  // Null for the goal `clean_up`.
     link_client* counter;      // A local connection that stores the count of `src-delete-after`; else null.
   };
-  // What the node knows at the moment of a step.
+  // The node's state at the time of a step.
   struct moment {
     std::int64_t now = 0, date = 0;
     const topology& local;

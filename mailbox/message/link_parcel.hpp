@@ -75,7 +75,7 @@ void append_to_parcel(std::string& out, const envelope& message, std::uint64_t p
 // Each message of the result has well-formed properties, and fits an envelope.
 [[nodiscard]] result<link_parcel> read_parcel(std::span<const std::byte> bytes);
 
-// What the destination remembers of a link.
+// A link's state at its destination.
 struct link_position {
   std::uint64_t epoch = 0, serial = 0;
   std::uint64_t parcel = 0, position = 0;  // of the last message that it has accepted
