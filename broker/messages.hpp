@@ -209,6 +209,12 @@ struct order_actor {
   std::shared_ptr<actor_order> order;
 };
 
+// A request to a Kafka partition or group coordinator: broker/kafka/mailbox_call.hpp.
+class mailbox_call;
+struct call_mailbox {
+  std::shared_ptr<mailbox_call> call;
+};
+
 // Clients of an earlier leader go on with this one: broker/queues/claims.hpp.
 struct claims;
 struct take_over {
@@ -230,7 +236,7 @@ using queue_message =
     std::variant<publish_batch, answer_held, journal_written, journal_unwritten, journal_lead_lost, consume,
                  cancel_consumer, fetch_message, release_holders, purge_queue, await_erased, inspect_queue,
                  delete_queue, finish_queue, queue_removed_now, queue_not_removed, arrived, change_rules,
-                 ask_exchange, share_limit, repair, take_over, order_actor>;
+                 ask_exchange, share_limit, repair, take_over, order_actor, call_mailbox>;
 
 // --- to a connection --------------------------------------------------------------------------------------------
 

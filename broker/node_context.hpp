@@ -85,6 +85,7 @@ class quota_registry;
 class replication;
 class span_exporter;
 class unread_queues;
+class reader_threads;
 
 // The committer's address, with the messages that wait for it (actors/worker.hpp).
 struct committer_port {
@@ -140,8 +141,9 @@ struct node_context {
   std::shared_ptr<committer_port> committer;
   deferred_writes deferred;
   message_trash bin;
-  unread_queues* unread = nullptr;   // fixed before the first queue
-  quota_registry* quotas = nullptr;  // the same
+  unread_queues* unread = nullptr;    // fixed before the first queue
+  quota_registry* quotas = nullptr;   // the same
+  reader_threads* readers = nullptr;  // the same
   // The committer sets this when more than one mailbox writes, or a vhost does. Then each hands over less at a time, so that
   // none waits long for another's commit.
   std::atomic<bool> is_store_shared{false};
@@ -163,6 +165,8 @@ struct node_context {
   [[nodiscard]] bool members_support_gateways() const noexcept;
   // The same for shovels and federation.
   [[nodiscard]] bool members_support_links() const noexcept;
+  // The same for Kafka topics.
+  [[nodiscard]] bool members_support_topics() const noexcept;
   // The reason to give a client that asks for one of these, such as "MQTT", too early.
   [[nodiscard]] static refusal needs_upgrade(std::string_view feature);
 

@@ -85,6 +85,7 @@ protected:
   void handle(ask_exchange&) {}
   void handle(take_over&) {}
   void handle(order_actor&) {}
+  void handle(call_mailbox&) {}
   void handle(repair& message);
   void handle(change_rules&);
   void handle(await_erased& request);

@@ -117,6 +117,7 @@ void outgoing::append(outgoing&& later) {
   move_all(writes.receipts, later.writes.receipts);
   move_all(writes.records, later.writes.records);
   move_all(writes.entries, later.writes.entries);
+  move_all(writes.logs, later.writes.logs);
   move_all(parcels, later.parcels);
   move_all(passed, later.passed);
   move_all(answers, later.answers);

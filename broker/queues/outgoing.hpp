@@ -54,7 +54,7 @@ struct outgoing {
     return parcels.empty() && passed.empty() && answers.empty() && writes.states.empty() &&
            writes.timers.empty() && writes.events.empty() && writes.prune_events.empty() &&
            writes.uses.empty() && writes.seen.empty() && writes.binned.empty() && writes.unbinned.empty() &&
-           writes.receipts.empty() && writes.records.empty() && writes.entries.empty();
+           writes.receipts.empty() && writes.records.empty() && writes.entries.empty() && writes.logs.empty();
   }
   // False: the mailbox is closed. `now` in milliseconds since 1970. `from` is the journal that will write this; a message
   // for a mailbox of another journal goes into an outbox.

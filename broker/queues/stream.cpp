@@ -154,6 +154,7 @@ private:
 
   void handle(ask_exchange&) {}
   void handle(order_actor&) {}
+  void handle(call_mailbox&) {}
   void handle(repair& message) {
     message.order->answer(refused(port_.described + " is a stream: its messages cannot be removed"));
   }

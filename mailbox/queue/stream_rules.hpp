@@ -7,6 +7,9 @@
 
 namespace posthorn {
 
+// The streams of a Kafka topic have actors of their own: mailbox/routing/topic_definition.hpp.
+enum class stream_role : std::uint8_t { plain, partition, coordinator };
+
 // These are set by the stream's arguments; see stream_arguments.hpp.
 struct stream_rules {
   static constexpr std::uint64_t segment_size_default = 500'000'000;
@@ -15,6 +18,7 @@ struct stream_rules {
   std::optional<std::uint64_t> size_max{};             // x-max-length-bytes
   std::optional<std::chrono::milliseconds> age_max{};  // x-max-age
   std::uint64_t segment_size_max = segment_size_default;
+  stream_role role = stream_role::plain;
 
   friend bool operator==(const stream_rules&, const stream_rules&) = default;
 };

@@ -82,6 +82,9 @@ struct binding_definition {
 };
 
 struct hop_limit;
+namespace kafka {
+struct topic_definition;
+}
 
 struct exchange_state {
   exchange_definition definition;
@@ -100,6 +103,7 @@ struct exchange_state {
   std::shared_ptr<exchange_stats> figures;  // whoever routes a message counts it here; never null
   std::size_t selector_count = 0;           // the number of bindings that have a selector
   std::shared_ptr<const hop_limit> hops{};  // federation upstream
+  std::shared_ptr<const kafka::topic_definition> topic{};  // Null unless the type is x-partitioned.
 
   // Whether messages with the same routing keys go the same way from here, and leave no trace: as long as nothing is
   // bound or unbound, and no other exchange stands behind it, a caller may route one of them and send others after it.

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "mailbox/kafka/log_write.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "mailbox/message/ids.hpp"
 #include "mailbox/queue/deduplication.hpp"
@@ -177,6 +178,7 @@ struct atomic_writes {
   std::vector<receipt> receipts{};
   std::vector<mailbox_record> records{};
   std::vector<entry_write> entries{};
+  std::vector<kafka::log_write> logs{};
 
   // Returns true if it may make an actor's data larger, so that it has to wait on a full disk.
   [[nodiscard]] bool has_turn() const noexcept {

@@ -14,12 +14,12 @@ import tempfile
 # From the bottom up, each with its subfolders from the bottom up. A file may include its own folder and those below it.
 LAYERS = {
     "base": [],
-    "mailbox": ["message", "queue", "routing", "stream"],
+    "mailbox": ["message", "queue", "routing", "stream", "kafka"],
     "access": ["definitions", "links"],
     "persist": ["lmdb", "tables", "store", "replicas", "tools"],
     "actors": [],
     "net": ["http"],
-    "broker": ["otlp", "queues", "journal", "durable", "workflows"],
+    "broker": ["otlp", "queues", "journal", "durable", "workflows", "kafka"],
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],
