@@ -1,0 +1,246 @@
+#include "mailbox/kafka/group_table.hpp"
+
+#include "base/random.hpp"
+#include "mailbox/kafka/group_payloads.hpp"
+
+#include <algorithm>
+
+namespace posthorn::kafka {
+
+namespace {
+
+constexpr std::int64_t group_expiry_interval = 60'000;
+
+std::size_t bare_group_size(const std::string& id) noexcept { return 512 + 2 * id.size(); }
+
+bool topic_has_partition(const topic_definition* topic, std::int32_t index) noexcept {
+  return topic != nullptr && index >= 0 && index < topic->partition_count;
+}
+
+template <class Request>
+concept membership_request = requires(group_membership& members, const Request& request,
+                                      const group_step& step) {
+  members.on(request, step);
+};
+
+}  // namespace
+
+// The keys of all groups sort before those of the offsets.
+result<void> group_table::restore(const group_records& stored, const group_environment& at) {
+  std::map<std::uint64_t, place> by_number;
+  for (const auto& [key, value] : stored) {
+    if (key.starts_with(group_key_prefix)) {
+      auto read = read_group_record(key, value);
+      if (!read || groups_.contains(read->id)) return corrupted("the record of a consumer group is damaged");
+      const auto group = by_number[read->number] = groups_.try_emplace(read->id, read->number).first;
+      group->second.empty_since = read->empty_since;
+      group->second.members = group_membership{std::move(read->roster), at.now};
+      group->second.is_stored = true;
+      last_number_ = read->number;
+    } else if (key.starts_with(offset_key_prefix)) {
+      const auto read = read_offset_record(key, value);
+      if (!read || !by_number.contains(read->group))
+        return corrupted("the record of a committed offset is damaged");
+      by_number[read->group]->second.offsets.restore(*read);
+    }
+  }
+  for (const auto& [number, group] : by_number) settle(group, at);
+  return {};
+}
+
+void group_table::on(group_ticket ticket, const std::string& id, group_request request,
+                     const group_environment& at, group_effects& out) {
+  if (auto* list = std::get_if<group_list>(&request))
+    return out.replies.push_back({ticket, answer(groups_.end(), *list, at)});
+  if (id.empty() || id.size() > group_limits::name_size_max)
+    return out.replies.push_back({ticket, {error_code::invalid_group_id}});
+  const auto group = groups_.try_emplace(id, last_number_ + 1).first;
+  last_number_ = std::max(last_number_, group->second.number);
+  const group_step step{at.now, out, ticket, next_random(random_), growth_max(group)};
+  std::visit(
+      [&]<class Request>(Request& one) {
+        if constexpr (membership_request<Request>) {
+          group->second.members.on(std::move(one), step);
+        } else {
+          group->second.offsets.erase_deleted_topics(at.find_topic, changes_);
+          out.replies.push_back({ticket, answer(group, one, at)});
+        }
+      },
+      request);
+  settle(group, at);
+}
+
+// --- offsets ---
+
+group_answer group_table::answer(place group, group_commit& request, const group_environment& at) {
+  auto& offsets = group->second.offsets;
+  if (const auto wrong = group->second.members.admit_commit(request.member, request.generation, at.now);
+      wrong != error_code::none)
+    return {wrong};
+  const auto size_max = offsets.size() + growth_max(group);
+  for (auto& [name, partitions] : request.offsets) {
+    const auto* topic = at.find_topic(name);
+    for (auto& one : partitions) {
+      one.committed_at = at.date;
+      if (!topic_has_partition(topic, one.partition)) {
+        one.error = error_code::unknown_topic_or_partition;
+      } else if (one.metadata.size() > group_limits::offset_metadata_size_max) {
+        one.error = error_code::offset_metadata_too_large;
+      } else if (!offsets.commit(name, topic->id, one, size_max, changes_)) {
+        one.error = error_code::policy_violation;
+      }
+    }
+  }
+  return {.group = {.offsets = std::move(request.offsets)}};
+}
+
+group_answer group_table::answer(place group, group_read_offsets& request, const group_environment&) {
+  const auto& offsets = group->second.offsets;
+  if (!request.partitions) return {.group = {.offsets = offsets.all()}};
+  for (auto& [name, partitions] : *request.partitions) {
+    for (auto& one : partitions) {
+      const auto* found = offsets.find(name, one.partition);
+      one = found != nullptr ? *found : partition_offset{one.partition};
+    }
+  }
+  return {.group = {.offsets = std::move(*request.partitions)}};
+}
+
+group_answer group_table::answer(place group, group_delete_offsets& request, const group_environment& at) {
+  const auto& members = group->second.members;
+  if (is_blank(group->second)) return {error_code::group_id_not_found};
+  if (!members.is_empty() && members.roster().protocol_type != consumer_protocol_type)
+    return {error_code::non_empty_group};
+  const auto subscribed = members.subscriptions();
+  for (auto& [name, partitions] : request.partitions) {
+    const auto* topic = at.find_topic(name);
+    for (auto& one : partitions) {
+      if (!topic_has_partition(topic, one.partition)) {
+        one.error = error_code::unknown_topic_or_partition;
+      } else if (!subscribed || subscribed->contains(name)) {
+        one.error = error_code::group_subscribed_to_topic;
+      } else {
+        group->second.offsets.erase(name, one.partition, changes_);
+      }
+    }
+  }
+  return {.group = {.offsets = std::move(request.partitions)}};
+}
+
+// --- administration ---
+
+group_answer group_table::answer(place group, group_describe& request, const group_environment& at) {
+  if (is_blank(group->second)) return {error_code::group_id_not_found};
+  return {.group = describe(group, /*with_members=*/true, request.with_offsets, at)};
+}
+
+group_answer group_table::answer(place group, group_delete&, const group_environment&) {
+  if (is_blank(group->second)) return {error_code::group_id_not_found};
+  if (!group->second.members.is_empty()) return {error_code::non_empty_group};
+  make_blank(group);
+  return {};
+}
+
+group_answer group_table::answer(place, group_list& request, const group_environment& at) {
+  group_answer out;
+  for (auto group = groups_.begin(); group != groups_.end();) {
+    out.groups.push_back(describe(group, request.with_members, request.with_offsets, at));
+    settle(group++, at);
+  }
+  return out;
+}
+
+group_description group_table::describe(place group, bool with_members, bool with_offsets,
+                                        const group_environment& at) {
+  auto out = group->second.members.describe(with_members);
+  out.id = group->first;
+  if (!with_offsets) return out;
+  group->second.offsets.erase_deleted_topics(at.find_topic, changes_);
+  out.offsets = group->second.offsets.all();
+  return out;
+}
+
+// --- time ---
+
+void group_table::on_time(const group_environment& at, group_effects& out) {
+  while (!deadlines_.empty() && deadlines_.begin()->first <= at.now) {
+    const auto group = groups_.find(deadlines_.begin()->second);
+    group->second.members.on_time({at.now, out});
+    settle(group, at);
+  }
+  if (at.now < next_expiry_) return;
+  next_expiry_ = at.now + group_expiry_interval;
+  for (auto group = groups_.begin(); group != groups_.end();) {
+    expire(group, at);
+    settle(group++, at);
+  }
+}
+
+std::optional<std::int64_t> group_table::next_deadline() const {
+  if (groups_.empty()) return std::nullopt;
+  return deadlines_.empty() ? next_expiry_ : std::min(next_expiry_, deadlines_.begin()->first);
+}
+
+// An offset that was committed to an empty group counts from its commit.
+void group_table::expire(place group, const group_environment& at) {
+  auto& one = group->second;
+  one.offsets.erase_deleted_topics(at.find_topic, changes_);
+  if (!one.members.is_empty() || one.members.awaits_member()) return;
+  if (const auto limit = at.date - group_limits::offset_retention; one.empty_since <= limit)
+    one.offsets.erase_committed_until(limit, changes_);
+  if (one.offsets.is_empty() && one.empty_since <= at.date - group_limits::unused_group_retention)
+    make_blank(group);
+}
+
+// --- bookkeeping ---
+
+bool group_table::is_blank(const entry& group) noexcept {
+  return !group.is_stored && group.members.is_empty() && !group.members.awaits_member();
+}
+
+void group_table::make_blank(place group) {
+  auto& one = group->second;
+  one.offsets.erase_committed_until(INT64_MAX, changes_);
+  one.members = {};
+  changed_groups_.erase(group->first);
+  if (std::exchange(one.is_stored, false)) changes_[group_record_key(one.number)].clear();
+}
+
+// New groups leave the last eighth free, so that existing ones can still rebalance and commit.
+std::size_t group_table::growth_max(place group) const noexcept {
+  const auto taken = size_ + (is_blank(group->second) ? bare_group_size(group->first) + size_max_ / 8 : 0);
+  return size_max_ - std::min(size_max_, taken);
+}
+
+void group_table::settle(place group, const group_environment& at) {
+  auto& [id, one] = *group;
+  const bool has_emptied = one.members.is_empty() && one.empty_since == 0;
+  if (has_emptied) one.empty_since = at.date;
+  if (!one.members.is_empty()) one.empty_since = 0;
+  if (one.members.take_change() || (one.is_stored ? has_emptied : !one.offsets.is_empty())) {
+    one.is_stored = true;
+    changed_groups_.insert(id);
+  }
+  if (const auto due = one.members.next_deadline(); due != one.due) {
+    if (one.due) deadlines_.erase({*one.due, id});
+    if (due) deadlines_.emplace(*due, id);
+    one.due = due;
+  }
+  size_ -= one.counted;
+  if (is_blank(one)) {
+    groups_.erase(group);
+    return;
+  }
+  one.counted = bare_group_size(id) + one.members.size() + one.offsets.size();
+  size_ += one.counted;
+}
+
+group_records group_table::take_changes() {
+  for (const auto& id : std::exchange(changed_groups_, {})) {
+    const auto& one = groups_.at(id);
+    changes_[group_record_key(one.number)] = group_record_value(id, one.empty_since, one.members.roster());
+  }
+  return std::exchange(changes_, {});
+}
+
+}  // namespace posthorn::kafka

@@ -1,0 +1,83 @@
+// All consumer groups of one coordinator, as a plain value: requests and time go in, replies and records come out.
+//
+// Its owner sends a reply only when all changes up to that reply are durable.
+#pragma once
+
+#include "base/result.hpp"
+#include "mailbox/kafka/group_limits.hpp"
+#include "mailbox/kafka/group_offsets.hpp"
+
+namespace posthorn::kafka {
+
+struct group_environment {
+  std::int64_t now = 0;   // For sessions and rebalances, in milliseconds.
+  std::int64_t date = 0;  // For what is stored, in milliseconds since 1970.
+  // The offsets of a topic that this does not find are erased, so it must know every topic.
+  group_topic_lookup find_topic{};
+};
+
+class group_table {
+public:
+  // The ids of new members derive from `seed`, which must differ from that of every earlier table.
+  explicit group_table(std::uint64_t seed, std::size_t size_max = group_limits::coordinator_size_max) noexcept
+      : random_{seed}, size_max_{size_max} {}
+
+  // Fills a new table. `corrupted`: a record cannot be read, and the table must not be used.
+  [[nodiscard]] result<void> restore(const group_records& stored, const group_environment& at);
+
+  // Replies to the ticket exactly once, in this call or a later one.
+  void on(group_ticket ticket, const std::string& id, group_request request, const group_environment& at,
+          group_effects& out);
+  // Ends the sessions and rebalances that are due, and lets offsets and unused groups expire.
+  void on_time(const group_environment& at, group_effects& out);
+  // Returns when `on_time` is due, or nullopt if there are no groups.
+  [[nodiscard]] std::optional<std::int64_t> next_deadline() const;
+
+  [[nodiscard]] bool has_changes() const noexcept { return !changes_.empty() || !changed_groups_.empty(); }
+  // These records must be written together.
+  [[nodiscard]] group_records take_changes();
+  // Estimates the memory that all groups take.
+  [[nodiscard]] std::size_t size() const noexcept { return size_; }
+
+private:
+  struct entry {
+    explicit entry(std::uint64_t given) noexcept : number{given}, offsets{given} {}
+
+    std::uint64_t number;
+    std::int64_t empty_since = 0;  // A date; 0 while it has members.
+    group_membership members;
+    group_offsets offsets;
+    bool is_stored = false;
+    std::size_t counted = 0;            // Its part of `size_`.
+    std::optional<std::int64_t> due{};  // Its time in `deadlines_`.
+  };
+  using place = std::map<std::string, entry>::iterator;
+
+  // A request for a missing group gets a blank one, which `settle` removes again unless the request has used it.
+  [[nodiscard]] static bool is_blank(const entry& group) noexcept;
+  [[nodiscard]] std::size_t growth_max(place group) const noexcept;
+
+  group_answer answer(place group, group_commit& request, const group_environment& at);
+  group_answer answer(place group, group_read_offsets& request, const group_environment& at);
+  group_answer answer(place group, group_delete_offsets& request, const group_environment& at);
+  group_answer answer(place group, group_describe& request, const group_environment& at);
+  group_answer answer(place group, group_delete& request, const group_environment& at);
+  group_answer answer(place, group_list& request, const group_environment& at);
+  group_description describe(place group, bool with_members, bool with_offsets, const group_environment& at);
+
+  void expire(place group, const group_environment& at);
+  void make_blank(place group);
+  // Brings the records, the size and the deadlines in line with a group that may have changed.
+  void settle(place group, const group_environment& at);
+
+  std::uint64_t random_;
+  std::size_t size_max_, size_ = 0;
+  std::uint64_t last_number_ = 0;
+  std::map<std::string, entry> groups_;
+  std::set<std::pair<std::int64_t, std::string>> deadlines_;
+  std::int64_t next_expiry_ = 0;
+  group_records changes_;
+  std::set<std::string> changed_groups_;  // They are encoded once for each write, however often they change.
+};
+
+}  // namespace posthorn::kafka
