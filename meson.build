@@ -123,6 +123,7 @@ if fuzz
   subdir('gateway/amqp091')
   subdir('gateway/mqtt')
   subdir('gateway/stomp')
+  subdir('gateway/kafka')
   subdir('tests/fuzz')
   subdir_done()
 endif

@@ -9,10 +9,19 @@
 #include "mailbox/message/ids.hpp"
 
 #include <functional>
+#include <map>
 #include <span>
+#include <string>
 #include <vector>
 
 namespace posthorn {
+
+// The facts about the cluster that a gateway tells its clients.
+struct cluster_outline {
+  std::string id{};
+  std::string host{}, zone{};  // of this node
+  std::map<group_id, std::vector<node_number>> voters{};
+};
 
 class gateway_links {
 public:
@@ -30,8 +39,9 @@ public:
   // Replaces the listener, and reports the nodes that are up. After a call with an empty listener has returned, the
   // previous one is not called again.
   virtual void listen(listener told) = 0;
-  // `head` is a flat Cap'n Proto message.
+  // The size of `head` is a multiple of 8 bytes.
   virtual void send(node_number to, std::vector<std::byte> head, std::vector<envelope_ptr> envelopes) = 0;
+  [[nodiscard]] virtual cluster_outline outline() const { return {}; }
 };
 
 }  // namespace posthorn

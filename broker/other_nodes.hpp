@@ -61,6 +61,7 @@ public:
   virtual void find_stalled_outboxes(const node_context&, std::vector<problem>&) const {}
   // Null if gateways cannot reach each other.
   [[nodiscard]] virtual gateway_links* gateways() noexcept { return nullptr; }
+  [[nodiscard]] virtual gateway_links* kafka_gateways() noexcept { return nullptr; }
 };
 
 }  // namespace posthorn

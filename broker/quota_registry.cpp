@@ -178,6 +178,15 @@ std::optional<quota_wait> quota_registry::admit(quota_account& of, quota_turn* t
   return std::nullopt;
 }
 
+quota_registry::time quota_registry::charge(quota_account& of, std::uint64_t count, time now) noexcept {
+  auto& line = line_of(of);
+  const auto rate = line.rate.load(std::memory_order_relaxed);
+  if (rate <= 0) return time{0};
+  enter_line(line, rate, count, now);
+  line.taken.fetch_add(count, std::memory_order_relaxed);
+  return std::max(line.next.load(std::memory_order_relaxed) - now, time{0});
+}
+
 std::optional<quota_wait> quota_registry::wait_for_size(const quota_account& of,
                                                         std::uint64_t in_flight) const noexcept {
   const auto size_max = quota_number(of.size_max.load(std::memory_order_relaxed));

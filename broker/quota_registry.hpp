@@ -78,6 +78,8 @@ public:
   // none of the rate.
   [[nodiscard]] std::optional<quota_wait> admit(quota_account& of, quota_turn* turn, std::uint64_t in_flight,
                                                 time now);
+  // Uses the rate for further publishes that came with an admitted one. Returns how long the next has to wait.
+  [[nodiscard]] time charge(quota_account& of, std::uint64_t count, time now) noexcept;
   // Counts messages that were routed to queues, and the bytes of their bodies.
   void count(const quota_account& of, std::uint64_t message_count, std::uint64_t body_size) noexcept;
 

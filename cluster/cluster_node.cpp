@@ -186,8 +186,21 @@ public:
     queues_->outboxes().stalled->find_problems(node, out);
   }
   [[nodiscard]] gateway_links* gateways() noexcept override { return gateways_.get(); }
+  [[nodiscard]] gateway_links* kafka_gateways() noexcept override { return kafka_gateways_.get(); }
 
 private:
+  [[nodiscard]] cluster_outline outline() const {
+    auto host = address_.substr(0, address_.rfind(':'));
+    if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+    cluster_outline made{std::to_string(group_->members()->cluster.value), std::move(host), settings_.zone};
+    for (const auto& one : groups_->figures()) {
+      for (const auto& replica : one.replicas) {
+        if (replica.votes) made.voters[one.id].push_back(replica.node);
+      }
+    }
+    return made;
+  }
+
   result<void> make_parts(node_context& node, const recovered_store& recovered) {
     if (auto promoted = complete_promotion(directory_, name_, settings_, node.store.replicas().writer(),
                                            node.clock.date());
@@ -217,7 +230,9 @@ private:
                              .on_fatal = node.on_fatal};
     group_ = std::make_unique<schema_replica>(std::move(with), writer, around_->draw_seed());
     schema_->use(*group_, [this](node_number other) { return groups_->hears(other); });
-    gateways_ = std::make_unique<gateway_relay>(*links_);
+    address_ = links_->self().address;
+    gateways_ = std::make_unique<gateway_relay>(*links_, topic::gateways, [this] { return outline(); });
+    kafka_gateways_ = std::make_unique<gateway_relay>(*links_, topic::kafka, [this] { return outline(); });
     clocks_ = std::make_unique<clock_watch>(*links_, *group_, node.clock, log_);
     replicas_ = make_replica_store(node, *links_, around_->store_limits());
     auto limits = around_->limits();
@@ -362,6 +377,7 @@ private:
   const std::function<void()> on_removed_;
   const std::shared_ptr<node_environment> around_;
   logger log_;
+  std::string address_;
   node_context* node_ = nullptr;
   // These belong to the thread that starts and stops the broker.
   bool was_member_ = false, is_running_ = false, serves_ = false;
@@ -376,7 +392,7 @@ private:
   std::unique_ptr<shared_schema> schema_;
   std::unique_ptr<remote_queues> queues_;
   std::unique_ptr<schema_replica> group_;
-  std::unique_ptr<gateway_relay> gateways_;
+  std::unique_ptr<gateway_relay> gateways_, kafka_gateways_;
   std::unique_ptr<clock_watch> clocks_;
   std::unique_ptr<replica_store> replicas_;
   std::unique_ptr<journal_groups> groups_;

@@ -14,8 +14,9 @@ namespace posthorn::cluster {
 
 class gateway_relay final : public gateway_links {
 public:
-  explicit gateway_relay(links& network) : links_{network} {
-    links_.listen(topic::gateways,
+  gateway_relay(links& network, topic which, std::function<cluster_outline()> describe)
+      : links_{network}, topic_{which}, describe_{std::move(describe)} {
+    links_.listen(topic_,
                   {.on_frame = [this](node_number from, frame what) { on_frame(from, std::move(what)); },
                    .on_up = [this](node_number node) { report(node, true); },
                    .on_down = [this](node_number node) { report(node, false); },
@@ -35,8 +36,10 @@ public:
     const auto made = std::make_shared<frame>(
         frame{kj::heapArray<capnp::word>(head.size() / sizeof(capnp::word)), std::move(envelopes)});
     std::memcpy(made->head.asBytes().begin(), head.data(), made->head.asBytes().size());
-    links_.post([this, to, made] { links_.send(to, topic::gateways, std::move(*made)); });
+    links_.post([this, to, made] { links_.send(to, topic_, std::move(*made)); });
   }
+
+  [[nodiscard]] cluster_outline outline() const override { return describe_(); }
 
 private:
   void report(node_number node, bool is_up) {
@@ -64,6 +67,8 @@ private:
   }
 
   links& links_;
+  const topic topic_;
+  const std::function<cluster_outline()> describe_;
   std::set<node_number> up_;  // Only the cluster's thread uses it.
   std::mutex mutex_;          // guards the listener
   listener listener_;

@@ -22,6 +22,7 @@ gateway_core_dep = declare_dependency(link_with: gateway_core, include_directori
 gateway_libraries = [amqp091_codec, link_actor_schema, gateway_core]
 subdir('mqtt')
 subdir('stomp')
+subdir('kafka')
 subdir('links')
 
 gateway = static_library('gateway',
@@ -29,5 +30,5 @@ gateway = static_library('gateway',
   'amqp091/session_consumers.cpp', 'amqp091/session_publish.cpp', 'amqp091/session_replies.cpp', 'amqp091/session_report.cpp',
   'amqp091/session_topology.cpp', 'amqp091/session_transaction.cpp',
   include_directories: root_inc, dependencies: link_service_dep, cpp_pch: broker_pch)
-gateway_dep = declare_dependency(link_with: gateway, dependencies: [gateway_core_dep, mqtt_dep, stomp_dep, link_service_dep])
+gateway_dep = declare_dependency(link_with: gateway, dependencies: [gateway_core_dep, mqtt_dep, stomp_dep, kafka_gateway_dep, link_service_dep])
 gateway_libraries += gateway

@@ -67,6 +67,7 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
   const auto amqp = address_to_use("amqp", chosen.amqp_listen, doors.amqp.port());
   const auto mqtt = announce_protocol("mqtt", "MQTT   ", chosen.web_mqtt_ws_path, doors.amqp, log);
   const auto stomp = announce_protocol("stomp", "STOMP  ", chosen.web_stomp_ws_path, doors.amqp, log);
+  const auto kafka = announce_protocol("kafka", "Kafka  ", {}, doors.amqp, log);
   log.write(log_level::info, "the node is ready",
             {{"node", chosen.node_name},
              {"version", std::string{product_version}},
@@ -94,7 +95,7 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
     if (chosen.http_tls_listen) https += exposure_of(*chosen.http_tls_listen);
     std::cout << chosen.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
               << exposure_of(chosen.amqp_listen) << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps)
-              << mqtt << stomp << "\n  HTTP   " << http << exposure_of(chosen.http_listen)
+              << mqtt << stomp << kafka << "\n  HTTP   " << http << exposure_of(chosen.http_listen)
               << " in a browser; /healthz, /metrics and /api for programs\n"
               << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')
               << (doors.cluster.empty() ? std::string{}

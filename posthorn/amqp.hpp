@@ -10,6 +10,7 @@
 
 #include "gateway/amqp091/server.hpp"
 #include "gateway/core/protocol.hpp"
+#include "gateway/kafka/gateway.hpp"
 #include "gateway/mqtt/gateway.hpp"
 #include "posthorn/node.hpp"
 
@@ -27,13 +28,15 @@ using amqp_settings = amqp091::server_settings;
 // Opens a door to the node. It takes clients from the moment that this returns.
 [[nodiscard]] inline result<std::unique_ptr<amqp_door>> listen_for_amqp(node& n,
                                                                         const amqp_settings& settings) {
-  // Without an MQTT gateway, this node's publishes would not reach the MQTT subscribers of other nodes.
+  // Without these gateways, this node's publishes would not reach the MQTT subscribers of other nodes, and their Kafka
+  // clients would not reach the partitions that it leads.
   auto all = settings;
-  const auto is_mqtt = [](const gateway::protocol_entry& one) {
-    return one.gateway->traits().name == "mqtt";
-  };
-  if (std::none_of(all.protocols.begin(), all.protocols.end(), is_mqtt))
-    all.protocols.push_back({mqtt::make_gateway({})});
+  for (const auto& needed : {mqtt::make_gateway({}), kafka::make_gateway({})}) {
+    const auto is_same = [&needed](const gateway::protocol_entry& one) {
+      return one.gateway->traits().name == needed->traits().name;
+    };
+    if (std::none_of(all.protocols.begin(), all.protocols.end(), is_same)) all.protocols.push_back({needed});
+  }
   return amqp_door::listen(n.broker(), all);
 }
 

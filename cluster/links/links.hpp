@@ -51,7 +51,8 @@ enum class topic : std::uint8_t {
   standby = 14,
   clocks = 20,
   crashes = 37,
-  gateways = 44
+  gateways = 44,
+  kafka = 46
 };
 
 // Topics that are not bulk use the connection for small frames.

@@ -51,6 +51,7 @@ void broker_session::log_in(login_request request, std::function<void(broker::lo
       user_ = connection_.certificate_user();
       return decide(user_.empty() ? broker::login::refused
                                   : server.node.authenticate_certified(user_, is_local));
+    case login_by::verified: return decide(server.node.authenticate_certified(user_, is_local));
     case login_by::anonymous:
       user_ = server.settings.anonymous_login_user;
       if (user_.empty()) return decide(broker::login::refused);
@@ -98,7 +99,7 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   if (!found || !entry || entry->closing) return open_refusal{kind::no_vhost, no_vhost(name).text};
   permissions_.emplace(*access, user_, name, request.client_id);
   if (!permissions_->may_open()) return open_refusal{kind::access_refused, vhost_refused(name, user_).text};
-  if (auto no = enter_limits(name, entry->what.limits)) return no;
+  if (auto no = enter_limits(request, entry->what.limits)) return no;
   is_open_ = true;
   vhost_ = std::move(found);
   protocol_ = std::move(request.protocol);
@@ -110,19 +111,19 @@ std::optional<open_refusal> broker_session::open(open_request request) {
   return std::nullopt;
 }
 
-std::optional<open_refusal> broker_session::enter_limits(const std::string& vhost,
+std::optional<open_refusal> broker_session::enter_limits(const open_request& request,
                                                          const vhost_limits& limits) {
   using kind = open_refusal::kind;
   auto& counts = connection_.server().counts;
-  if (auto why = counts.reason_to_turn_away(); !why.empty())
+  if (auto why = counts.reason_to_turn_away(request.needs_this_node); !why.empty())
     return open_refusal{kind::use_another_node, std::move(why)};
-  if (auto full = counts.enter(vhost, limits, *permissions_->who()))
+  if (auto full = counts.enter(request.vhost, limits, *permissions_->who()))
     return open_refusal{kind::limit_reached, std::move(full->text)};
   auto& served = connection_.served();
   const auto limit = served.entry.connection_max;
   if (++served.session_count <= limit || limit == 0) return std::nullopt;
   --served.session_count;
-  counts.leave(vhost, user_);
+  counts.leave(request.vhost, user_);
   return open_refusal{kind::limit_reached,
                       served.traits.name + ".max_connections (" + std::to_string(limit) + ") is reached"};
 }

@@ -36,6 +36,7 @@ enum class login_by : std::uint8_t {
   certificate,  // As `connection::certificate_user`.
   anonymous,    // As the server's `anonymous_login_user`, from loopback only.
   malformed,    // Always refused, and logged like a wrong password.
+  verified,     // The protocol vouches for the user. The user guest is still limited to loopback.
 };
 
 struct login_request {
@@ -46,9 +47,10 @@ struct login_request {
 
 struct open_request {
   std::string vhost;
-  std::string protocol;      // With its version: "MQTT 5.0". Reports add "Web " for a WebSocket.
-  std::string client_id{};   // For reports, and {client_id} in topic permissions.
-  std::string properties{};  // What the client says of itself: a field table, encoded without its length.
+  std::string protocol;          // With its version: "MQTT 5.0". Reports add "Web " for a WebSocket.
+  std::string client_id{};       // For reports, and {client_id} in topic permissions.
+  std::string properties{};      // What the client says of itself: a field table, encoded without its length.
+  bool needs_this_node = false;  // No other node can serve the client, so a busy node accepts it.
 };
 
 struct open_refusal {
@@ -145,6 +147,11 @@ public:
   [[nodiscard]] bool admit();
   // Reserves memory for a large body that arrives in many chunks. Nothing: the input is stalled.
   [[nodiscard]] std::optional<publish_budget::share> admit_upload(std::size_t size);
+  // For a protocol that counts its publishes in the node's budget itself, and has `in_flight` bytes there. True: the input
+  // is stalled.
+  [[nodiscard]] bool waits_for_budget(std::size_t in_flight) {
+    return waits_for_room(node_.publishes, in_flight);
+  }
   // Checks the size of the body, `expiration` and `user-id`. The properties are well-formed.
   [[nodiscard]] std::optional<refusal> check_message(bytes properties, std::uint64_t body_size) const;
   // Checks that the exchange exists and that the client may publish to it. `route` includes this.
@@ -260,12 +267,12 @@ private:
   }
   void start_activity();
   void on_verdict(broker::login verdict);
-  [[nodiscard]] std::optional<open_refusal> enter_limits(const std::string& vhost,
+  [[nodiscard]] std::optional<open_refusal> enter_limits(const open_request& request,
                                                          const vhost_limits& limits);
   void reply_later(reply_handler then, reply message = {});
 
   [[nodiscard]] bool admit_slowly();
-  [[nodiscard]] bool waits_for_room(publish_budget& of);
+  [[nodiscard]] bool waits_for_room(publish_budget& of, std::size_t other_in_flight = 0);
   [[nodiscard]] bool waits_for_quota();
   [[nodiscard]] bool waits_for_queues() const;
   void stall_for(std::chrono::nanoseconds delay);

@@ -77,13 +77,14 @@ void broker_session::stall_for(std::chrono::nanoseconds delay) {
   connection_.stall();
 }
 
-bool broker_session::waits_for_room(publish_budget& of) {
+bool broker_session::waits_for_room(publish_budget& of, std::size_t other_in_flight) {
   auto& a = active();
   if (!of.is_contended() || a.has_room_in == &of) return false;
   // An eighth of the room is kept for connections that have little on their way, in equal shares, so that they need not
   // stand behind those who publish as fast as they can.
   const auto connections = 1 + connection_.server().connections.load(std::memory_order_relaxed);
-  if (&of == &node_.publishes && a.traffic.in_flight() < of.max() / 8 / connections) return false;
+  if (&of == &node_.publishes && a.traffic.in_flight() + other_in_flight < of.max() / 8 / connections)
+    return false;
   a.in_line = a.in_line || of.wait([to = connection_.handle(), &a, &of] {
     if (to.target.expired()) return false;
     to.mailbox->post([weak = to.target, &a, &of] {

@@ -51,10 +51,10 @@ public:
     fenced_ = std::move(reason);
   }
   // Empty: new clients are welcome.
-  [[nodiscard]] std::string reason_to_turn_away() {
+  [[nodiscard]] std::string reason_to_turn_away(bool ignores_busy = false) {
     const std::lock_guard guard{mutex_};
     if (!fenced_.empty()) return fenced_;
-    return drained_.empty() ? busy_ : drained_;
+    return drained_.empty() && !ignores_busy ? busy_ : drained_;
   }
 
   // Counts a connection that opens a virtual host, or says why it may not [amqp 70].

@@ -18,6 +18,7 @@ enum class spoken : std::uint8_t {
   unknown,
   mqtt,   // a CONNECT packet
   stomp,  // a CONNECT or STOMP frame
+  kafka,  // It is never recognised, and needs a port of its own.
 };
 
 // Decides with the fewest octets that will do, never with more than `first_octets_max`.

@@ -154,7 +154,7 @@ struct server::impl {
     return failed;
   }
 
-  result<void> open_listener(const served_protocol& served, const listen_address& at, listener_role role) {
+  result<void> open_listener(served_protocol& served, const listen_address& at, listener_role role) {
     const bool is_automatic = at.mode == listen_mode::automatic;
     if (at.mode == listen_mode::none || (is_automatic && port != standard_shared_port)) return {};
     const auto title = (role.is_websocket ? "Web " : "") + served.traits.title;
@@ -177,6 +177,7 @@ struct server::impl {
     // Some clients resolve localhost only to ::1, which not every machine has.
     if (is_automatic) (void)open({boost::asio::ip::address_v6::loopback(), opened}, false, role);
     if (role.only == nullptr) (role.tls_only ? tls_port : port) = opened;
+    if (!role.is_websocket) (role.tls_only ? served.tls_port : served.port) = opened;
     listeners.push_back({served.traits.name, role.is_websocket, role.tls_only, host, opened});
     return {};
   }

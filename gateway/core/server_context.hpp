@@ -61,6 +61,7 @@ struct served_protocol {
   login_figures* logins = &own_logins;
   // The protocol's own listener is open to other machines, so the shared port is, too. Fixed after start.
   bool is_public = false, is_web_public = false;
+  std::uint16_t port = 0, tls_port = 0;  // Of its TCP listeners, or 0. Fixed before its gateway starts.
 };
 
 // All connections of a server share this. Any thread may use it.

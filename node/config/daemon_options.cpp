@@ -89,6 +89,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.standby",
                                                                 "cluster.groups_per_node",
                                                                 "cluster.zone",
+                                                                "access.scram",
                                                                 "cluster.spread",
                                                                 "cluster.spread_after",
                                                                 "cluster.busy_above",
@@ -110,7 +111,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "otlp.queue_max"});
 
 bool is_rare(const setting& row) {
-  if (row.table == "mqtt" || row.table == "stomp") return row.key != "listen";
+  if (row.table == "mqtt" || row.table == "stomp" || row.table == "kafka") return row.key != "listen";
   return row.table.starts_with("web_") ||
          std::find(rare_settings.begin(), rare_settings.end(), row.name()) != rare_settings.end();
 }

@@ -1,5 +1,6 @@
 #include "node/config/protocol_settings.hpp"
 
+#include "gateway/kafka/gateway.hpp"
 #include "gateway/listener_names.hpp"
 #include "gateway/mqtt/gateway.hpp"
 #include "gateway/stomp/gateway.hpp"
@@ -84,10 +85,29 @@ gateway::protocol_entry stomp_entry_of(const settings& chosen) {
           .allow_origins = origins_of(chosen.web_stomp_allow_origins)};
 }
 
+kafka::settings kafka_settings_of(const settings& chosen) {
+  kafka::settings out;
+  if (const auto& at = chosen.kafka_advertise) out.advertise = {at->host, at->port};
+  if (const auto& at = chosen.kafka_tls_advertise) out.tls_advertise = {at->host, at->port};
+  out.single_address = chosen.kafka_single_address;
+  out.vhost = chosen.kafka_vhost.text;
+  out.anonymous_user = chosen.kafka_anonymous_user.value_or(object_name{}).text;
+  out.auto_create = chosen.kafka_auto_create;
+  out.max_request_size = chosen.kafka_max_request_size.bytes;
+  return out;
+}
+
+gateway::protocol_entry kafka_entry_of(const settings& chosen) {
+  return {.gateway = kafka::make_gateway(kafka_settings_of(chosen)),
+          .listen = listener_of(chosen.kafka_listen),
+          .tls_listen = listener_of(chosen.kafka_tls_listen),
+          .connection_max = chosen.kafka_max_connections};
+}
+
 }  // namespace
 
 std::vector<gateway::protocol_entry> protocols_of(const settings& chosen) {
-  return {mqtt_entry_of(chosen), stomp_entry_of(chosen)};
+  return {mqtt_entry_of(chosen), stomp_entry_of(chosen), kafka_entry_of(chosen)};
 }
 
 }  // namespace posthorn

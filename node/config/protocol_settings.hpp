@@ -1,4 +1,4 @@
-// Turns the settings of a node into the MQTT and STOMP gateways, with their listeners.
+// Turns the settings of a node into the MQTT, STOMP and Kafka gateways, with their listeners.
 #pragma once
 
 #include "gateway/core/server_settings.hpp"

@@ -103,6 +103,14 @@ void check_tls_listeners(const settings& values, setting_faults& wrong) {
   check("web_mqtt", values.web_mqtt_tls_listen);
   check("stomp", values.stomp_tls_listen);
   check("web_stomp", values.web_stomp_tls_listen);
+  check("kafka", values.kafka_tls_listen);
+}
+
+void check_kafka(const settings& values, setting_faults& wrong) {
+  if (values.kafka_advertise && !values.kafka_listen)
+    wrong.add("kafka.advertise needs kafka.listen: set it with --kafka HOST:PORT");
+  if (values.kafka_tls_advertise && !values.kafka_tls_listen)
+    wrong.add("kafka.tls_advertise needs kafka.tls_listen: set it with --kafkas HOST:PORT");
 }
 
 effective_settings defaults(const std::string& host_name) {
@@ -138,6 +146,7 @@ result<effective_settings> load_settings(const setting_sources& sources, std::st
   settle_first_user(effective, wrong);
   if (!wrong.any()) check_cluster(effective.values, wrong);
   if (!wrong.any()) check_tls_listeners(effective.values, wrong);
+  if (!wrong.any()) check_kafka(effective.values, wrong);
   for (std::size_t i = 0; i < setting_table().size(); ++i) {
     const auto& from = effective.origins[i];
     if (from.kind != origin_kind::rabbitmq) continue;

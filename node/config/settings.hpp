@@ -195,6 +195,7 @@ struct settings {
   std::optional<std::filesystem::path> access_definitions;
   definitions_time access_definitions_at = definitions_time::first_start;
   password_hashing access_password_hash = password_hashing::argon2id;
+  bool access_scram = false;
   std::optional<object_name> access_anonymous_login_user;
   std::optional<hidden_text> access_anonymous_login_pass;
 
@@ -241,6 +242,14 @@ struct settings {
   site_list web_stomp_allow_origins;
   websocket_frame_type web_stomp_ws_frame{};
   bool web_stomp_use_http_auth = false;
+
+  std::optional<listen_address> kafka_listen, kafka_tls_listen, kafka_advertise, kafka_tls_advertise;
+  bool kafka_single_address = false;
+  object_name kafka_vhost;
+  std::optional<object_name> kafka_anonymous_user;
+  bool kafka_auto_create = true;
+  std::uint64_t kafka_max_connections = 0;
+  byte_size kafka_max_request_size;
 
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;

@@ -1,0 +1,99 @@
+#include "gateway/kafka/peer_frame.hpp"
+
+#include "gateway/kafka/wire.hpp"
+#include "mailbox/kafka/record_batch.hpp"
+
+namespace posthorn::kafka {
+
+namespace {
+
+// Reads or writes the parts of one frame.
+class peer_coder {
+public:
+  peer_coder(wire& w, std::vector<envelope_ptr>& envelopes) : wire_{w}, envelopes_{envelopes} {
+    w.set_version(0, /*is_flexible=*/true);
+  }
+
+  void part(peer_frame& m) { parts(m.number, m.body); }
+
+private:
+  template <class... Parts>
+  void parts(Parts&... all) {
+    (part(all), ...);
+    wire_.tags();
+  }
+  template <class Value>
+  void part(Value& value) {
+    transfer(wire_, value);
+  }
+  template <class... Alternatives>
+  void part(std::variant<Alternatives...>& value) {
+    const auto index = wire_.integer(value.index(), 1);
+    if (index >= sizeof...(Alternatives)) return wire_.fail("its kind is unknown");
+    std::size_t i = 0;
+    ((i++ == index
+          ? part(wire_.is_reading() ? value.template emplace<Alternatives>() : std::get<Alternatives>(value))
+          : void()),
+     ...);
+  }
+
+  void part(envelope_ptr& batch) {
+    if (!wire_.is_reading()) return envelopes_.push_back(std::move(batch));
+    if (taken_ == envelopes_.size()) return wire_.fail("a batch is missing");
+    batch = envelopes_[taken_++];
+    if (batch->body().size() < batch_header_size) wire_.fail("a batch is too short");
+  }
+  void part(std::vector<log_batch>& batches) {
+    batches.resize(wire_.length(batches.size(), wire::length_of::array).value_or(0));
+    for (auto& m : batches) parts(m.offset, m.next_offset, m.epoch, m.bytes);
+  }
+  void part(std::string& value) { transfer_bytes(wire_, value); }
+  void part(std::uint16_t& value) { value = static_cast<std::uint16_t>(wire_.integer(value, 2)); }
+  void part(advertised_address& m) { parts(m.host, m.port); }
+
+  void part(append_batch& m) { parts(m.batch); }
+  void part(fetch_batches& m) { parts(m.offset, m.size_max, m.first_may_exceed, m.current_epoch); }
+  void part(find_offset& m) { parts(m.timestamp, m.current_epoch); }
+  void part(find_arrival& m) { parts(m.offset); }
+  void part(find_epoch_end& m) { parts(m.epoch, m.current_epoch); }
+  void part(delete_before& m) { parts(m.offset); }
+
+  void part(peer_hello& m) { parts(m.plain, m.tls, m.rack, m.wants_reply); }
+  void part(peer_goodbye&) { parts(); }
+  void part(peer_partition_call& m) { parts(m.vhost, m.name, m.mailbox.value, m.request); }
+  void part(partition_answer& m) {
+    parts(m.error, m.offset, m.timestamp, m.start, m.end, m.epoch, m.batches);
+  }
+  void part(peer_growth&) { parts(); }
+  void part(peer_unwatch& m) { parts(m.numbers); }
+  void part(peer_request& m) { parts(m.vhost, m.user, m.host, m.bytes); }
+  void part(peer_response& m) { parts(m.bytes); }
+
+  wire& wire_;
+  std::vector<envelope_ptr>& envelopes_;
+  std::size_t taken_ = 0;
+};
+
+}  // namespace
+
+encoded_peer_frame encode_peer_frame(peer_frame frame) {
+  encoded_peer_frame encoded;
+  std::string head;
+  auto out = wire::writer(head);
+  peer_coder{out, encoded.envelopes}.part(frame);
+  head.resize((head.size() + 7) / 8 * 8);
+  const auto bytes = std::as_bytes(std::span{head});
+  encoded.head.assign(bytes.begin(), bytes.end());
+  return encoded;
+}
+
+result<peer_frame> decode_peer_frame(std::span<const std::byte> head, std::vector<envelope_ptr> envelopes) {
+  auto in = wire::reader({reinterpret_cast<const char*>(head.data()), head.size()}, head.size());
+  peer_frame frame;
+  peer_coder{in, envelopes}.part(frame);
+  if (in.error() != nullptr)
+    return corrupted(std::string{"a Kafka gateway's frame is malformed: "} + in.error());
+  return frame;
+}
+
+}  // namespace posthorn::kafka
