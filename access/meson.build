@@ -9,6 +9,6 @@ access = static_library('access',
   'definitions/definitions.cpp', 'definitions/definitions_entry.cpp', 'definitions/topology_definitions.cpp',
   'definitions/unread_definitions.cpp',
   'links/federation_policy.cpp', 'links/link_definitions.cpp', 'links/link_parameters.cpp', 'links/link_uri.cpp',
-  'links/parameter_reader.cpp', 'links/vhost_links.cpp',
+  'links/parameter_reader.cpp', 'links/vhost_links.cpp', 'scram_verifier.cpp',
   include_directories: root_inc, dependencies: [mailbox_dep, re2_dep], cpp_pch: json_pch)
 access_dep = declare_dependency(link_with: access, include_directories: root_inc, dependencies: [mailbox_dep, re2_dep])

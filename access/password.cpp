@@ -1,5 +1,6 @@
 #include "access/password.hpp"
 
+#include "access/scram_verifier.hpp"
 #include "base/base64.hpp"
 
 #include <sodium.h>
@@ -124,12 +125,14 @@ void secret::wipe() noexcept {
 result<password_hash> password_hash::of(const secret& password, password_cost cost, scheme how) {
   start_sodium();
   if (password.empty()) return refused("the password must not be empty");
+  const auto scram =
+      cost.scram_iterations != 0 ? make_scram_verifiers(password, cost.scram_iterations) : std::string{};
   if (how == scheme::sha256 || how == scheme::sha512) {
     std::string salt(salt_size, '\0');
     randombytes_buf(salt.data(), salt.size());
     const auto digest =
         how == scheme::sha256 ? digest256(salt, password.reveal()) : digest512(salt, password.reveal());
-    return password_hash{how, salt + digest};
+    return password_hash{how, salt + digest, scram};
   }
   if (how != scheme::argon2id) return refused("a password must be hashed with argon2id, SHA-256 or SHA-512");
   std::array<char, crypto_pwhash_STRBYTES> out{};
@@ -137,7 +140,7 @@ result<password_hash> password_hash::of(const secret& password, password_cost co
                         cost.memory) != 0) {
     return overloaded("not enough memory to hash a password");
   }
-  return password_hash{scheme::argon2id, std::string{out.data()}};
+  return password_hash{scheme::argon2id, std::string{out.data()}, scram};
 }
 
 result<password_hash> password_hash::imported(std::string_view algorithm, std::string_view text) {
@@ -208,6 +211,12 @@ std::string password_hash::text() const {
   if (scheme_ == scheme::none || scheme_ == scheme::argon2id) return bytes_;
   if (scheme_ == scheme::unread) return bytes_.substr(bytes_.find('\0') + 1);
   return base64_of(bytes_);
+}
+
+bool password_hash::set_scram(std::string_view verifiers) {
+  if (!can_be_checked() || !scram_verifier::stored_in(verifiers, scram_hash::sha256)) return false;
+  scram_ = verifiers;
+  return true;
 }
 
 bool password_hash::outdated(password_cost cost) const {

@@ -59,10 +59,13 @@ private:
   std::string text_;
 };
 
-// The cost of one run of Argon2id.
+inline constexpr std::uint32_t scram_iteration_count = 8192;
+
+// The cost of hashing a password: one run of Argon2id, and the iterations of its SCRAM verifiers.
 struct password_cost {
   std::uint64_t passes = 2;
   std::size_t memory = std::size_t{19} << 20;  // bytes
+  std::uint32_t scram_iterations = 0;          // 0: a new password gets no verifiers
 };
 
 class password_hash {
@@ -111,13 +114,20 @@ public:
   // The text that is stored. No password can be read off it, but it belongs into no log either.
   [[nodiscard]] const std::string& bytes() const noexcept { return bytes_; }
 
+  // The SCRAM verifiers of the same password, as access/scram_verifier.hpp writes them; empty if there are none.
+  [[nodiscard]] const std::string& scram() const noexcept { return scram_; }
+  // Returns false, and changes nothing, if the string is invalid or there is no password.
+  [[nodiscard]] bool set_scram(std::string_view verifiers);
+
   friend bool operator==(const password_hash&, const password_hash&) noexcept = default;
 
 private:
-  password_hash(scheme kind, std::string bytes) noexcept : scheme_(kind), bytes_(std::move(bytes)) {}
+  password_hash(scheme kind, std::string bytes, std::string scram = {}) noexcept
+      : scheme_(kind), bytes_(std::move(bytes)), scram_(std::move(scram)) {}
 
   scheme scheme_ = scheme::none;
   std::string bytes_;  // argon2id: the text; unread: algorithm, a zero, and text; else salt and digest
+  std::string scram_;
 };
 
 // One login that has to be checked the slow way.

@@ -100,6 +100,7 @@ public:
   void administrate(access_command command,
                     std::function<void(const result<access_answer>&)> answer = nullptr);
   // The hash of a new password; on the thread of the passwords, in tens of milliseconds.
+  [[nodiscard]] bool offers_scram() const noexcept { return settings_.passwords.scram_iterations != 0; }
   // Without a scheme, by the one of the settings.
   void hash(secret password, std::optional<password_hash::scheme> how,
             std::function<void(result<password_hash>)> answer) const;

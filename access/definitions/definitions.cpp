@@ -53,7 +53,7 @@ public:
     for (const auto& [name, read, fields] : std::initializer_list<list>{
              {"users",
               &definitions_reader::on_user,
-              {"name", "password_hash", "hashing_algorithm", "password", "tags", "limits"}},
+              {"name", "password_hash", "hashing_algorithm", "password", "tags", "limits", "posthorn_scram"}},
              {"vhosts",
               &definitions_reader::on_vhost,
               {"name", "description", "tags", "default_queue_type", "metadata", "limits"}},
@@ -191,6 +191,9 @@ private:
     auto hash = password_hash::imported(by, *text);
     if (hash) {
       out.value.password = std::move(*hash);
+      const auto scram = e.text_if_any("posthorn_scram");
+      if (!scram || (!scram->empty() && !out.value.password.set_scram(*scram)))
+        warn(e, "the SCRAM verifiers are invalid: set the password again to use SCRAM");
       return;
     }
     out.value.password = password_hash::unread(by, *text);
@@ -427,6 +430,8 @@ json::array json_of_users(const definitions& all) {
                                {"hashing_algorithm", json_of_text(value.password.algorithm())},
                                {"tags", list_of(value.tags)},
                                {"limits", to_json(value.limits)}});
+    if (const auto& scram = value.password.scram(); !scram.empty())
+      out.back().as_object()["posthorn_scram"] = json_of_text(scram);
   }
   return out;
 }

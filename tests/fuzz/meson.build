@@ -21,7 +21,7 @@ fuzz_libraries = {
       'access/limits.cpp', 'access/password.cpp', 'access/pattern.cpp', 'access/permissions.cpp', 'access/policy.cpp',
       'access/policy_index.cpp', 'access/policy_json.cpp', 'access/policy_key.cpp', 'access/promotion.cpp',
       'access/links/link_parameters.cpp', 'access/links/link_uri.cpp', 'access/links/parameter_reader.cpp',
-      'access/replica_count.cpp', 'access/user.cpp'],
+      'access/replica_count.cpp', 'access/user.cpp', 'access/scram_verifier.cpp'],
     'packages': ['re2'],
   },
   'persist': {
@@ -33,7 +33,8 @@ fuzz_libraries = {
       'persist/replicas/decoded_change.cpp', 'persist/store/backup_gate.cpp', 'persist/store/commit_log.cpp',
       'persist/store/store_copy.cpp', 'persist/tables/actor_records.cpp', 'persist/tables/trash_table.cpp',
       'persist/tables/definitions.cpp', 'persist/tables/message_record.cpp', 'persist/tables/shared_bodies.cpp',
-      'persist/tools/archive.cpp'],
+      'persist/tools/archive.cpp', 'persist/tools/segment_backup.cpp', 'persist/segments/segment_files.cpp',
+      'persist/segments/segment_record.cpp'],
     'packages': ['lmdb'],
   },
   'http': {'sources': ['net/http/message.cpp', 'net/http/session.cpp', 'net/tls.cpp'], 'packages': ['openssl']},
@@ -42,6 +43,7 @@ fuzz_libraries = {
       'gateway/links/link_headers.cpp', 'gateway/links/link_session.cpp', 'gateway/links/link_spec.cpp',
       'gateway/links/parcel_transfer.cpp', 'gateway/links/plain_transfer.cpp', 'gateway/links/position_client.cpp'],
   },
+  'sasl': {'sources': ['gateway/kafka/sasl_messages.cpp']},
   'form': {'sources': ['net/http/form.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
@@ -50,10 +52,11 @@ fuzz_libraries = {
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
-  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel',
+  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel', 'sasl_fuzz': 'sasl',
+  'kafka_request_fuzz': 'kafka_codec',
   'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
-fuzz_deps = {'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep}
+fuzz_deps = {'mqtt': mqtt_codec_dep, 'stomp': stomp_codec_dep, 'kafka_codec': kafka_codec_dep}
 foreach name, parts : fuzz_libraries
   sources = []
   foreach path : parts['sources']
