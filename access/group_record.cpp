@@ -122,6 +122,7 @@ std::string group_record::text() const {
   put_recoveries(*this, out);
   put_shard(*this, out);
   put_succession(*this, out);
+  if (has_partitions) out["partitions"] = true;
   if (!chosen.empty()) {
     auto& nodes = out["chosen"].emplace_array();
     for (const auto& node : chosen) nodes.emplace_back(json_of_text(node));
@@ -145,6 +146,7 @@ result<group_record> group_record::of_text(std::string_view text) {
     read_recoveries(parsed->as_object(), out);
     read_shard(parsed->as_object(), out);
     read_succession(parsed->as_object(), out);
+    out.has_partitions = parsed->as_object().contains("partitions");
     if (const auto* nodes = parsed->as_object().if_contains("chosen")) {
       for (const auto& node : nodes->as_array()) out.chosen.emplace_back(std::string_view{node.as_string()});
     }

@@ -47,6 +47,8 @@ struct group_record {
   std::optional<node_number> survivor{};  // if set, it has stopped, and is to be recovered from this replica
   std::vector<node_number> ready{};       // these nodes have its final content in their stores
 
+  bool has_partitions = false;  // It holds the streams of Kafka topics, and no other queues.
+
   [[nodiscard]] bool is_being_replaced() const noexcept { return pieces != 0 || survivor; }
   [[nodiscard]] bool is_shard() const noexcept { return !service.empty(); }
   [[nodiscard]] std::string name() const;

@@ -1,8 +1,10 @@
 #include "access/topology_rules.hpp"
 
 #include "access/limits.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <span>
+#include <utility>
 #include <variant>
 
 namespace posthorn {
@@ -27,12 +29,31 @@ std::optional<refusal> declare_within_limit(topology& next, const vhost_entry* r
   return full;
 }
 
+// Each partition counts as a queue.
+std::optional<refusal> declare_topic_within_limit(topology& next, const vhost_limits& limits,
+                                                  const declare_exchange& command,
+                                                  topology::changes& changes) {
+  auto trial = next;
+  topology::changes made;
+  if (auto refused = trial.on(command, made)) return refused;
+  if (trial.queue_count() > next.queue_count()) {
+    const auto& last = *std::get<queue_added>(made.back()).queue;
+    if (auto full = check_queue(limits, trial.queue_count() - 1, last.name, next.vhost())) return full;
+  }
+  next = std::move(trial);
+  changes.insert(changes.end(), made.begin(), made.end());
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<refusal> decide(topology& next, const vhost_entry* rules, const topology_command& command,
                               topology::changes& changes) {
   if (const auto* declare = std::get_if<declare_queue>(&command))
     return declare_within_limit(next, rules, with_default_type(*declare, rules), changes);
+  if (const auto* declare = std::get_if<declare_exchange>(&command);
+      declare != nullptr && rules != nullptr && kafka::declares_topic(*declare))
+    return declare_topic_within_limit(next, rules->what.limits, *declare, changes);
   return std::visit([&](const auto& c) { return next.on(c, changes); }, command);
 }
 

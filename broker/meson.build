@@ -35,7 +35,12 @@ broker = static_library('broker',
   'queues/vhost_start.cpp', 'queues/waiting_letters.cpp', 'queues/when_read.cpp', 'queues/leadership_guard.cpp',
   'client_flow.cpp', 'firehose.cpp', 'publish_path.cpp', 'durable/blocked_publishes.cpp',
   'message_spans.cpp', 'flow_meter.cpp', 'load_history.cpp', 'otlp/otlp_collector.cpp', 'otlp/otlp_json.cpp', 'otlp/span_exporter.cpp',
-  'queues/link_parcels.cpp',
+  'queues/link_parcels.cpp', 'queues/vhost_topics.cpp',
+  'kafka/log_reads.cpp', 'kafka/partition.cpp', 'kafka/partition_call.cpp', 'kafka/partition_cleaner.cpp',
+  'kafka/partition_consumers.cpp', 'kafka/partition_context.cpp', 'kafka/partition_feeds.cpp', 'kafka/partition_intake.cpp',
+  'kafka/partition_queries.cpp', 'kafka/reader_threads.cpp', 'kafka/record_cursor.cpp',
+  'journal/segment_thread.cpp',
+  'kafka/coordinator.cpp', 'kafka/group_calls.cpp',
   include_directories: root_inc, dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep], cpp_pch: caf_pch)
 broker_dep = declare_dependency(link_with: [broker, lease_schema], sources: lease_capnp[1], include_directories: root_inc,
   dependencies: [access_dep, actors_dep, net_dep, capnp_json_dep])

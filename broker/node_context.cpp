@@ -7,6 +7,11 @@
 
 namespace posthorn {
 
+bool node_context::members_support_topics() const noexcept {
+  constexpr std::uint16_t topics_protocol = 9;
+  return schema == nullptr || schema->protocol() >= topics_protocol;
+}
+
 bool node_context::members_support_links() const noexcept {
   constexpr std::uint16_t links_protocol = 8;
   return schema == nullptr || schema->protocol() >= links_protocol;

@@ -6,6 +6,15 @@ mailbox_schema = static_library('mailbox_schema', envelope_capnp, include_direct
 mailbox_schema_dep = declare_dependency(link_with: mailbox_schema, sources: envelope_capnp[1],
   include_directories: root_inc, dependencies: capnp_dep)
 
+compression_deps = []
+foreach name : ['zlib', 'snappy', 'liblz4', 'libzstd']
+  compression_deps += dependency(name, include_type: 'system')
+endforeach
+kafka_sources = [
+  'kafka/compaction.cpp', 'kafka/compression.cpp', 'kafka/crc32c.cpp', 'kafka/group_membership.cpp', 'kafka/group_offsets.cpp',
+  'kafka/group_payloads.cpp', 'kafka/group_records.cpp', 'kafka/group_table.cpp', 'kafka/log_change.cpp',
+  'kafka/partition_log.cpp', 'kafka/producer_state.cpp', 'kafka/record_batch.cpp', 'kafka/record_message.cpp']
+
 # Its models run a hundred thousand histories, also in a build with AddressSanitizer, which is not optimized otherwise.
 mailbox = static_library('mailbox',
   'message/addressed_message.cpp', 'message/carbon_copies.cpp', 'message/delivered_properties.cpp', 'message/envelope.cpp',
@@ -23,7 +32,9 @@ mailbox = static_library('mailbox',
   'routing/topology_checks.cpp', 'routing/topology_routing.cpp', 'routing/trace_buffer.cpp', 'routing/federation.cpp',
   'stream/stream_log.cpp',
   'message/link_parcel.cpp', 'queue/parcel_record.cpp', 'queue/reserved_parcels.cpp',
-  include_directories: root_inc, dependencies: [base_dep, mailbox_schema_dep, xxhash_dep],
+  'routing/topic_arguments.cpp', 'routing/topic_config.cpp', 'routing/topics.cpp', 'routing/topology_topics.cpp',
+  kafka_sources,
+  include_directories: root_inc, dependencies: [base_dep, mailbox_schema_dep, xxhash_dep, compression_deps],
   override_options: get_option('sanitize') == 'address' ? ['optimization=1'] : [], cpp_pch: core_pch)
 mailbox_dep = declare_dependency(link_with: mailbox, include_directories: root_inc,
-  dependencies: [base_dep, mailbox_schema_dep])
+  dependencies: [base_dep, mailbox_schema_dep, compression_deps])

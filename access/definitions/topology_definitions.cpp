@@ -6,6 +6,7 @@
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
+#include "mailbox/routing/topic_arguments.hpp"
 
 #include <algorithm>
 #include <array>
@@ -214,6 +215,13 @@ private:
     return out;
   }
 
+  static void read_as_number(field_table& table, std::string_view name) {
+    const auto* argument = table.find(name);
+    const auto written = argument == nullptr ? std::nullopt : as_string(*argument);
+    const auto number = written ? whole_number(json_of_text(*written)) : std::nullopt;
+    if (number) table.set(name, field_value::of_long(*number));
+  }
+
   static result<field_table> arguments(const definitions_entry& e) {
     const auto* value = e.find("arguments");
     if (is_none(value)) return field_table{};
@@ -226,12 +234,7 @@ private:
     }
     auto table = table_of(value->get_object());
     if (!table) return refused("the field 'arguments' has a name or a number that AMQP cannot represent");
-    for (const std::string_view name : numeric_arguments) {
-      const auto* argument = table->find(name);
-      const auto written = argument == nullptr ? std::nullopt : as_string(*argument);
-      const auto number = written ? whole_number(json_of_text(*written)) : std::nullopt;
-      if (number) table->set(name, field_value::of_long(*number));
-    }
+    for (const std::string_view name : numeric_arguments) read_as_number(*table, name);
     return std::move(*table);
   }
 
@@ -248,9 +251,13 @@ private:
     for (const auto* field : {&durable, &auto_delete, &internal}) {
       if (!*field) return field->error();
     }
-    const auto table = arguments(e);
+    auto table = arguments(e);
     if (!table) return table.error();
     if (is_given(*name)) return {};
+    if (*type == to_string(exchange_type::partitioned)) {
+      for (const auto count : {kafka::partitions_argument, kafka::replication_argument})
+        read_as_number(*table, count);
+    }
     declare_exchange command;
     command.name = std::move(*name);
     command.type = std::move(*type);
@@ -404,7 +411,8 @@ json::object entry_of(const exchange_definition& exchange, std::string_view vhos
       .add("durable", exchange.durable)
       .add("auto_delete", exchange.auto_delete)
       .add("internal", exchange.internal)
-      .add_arguments(exchange.arguments)
+      .add_arguments(exchange.type == exchange_type::partitioned ? kafka::without_topic_id(exchange.arguments)
+                                                                 : exchange.arguments)
       .done();
 }
 
@@ -427,7 +435,7 @@ void export_topology(const topology& from, definitions& to) {
     to.exchanges.push_back(entry_of(exchange.definition, from.vhost()));
   });
   from.for_each_queue([&](const queue_ptr& queue) {
-    if (queue->owner || queue->of_actor) return;
+    if (queue->owner || queue->of_actor || queue->role != stream_role::plain) return;
     auto entry = written_entry{vhost}
                      .add("name", queue->name)
                      .add("durable", queue->durable)

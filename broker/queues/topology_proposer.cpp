@@ -5,6 +5,8 @@
 #include "broker/actor_registry.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
+#include "broker/queues/vhost_topics.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <utility>
 
@@ -37,6 +39,8 @@ std::optional<refusal> enable_selector(topology_command& command, const node_con
 std::optional<refusal> enable_features(topology_command& command, const node_context& node,
                                        const vhost_port& vhost) {
   const auto* declared = std::get_if<declare_exchange>(&command);
+  if (declared != nullptr && kafka::declares_topic(*declared) && !node.members_support_topics())
+    return node_context::needs_upgrade("a Kafka topic");
   if (declared != nullptr && !declared->passive && !node.members_support_links()) {
     const auto type = exchange_type_of(declared->type);
     const auto arguments = decode_arguments(declared->arguments);
@@ -84,7 +88,7 @@ std::optional<vhost_message> topology_proposer::take_interrupted() {
 // --- commands ---------------------------------------------------------------------------------------------------
 
 void topology_proposer::on(topology_request asked) {
-  name_actor(asked.command);
+  complete(asked.command);
   if (auto no = enable_features(asked.command, node_, port_)) return answer(asked, {std::move(no)});
   fault_site("vhost.proposing", port_.name());
   if (!askers_.contains(asked.from) && !is_about_a_leaving_queue(asked.command)) {
@@ -128,12 +132,16 @@ queue_ptr topology_proposer::actor_named(const std::string& name) const {
   return node_.actors->definition_of(name);
 }
 
-void topology_proposer::name_actor(topology_command& command) const {
+void topology_proposer::complete(topology_command& command) const {
   if (auto* declare = std::get_if<declare_queue>(&command)) {
     if (const auto actor = actor_named(declare->name)) declare->actor = actor->id;
   } else if (auto* binding = std::get_if<bind>(&command)) {
-    if (binding->kind == destination_kind::queue && actor_named(binding->destination))
+    // An older member would take "kind/" for an actor.
+    const auto name = node_.members_support_topics() ? actor_to_bind(*binding) : binding->destination;
+    if (binding->kind == destination_kind::queue && actor_named(name))
       binding->actor = std::make_shared<const queue_definition>(actor_placeholder(binding->destination));
+  } else if (auto* exchange = std::get_if<declare_exchange>(&command)) {
+    choose_topic_ids(*exchange, node_);
   }
 }
 
@@ -228,7 +236,7 @@ void topology_proposer::go_on(running_import& import) {
   for (std::size_t n = 0; n < imported_at_once_max && import.next < commands.size(); ++n, ++import.next) {
     auto& command = commands[import.next];
     if (is_there(*port_.snapshot(), command)) continue;
-    name_actor(command);
+    complete(command);
     if (const auto no = enable_features(command, node_, port_)) {
       import.refused.push_back(described(command) + ": " + no->text);
       continue;

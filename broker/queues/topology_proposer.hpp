@@ -71,7 +71,8 @@ private:
   void answer(const topology_request& asked, const command_outcome& outcome);
 
   [[nodiscard]] queue_ptr actor_named(const std::string& name) const;
-  void name_actor(topology_command& command) const;
+  // Adds what the cluster metadata cannot choose or know: a topic id, and whether a name is that of an actor.
+  void complete(topology_command& command) const;
   // Says what the command would do to the snapshot.
   [[nodiscard]] command_outcome try_out(const topology_command& command) const;
   [[nodiscard]] bool is_about_a_leaving_queue(const topology_command& command) const;

@@ -14,7 +14,9 @@
 #include "broker/queues/stateful_exchange.hpp"
 #include "broker/queues/succession.hpp"
 #include "broker/queues/topology_proposer.hpp"
+#include "broker/queues/vhost_topics.hpp"
 #include "broker/snapshot_owner.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -245,13 +247,14 @@ private:
   void choose(decltype(topology_request::command)& command) {
     if (auto* exchange = std::get_if<declare_exchange>(&command)) {
       exchange->id = node_context::next_id<mailbox_id>(node_.last_mailbox);
+      choose_topic_ids(*exchange, node_);
     } else if (auto* declare = std::get_if<declare_queue>(&command)) {
       declare->id = node_context::next_id<mailbox_id>(node_.last_mailbox);
       if (const auto actor = actor_named(declare->name)) declare->actor = actor->id;
     } else if (auto* binding = std::get_if<bind>(&command)) {
       binding->id = node_context::next_id<binding_id>(node_.last_binding);
       binding->selects = true;
-      if (binding->kind == destination_kind::queue) binding->actor = actor_named(binding->destination);
+      if (binding->kind == destination_kind::queue) binding->actor = actor_named(actor_to_bind(*binding));
     }
   }
 
@@ -264,6 +267,14 @@ private:
   }
 
   void handle(queue_removal& message) {
+    const auto where = port_->snapshot();
+    if (const auto* found = where->find_queue(message.command.name);
+        found != nullptr && (*found)->id == message.command.id && (*found)->role != stream_role::plain) {
+      const auto why = kafka::belongs_to_topic(**found, port_->name());
+      message.queue->post(queue_not_removed{why});
+      if (message.from) self_->send(message.from, reply{0, why});
+      return;
+    }
     if (is_clustered()) return proposer_.on(std::move(message));
     add(std::move(message));
   }
@@ -421,13 +432,15 @@ private:
     const auto has_room = [&] { return s.changes.size() - before < step_size_max; };
     std::vector<remove_queue> queues;
     s.next.for_each_queue([&](const queue_ptr& queue) {
-      if (queues.size() < step_size_max) queues.push_back({queue->id, queue->name});
+      if (queues.size() < step_size_max && queue->role == stream_role::plain)
+        queues.push_back({queue->id, queue->name});
     });
     for (std::size_t i = 0; i < queues.size() && has_room(); ++i) s.next.on(queues[i], s.changes);
     if (has_room()) {
       std::vector<delete_exchange> exchanges;
       s.next.for_each_exchange([&](const exchange_state& exchange) {
         const auto& name = exchange.definition.name;
+        if (exchange.is_hidden()) exchanges.push_back(kafka::delete_topic(exchange));
         if (name.empty() || name.starts_with("amq.")) return;
         if (exchanges.size() < step_size_max) exchanges.push_back({name, false});
       });
@@ -481,7 +494,8 @@ private:
         s.owned[*added->queue->owner].insert(added->queue->name);
       } else if (const auto* bound = std::get_if<binding_added>(&decided)) {
         const auto& b = *bound->binding;
-        if (b.kind == destination_kind::queue && s.next.find_queue(b.destination) == nullptr)
+        if (b.kind == destination_kind::queue && s.next.find_queue(b.destination) == nullptr &&
+            !s.next.is_kind_feed(b.source, b.destination))
           s.next.restore(*actor_definition(node_, b.destination));
       }
       const auto before = s.changes.size();
@@ -499,7 +513,8 @@ private:
           removed && removed->queue->port) {
         step_->removed.push_back(port_of(*removed->queue).shared_from_this());
         if (auto old = step_->removed.back()->predecessor) step_->removed.push_back(std::move(old));
-        if (counts && !removed->queue->of_actor) node_.figures.add(node_event::queue_deleted);
+        if (counts && !removed->queue->of_actor && removed->queue->role == stream_role::plain)
+          node_.figures.add(node_event::queue_deleted);
       }
     }
   }
@@ -555,7 +570,7 @@ private:
     s.is_published = true;
     alternates_due_ = false;
     tell_bin(s.changes);
-    announce(node_, port_->name(), is_clustered() ? s.told : s.changes);
+    announce(node_, port_->name(), announced_changes(is_clustered() ? s.told : s.changes));
   }
 
   // The snapshot must be without the queue before the bin has it: whoever erases an entry looks there for its actor.
@@ -574,6 +589,7 @@ private:
   void answer(topology_step& s) override {
     const auto published = port_->snapshot();
     if (to_look_at_.empty()) applying_.clear();
+    notify_partitions(*published, s.changes);
     // Each entry is cleared when it is done, so that a second call after a failure skips it.
     for (auto& queue : s.removed) {
       if (!queue) continue;

@@ -67,6 +67,7 @@ made_vhost make_vhost(node_context& node, const std::string& name, recovered_vho
   for (const auto& q : recovered.queues) first.restore(q);
   for (const auto& b : recovered.bindings) {
     if (b.kind != destination_kind::queue || first.find_queue(b.destination) != nullptr) continue;
+    if (first.is_kind_feed(b.source, b.destination)) continue;
     if (auto actor = bound_actor(node, b)) first.restore(*actor);
   }
   for (auto& b : recovered.bindings) first.restore(std::move(b));

@@ -17,7 +17,7 @@ std::optional<refusal> check_command(const client_permissions& may, const topolo
   } else if constexpr (std::is_same_v<Command, bind> || std::is_same_v<Command, unbind>) {
     const auto kind =
         command.kind == destination_kind::queue ? resource_kind::queue : resource_kind::exchange;
-    return may.bind(now, kind, command.destination, command.source, command.routing_key);
+    return may.bind(now, kind, command.destination, command.source, command.routing_key, command.arguments);
   } else {
     return may.declare(now, command);
   }

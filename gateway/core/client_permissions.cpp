@@ -44,12 +44,18 @@ std::optional<std::string> client_permissions::fault_in(std::span<const std::byt
 
 client_permissions::answer client_permissions::bind(const topology& now, resource_kind kind,
                                                     const std::string& destination, const std::string& source,
-                                                    std::string_view key) const {
+                                                    std::string_view key,
+                                                    const std::string& arguments) const {
   if (auto no = in_vhost_.bind_destination(kind, destination)) return no;
   if (source.empty()) return std::nullopt;  // refused by the topology
   if (auto no = in_vhost_.bind_source(source)) return no;
   const auto* exchange = now.find_exchange(source);
-  if (exchange == nullptr || exchange->definition.type != exchange_type::topic) return std::nullopt;
+  // A missing source may be a topic whose declaration is still on its way.
+  if (exchange == nullptr || exchange->topic) {
+    const auto dead_letters = exchange_in(arguments, "x-dead-letter-exchange");
+    return dead_letters ? in_vhost_.publish(*dead_letters) : std::nullopt;
+  }
+  if (exchange->definition.type != exchange_type::topic) return std::nullopt;
   return in_vhost_.bind_topic(source, key);
 }
 

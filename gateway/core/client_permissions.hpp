@@ -42,7 +42,8 @@ public:
   // An answer is a refusal, or nothing: it may.
   using answer = std::optional<refusal>;
   [[nodiscard]] answer bind(const topology& now, resource_kind kind, const std::string& destination,
-                            const std::string& source, std::string_view key) const;
+                            const std::string& source, std::string_view key,
+                            const std::string& arguments = {}) const;
   [[nodiscard]] answer declare(const topology& now, const declare_queue& command) const;
   [[nodiscard]] answer declare(const topology& now, const declare_exchange& command) const;
   // Asks for each of the message's routing keys; whether it may publish to the exchange at all is another question.

@@ -51,7 +51,7 @@ std::vector<link_spec> wanted_links(const vhost_entry& vhost, const topology& wh
   where.for_each_exchange([&](const exchange_state& state) {
     const auto& exchange = state.definition;
     const auto arguments = decode_arguments(exchange.arguments);
-    if (arguments && !exchange.name.empty() && !exchange.internal)
+    if (arguments && !exchange.name.empty() && !exchange.internal && !state.topic)
       add_federation_links(vhost, policy_subject::exchange, exchange.name, *arguments, out);
   });
   where.for_each_queue([&](const queue_ptr& queue) {

@@ -7,6 +7,9 @@
 
 namespace posthorn {
 
+// Kafka has an error code for each of these reasons: mailbox/kafka/topic_failure.hpp.
+enum class topic_error : std::uint8_t { none, name, exists, partition_count, replication_factor, setting };
+
 struct refusal {
   enum class kind : std::uint8_t {
     not_found,
@@ -21,6 +24,7 @@ struct refusal {
   };
   kind why = kind::internal_error;
   std::string text;
+  topic_error topic = topic_error::none;
 
   friend bool operator==(const refusal&, const refusal&) = default;
 };

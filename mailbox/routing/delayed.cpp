@@ -67,7 +67,7 @@ std::variant<exchange_type, std::string> delayed_type_of(const field_table& argu
   const auto name = value == nullptr ? std::nullopt : as_string(*value);
   if (!name || *name == delayed_exchange_type)
     return "Invalid argument, 'x-delayed-type' must be an existing exchange type";
-  if (const auto type = exchange_type_of(*name)) return *type;
+  if (const auto type = exchange_type_of(*name); type && type != exchange_type::partitioned) return *type;
   return "invalid exchange type '" + std::string{*name} + "'";
 }
 

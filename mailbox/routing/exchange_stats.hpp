@@ -37,10 +37,14 @@ public:
     return change_.per_second(now, numbers());
   }
 
+  // Counts the messages without a key, which go to the partitions of a Kafka topic in turn.
+  [[nodiscard]] std::uint64_t next_turn() noexcept { return turn_.fetch_add(1, std::memory_order_relaxed); }
+
 private:
   std::array<std::atomic<std::int64_t>, 3> counts_{};
   std::atomic<std::int64_t> mark_due_{0};
   change change_;
+  std::atomic<std::uint64_t> turn_{0};
 };
 
 using exchange_figures = exchange_stats;  // the name in 0.2

@@ -19,6 +19,7 @@ std::string_view to_string(exchange_type type) noexcept {
     case exchange_type::delayed: return delayed_exchange_type;
     case exchange_type::deduplicating: return deduplication_exchange_type;
     case exchange_type::federation_upstream: return "x-federation-upstream";
+    case exchange_type::partitioned: return "x-partitioned";
   }
   return "unknown";
 }

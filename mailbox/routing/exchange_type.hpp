@@ -20,12 +20,14 @@ enum class exchange_type : std::uint8_t {
   delayed,        // routes as the type in its argument says, when a message's time has come: delayed.hpp
   deduplicating,  // a fanout exchange that no message passes twice: deduplication.hpp
   federation_upstream,  // a fanout exchange that drops messages which have made too many hops: federation.hpp
+  partitioned,          // a Kafka topic, which gives a message to one of its partitions: topic_definition.hpp
 };
 inline constexpr exchange_type exchange_types[] = {
-    exchange_type::direct,  exchange_type::fanout,          exchange_type::topic,
-    exchange_type::headers, exchange_type::consistent_hash, exchange_type::modulus_hash,
-    exchange_type::random,  exchange_type::local_random,    exchange_type::recent_history,
-    exchange_type::delayed, exchange_type::deduplicating,   exchange_type::federation_upstream};
+    exchange_type::direct,     exchange_type::fanout,          exchange_type::topic,
+    exchange_type::headers,    exchange_type::consistent_hash, exchange_type::modulus_hash,
+    exchange_type::random,     exchange_type::local_random,    exchange_type::recent_history,
+    exchange_type::delayed,    exchange_type::deduplicating,   exchange_type::federation_upstream,
+    exchange_type::partitioned};
 
 // Clients declare exchanges by these names: "direct", "x-consistent-hash", …
 [[nodiscard]] std::string_view to_string(exchange_type type) noexcept;

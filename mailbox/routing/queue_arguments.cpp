@@ -540,4 +540,10 @@ bool declares_stream(std::string_view arguments) {
   return table && rules_of(*table).stream.has_value();
 }
 
+stream_role stream_role_of(std::string_view arguments) {
+  if (arguments.find(stream_role_argument) == std::string_view::npos) return stream_role::plain;
+  const auto table = decode_arguments(arguments);
+  return table && is_stream(*table) ? stream_rules_of(*table).role : stream_role::plain;
+}
+
 }  // namespace posthorn

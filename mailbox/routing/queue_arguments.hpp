@@ -25,6 +25,7 @@ struct refusal;
 [[nodiscard]] mailbox_rules rules_of(const field_table& arguments);
 // Takes the encoded arguments of a queue's definition.
 [[nodiscard]] bool declares_stream(std::string_view arguments);
+[[nodiscard]] stream_role stream_role_of(std::string_view arguments);
 
 // The other way round: the arguments that declare a queue with these rules.
 [[nodiscard]] field_table arguments_of(const mailbox_rules& rules);

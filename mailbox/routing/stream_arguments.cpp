@@ -154,6 +154,10 @@ stream_rules stream_rules_of(const field_table& arguments) {
     rules.age_max = stream_age(*as_string(*age));
   if (const auto size = whole(arguments, segment_argument); size && *size >= 0)
     rules.segment_size_max = std::min(static_cast<std::uint64_t>(*size), stream_rules::segment_size_most);
+  if (const auto* role = arguments.find(stream_role_argument)) {
+    if (as_string(*role) == "partition") rules.role = stream_role::partition;
+    if (as_string(*role) == "coordinator") rules.role = stream_role::coordinator;
+  }
   return rules;
 }
 

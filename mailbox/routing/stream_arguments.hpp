@@ -21,6 +21,10 @@ namespace posthorn {
 // The header that tells a reader at which offset a message stands.
 inline constexpr std::string_view stream_offset_header = "x-stream-offset";
 
+// Has the value "partition" or "coordinator" in the streams of a Kafka topic. No release lets a client or a policy
+// give a stream this argument.
+inline constexpr std::string_view stream_role_argument = "x-queue-mode";
+
 // Offsets count from 0, sequences from 1.
 [[nodiscard]] constexpr std::uint64_t offset_of(sequence at) noexcept { return at.value - 1; }
 

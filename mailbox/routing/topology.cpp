@@ -4,6 +4,9 @@
 #include "mailbox/routing/binding_arguments.hpp"
 #include "mailbox/routing/exchange_arguments.hpp"
 #include "mailbox/routing/federation.hpp"
+#include "mailbox/routing/queue_arguments.hpp"
+#include "mailbox/routing/topic_arguments.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <algorithm>
 
@@ -74,6 +77,10 @@ const exchange_state* topology::find_exchange(std::string_view name) const noexc
   return exchanges_.find(name);
 }
 
+std::size_t topology::exchange_count() const noexcept {
+  return exchanges_.size() - (find_exchange(kafka::groups_topic) != nullptr ? 1U : 0U);
+}
+
 void topology::add_exchange(exchange_definition definition) {
   exchange_state state;
   state.routes_as = routing_type_of(definition.type, {});
@@ -88,6 +95,10 @@ void topology::add_exchange(exchange_definition definition) {
     if (state.routes_as == exchange_type::federation_upstream)
       state.hops = std::make_shared<const hop_limit>(hop_limit::of(*arguments));
   }
+  if (definition.type == exchange_type::partitioned) {
+    state.topic = kafka::stored_topic(definition.arguments);
+    topic_names_.set(kafka::topic_id_text(state.topic->id), definition.name);
+  }
   state.definition = std::move(definition);
   state.figures = std::make_shared<exchange_stats>();
   const auto name = state.definition.name;
@@ -97,6 +108,7 @@ void topology::add_exchange(exchange_definition definition) {
 // --- exchanges --------------------------------------------------------------------------------------------------
 
 std::optional<refusal> topology::on(const declare_exchange& c, changes& out) {
+  if (kafka::declares_topic(c)) return declare_topic(c, out);
   if (auto refused = check_declaration(c)) return refused;
   if (c.passive || find_exchange(c.name) != nullptr) return std::nullopt;
   exchange_definition made{c.name,     *exchange_type_of(c.type), c.durable, c.auto_delete, c.internal,
@@ -110,7 +122,11 @@ std::optional<refusal> topology::on(const declare_exchange& c, changes& out) {
 
 std::optional<refusal> topology::on(const delete_exchange& c, changes& out) {
   if (auto refused = check_deletion(c)) return refused;
-  remove_exchanges({c.name}, out);
+  if (const auto* found = find_exchange(c.name); found != nullptr && found->topic) {
+    remove_topic(c.name, out);
+  } else {
+    remove_exchanges({c.name}, out);
+  }
   return std::nullopt;
 }
 
@@ -129,6 +145,7 @@ std::vector<std::string> topology::remove_exchange(const std::string& name, chan
   if (found == nullptr) return {};
   const exchange_state exchange = *found;
   exchanges_.erase(name);
+  if (exchange.topic) topic_names_.erase(kafka::topic_id_text(exchange.topic->id));
   out.emplace_back(exchange_removed{exchange.definition});
   // Nobody finds it any more: only the bindings that lead to it have to be forgotten, and not how it finds its own.
   forget_source(exchange);
@@ -141,6 +158,11 @@ std::vector<std::string> topology::remove_exchange(const std::string& name, chan
 std::optional<refusal> topology::on(const declare_queue& c, changes& out) {
   if (auto refused = check_declaration(c)) return refused;
   if (queues_.find(c.name) != nullptr || c.actor.value != 0) return std::nullopt;
+  if (c.name.ends_with('/') &&
+      by_destination_.find(destination_key(destination_kind::queue, c.name)) != nullptr) {
+    return refusal{kind::precondition_failed, "queue name " + quoted_name(c.name) +
+                                                  " is taken by a kind of durable actors that a topic feeds"};
+  }
   queue_definition made;
   made.id = c.id;
   made.name = c.name;
@@ -156,7 +178,7 @@ std::optional<refusal> topology::on(const declare_queue& c, changes& out) {
 
 void topology::on(const remove_queue& c, changes& out) {
   const auto* found = queues_.find(c.name);
-  if (found == nullptr || (*found)->id != c.id) return;
+  if (found == nullptr || (*found)->id != c.id || (*found)->role != stream_role::plain) return;
   const queue_ptr queue = *found;
   erase_queue(c.name);
   out.emplace_back(queue_removed{queue, c.into_bin});
@@ -166,6 +188,7 @@ void topology::on(const remove_queue& c, changes& out) {
 void topology::erase_queue(const std::string& name) {
   const auto* found = queues_.find(name);
   if (found != nullptr && (*found)->of_actor) --actor_count_;
+  if (found != nullptr && (*found)->is_hidden()) --hidden_count_;
   queues_.erase(name);
 }
 
@@ -191,8 +214,8 @@ void topology::attach_exchange(std::string_view exchange, std::shared_ptr<mailbo
 // --- bindings ---------------------------------------------------------------------------------------------------
 
 std::optional<refusal> topology::on(const bind& c, changes& out) {
-  const bool new_actor =
-      c.actor && c.kind == destination_kind::queue && queues_.find(c.destination) == nullptr;
+  const bool new_actor = c.actor && c.kind == destination_kind::queue &&
+                         queues_.find(c.destination) == nullptr && !c.destination.ends_with('/');
   if (new_actor) {
     queues_.set(c.destination, c.actor);
     ++actor_count_;
@@ -217,8 +240,12 @@ std::optional<refusal> topology::add_binding(const bind& c, changes& out) {
     if (auto* refused = std::get_if<refusal>(&weight)) return std::move(*refused);
   } else if (source->routes_as == exchange_type::local_random) {
     if (auto refused = check_local_random(c)) return refused;
+  } else if (source->topic) {
+    if (auto refused = check_feed(c, *arguments)) return refused;
   }
-  if (c.kind == destination_kind::queue) {  // only now, as RabbitMQ does, but also if the binding is there
+  const bool to_kind = is_kind_feed(c.source, c.destination);
+  if (c.kind == destination_kind::queue &&
+      !to_kind) {  // only now, as RabbitMQ does, but also if the binding is there
     auto access = access_queue(c.destination, c.by);
     if (auto* refused = std::get_if<refusal>(&access)) return std::move(*refused);
   }
@@ -240,7 +267,7 @@ std::optional<refusal> topology::add_binding(const bind& c, changes& out) {
   made.routing_key = c.routing_key;
   made.arguments = c.arguments;
   const bool destination_durable = c.kind == destination_kind::queue
-                                       ? (*queues_.find(c.destination))->durable
+                                       ? to_kind || (*queues_.find(c.destination))->durable
                                        : find_exchange(c.destination)->definition.durable;
   made.durable = source->definition.durable && destination_durable;
   auto shared = std::make_shared<const binding_definition>(std::move(made));
@@ -257,7 +284,8 @@ std::optional<refusal> topology::on(const unbind& c, changes& out) {
   const auto key = key_of(c.kind, c.destination, c.routing_key, c.arguments);
   const auto* found = find_exchange(c.source)->bindings.find(key);
   if (found == nullptr) return std::nullopt;
-  if (c.kind == destination_kind::queue) {  // [amqp 5], but only if there is something to take away
+  // [amqp 5], but only if there is something to take away
+  if (c.kind == destination_kind::queue && !is_kind_feed(c.source, c.destination)) {
     auto access = access_queue(c.destination, c.by);
     if (auto* refused = std::get_if<refusal>(&access)) return std::move(*refused);
   }
@@ -289,6 +317,7 @@ void topology::add_binding(const binding_ptr& binding, const std::string& key) {
     case exchange_type::recent_history:
     case exchange_type::delayed:
     case exchange_type::federation_upstream:
+    case exchange_type::partitioned:
     case exchange_type::deduplicating: break;
   }
   by_destination_.edit(destination_key(binding->kind, binding->destination))
@@ -351,6 +380,7 @@ bool topology::remove_binding(const binding_ptr& binding, const std::string& key
     case exchange_type::recent_history:
     case exchange_type::delayed:
     case exchange_type::federation_upstream:
+    case exchange_type::partitioned:
     case exchange_type::deduplicating: break;
   }
   return source.bindings.empty() && source.definition.auto_delete;
@@ -394,6 +424,8 @@ void topology::follow(const topology_change& change, changes& out) {
       auto adopted = std::make_shared<queue_definition>(**present);
       adopted->group = queue->group;
       queue = std::move(adopted);
+    } else if (queue->is_hidden()) {
+      ++hidden_count_;
     }
     queues_.set(added->queue->name, std::move(queue));
     out.push_back(change);
@@ -406,6 +438,10 @@ void topology::follow(const topology_change& change, changes& out) {
   } else if (const auto* made = std::get_if<exchange_added>(&change)) {
     const auto& exchange = made->exchange;
     if (const auto* known = find_exchange(exchange.name)) {
+      if (known->topic) {
+        if (update_topic(exchange)) out.emplace_back(exchange_added{exchange, true});
+        return;
+      }
       if (known->definition.id != exchange.id || known->definition.group == exchange.group) return;
       exchanges_.edit(exchange.name).definition.group = exchange.group;
     } else {
@@ -417,7 +453,8 @@ void topology::follow(const topology_change& change, changes& out) {
   } else if (const auto* bound = std::get_if<binding_added>(&change)) {
     const auto& b = *bound->binding;
     if (find_exchange(b.source) == nullptr || find_binding(b) != nullptr) return;
-    if (b.kind == destination_kind::queue && find_queue(b.destination) == nullptr)
+    if (b.kind == destination_kind::queue && find_queue(b.destination) == nullptr &&
+        !is_kind_feed(b.source, b.destination))
       restore(actor_placeholder(b.destination));
     restore(b);
     out.push_back(change);
@@ -434,6 +471,8 @@ void topology::restore(exchange_definition exchange) { add_exchange(std::move(ex
 void topology::restore(queue_definition queue) {
   auto name = queue.name;
   if (queue.of_actor) ++actor_count_;
+  queue.role = stream_role_of(queue.arguments);
+  if (queue.is_hidden()) ++hidden_count_;
   queues_.set(name, std::make_shared<const queue_definition>(std::move(queue)));
 }
 

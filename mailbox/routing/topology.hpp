@@ -14,6 +14,7 @@
 #include "mailbox/message/ids.hpp"
 #include "mailbox/message/refusal.hpp"
 #include "mailbox/message/selector.hpp"
+#include "mailbox/queue/stream_rules.hpp"
 #include "mailbox/queue/trash_entry.hpp"
 #include "mailbox/routing/binding_choice.hpp"
 #include "mailbox/routing/exchange_arguments.hpp"
@@ -61,7 +62,11 @@ struct queue_definition {
   // The mailbox of a durable actor. It stands here only as long as something is bound to it, and is not stored: the
   // bindings to its name are, and the actor's state.
   bool of_actor = false;
-  group_id group{};  // the journal group that replicates it, for the rest of its life
+  group_id group{};                       // the journal group that replicates it, for the rest of its life
+  stream_role role = stream_role::plain;  // A topology derives it from the arguments.
+
+  // Clients and lists do not see the coordinators of consumer groups.
+  [[nodiscard]] bool is_hidden() const noexcept { return role == stream_role::coordinator; }
 };
 using queue_ptr = std::shared_ptr<const queue_definition>;
 
@@ -108,6 +113,8 @@ struct exchange_state {
   // Whether messages with the same routing keys go the same way from here, and leave no trace: as long as nothing is
   // bound or unbound, and no other exchange stands behind it, a caller may route one of them and send others after it.
   [[nodiscard]] bool key_decides() const noexcept;
+  // Returns true for the topic whose partitions are the coordinators of consumer groups.
+  [[nodiscard]] bool is_hidden() const noexcept { return topic && definition.internal; }
 };
 
 // Data that accompany a message through the exchanges.
@@ -122,19 +129,35 @@ struct passage {
   bool by_key_alone = false;
   // No exchange asks whether it has seen the message before: that was asked, or it comes from the node itself.
   bool is_first = false;
+  // The caller only asks whether there is a route, so no partition of a Kafka topic loses its turn.
+  bool is_trial = false;
 };
 
 // --- commands ---------------------------------------------------------------------------------------------------
+
+// The values are stored on disk and must never be reused. mailbox/routing/topics.hpp makes such commands.
+enum class topic_action : std::uint8_t {
+  declare = 0,   // as for any exchange
+  create = 1,    // fails if the topic exists
+  alter = 2,     // sets the given arguments of the topic, and removes those that are void
+  reset = 3,     // the same, and removes all other settings
+  internal = 4,  // declares the topic of the coordinators
+};
 
 struct declare_exchange {
   std::string name, type;
   bool passive = false, durable = false, auto_delete = false, internal = false;
   std::string arguments;
   mailbox_id id{};  // of what the new exchange keeps, if it keeps anything; never used before on this node
+  // These apply to Kafka topics only.
+  topic_action action = topic_action::declare;
+  std::string topic_id{};                   // of the topic to change, or a random one for a new topic
+  std::vector<mailbox_id> partition_ids{};  // for the new partitions, in order; never used before
 };
 struct delete_exchange {
   std::string name;
   bool if_unused = false;
+  std::string topic_id{};  // If not empty, the exchange must be the Kafka topic with this id.
 };
 struct declare_queue {
   mailbox_id id{};   // of the new mailbox, if it comes to one; never used before on this node
@@ -157,7 +180,7 @@ struct bind {
   destination_kind kind = destination_kind::queue;
   std::string source, destination, routing_key, arguments;
   connection_id by{};
-  queue_ptr actor{};  // the durable actor of the destination's name, if there is one
+  queue_ptr actor{};  // the durable actor of the destination's name, if there is one; or one of a feed's kind
   // The argument x-selector applies. The virtual host sets this if every member supports selectors.
   bool selects = false;
 };
@@ -179,6 +202,7 @@ struct queue_removed {
 };
 struct exchange_added {
   exchange_definition exchange;
+  bool is_update = false;  // An existing Kafka topic has new arguments.
 };
 struct exchange_removed {
   exchange_definition exchange;
@@ -249,12 +273,17 @@ public:
     return queues_.find(name);
   }
   [[nodiscard]] const exchange_state* find_exchange(std::string_view name) const noexcept;
+  // Takes the id as `kafka::topic_id_text` writes it.
+  [[nodiscard]] const exchange_state* find_topic_by_id(std::string_view id) const noexcept;
+  // Returns true if the source is a Kafka topic and the destination is "kind/". Such a binding leads to no queue.
+  [[nodiscard]] bool is_kind_feed(std::string_view source, std::string_view destination) const noexcept;
   // Finds the binding with the same ends, key and arguments, whatever its id.
   [[nodiscard]] const binding_ptr* find_binding(const binding_definition& like) const;
-  [[nodiscard]] std::size_t queue_count() const noexcept { return queues_.size(); }
+  // The counts leave out hidden queues and exchanges.
+  [[nodiscard]] std::size_t queue_count() const noexcept { return queues_.size() - hidden_count_; }
   // Without the mailboxes of durable actors, which are here because they are bound.
-  [[nodiscard]] std::size_t declared_queue_count() const noexcept { return queues_.size() - actor_count_; }
-  [[nodiscard]] std::size_t exchange_count() const noexcept { return exchanges_.size(); }
+  [[nodiscard]] std::size_t declared_queue_count() const noexcept { return queue_count() - actor_count_; }
+  [[nodiscard]] std::size_t exchange_count() const noexcept;
   [[nodiscard]] std::size_t binding_count() const noexcept { return binding_count_; }
 
   // The queue of that name, if the connection may touch it: [amqp 5] [amqp 7].
@@ -324,10 +353,23 @@ private:
                                                   const std::string& destination) const;
   [[nodiscard]] std::optional<refusal> check_local_random(const bind& command) const;
 
+  // topology_topics.cpp has these.
+  std::optional<refusal> declare_topic(const declare_exchange& command, changes& out);
+  std::optional<refusal> alter_topic(const declare_exchange& command, changes& out);
+  // Stores the topic with these arguments, and adds its partitions from `first` on.
+  std::optional<refusal> put_topic(const declare_exchange& command, const field_table& arguments,
+                                   std::int32_t first, changes& out);
+  void remove_topic(const std::string& name, changes& out);
+  // Returns false if this is not a known topic with new arguments.
+  bool update_topic(const exchange_definition& topic);
+  [[nodiscard]] std::optional<refusal> check_feed(const bind& command, const field_table& arguments) const;
+
   std::string vhost_;
   persistent_map<exchange_state> exchanges_;
   persistent_map<queue_ptr> queues_;
-  std::size_t actor_count_ = 0;  // of these, the mailboxes of durable actors
+  std::size_t actor_count_ = 0;              // of these, the mailboxes of durable actors
+  std::size_t hidden_count_ = 0;             // and the hidden ones
+  persistent_map<std::string> topic_names_;  // of Kafka topics, by id
   // The bindings by their destination's kind and name, then by their source, then by their id.
   persistent_map<persistent_map<binding_set>> by_destination_;
   std::size_t binding_count_ = 0;

@@ -4,6 +4,7 @@
 #include "mailbox/routing/exchange_arguments.hpp"
 #include "mailbox/routing/federation.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
+#include "mailbox/routing/topics.hpp"
 
 namespace posthorn {
 
@@ -41,12 +42,13 @@ std::optional<refusal> topology::check_declaration(const declare_exchange& c) co
   const auto described = "exchange " + quoted_name(c.name) + " in vhost " + quoted_name(vhost_);
   const auto* found = find_exchange(c.name);
   if (c.passive) {
-    if (found != nullptr) return std::nullopt;
+    if (found != nullptr && !found->is_hidden()) return std::nullopt;
     return refusal{kind::not_found, "no " + described};
   }
   const auto arguments = decode_arguments(c.arguments);
   if (!arguments) return refusal{kind::precondition_failed, arguments.error().text};
-  if (found != nullptr) return check_equivalent(found->definition, c, *arguments, described);
+  if (found != nullptr && !found->is_hidden())
+    return check_equivalent(found->definition, c, *arguments, described);
   if (c.name.starts_with("amq.")) {
     return refusal{kind::access_refused,
                    "exchange name " + quoted_name(c.name) + " contains reserved prefix 'amq.*'"};
@@ -84,6 +86,11 @@ std::optional<refusal> topology::check_equivalent(const exchange_definition& pre
 }
 
 std::optional<refusal> topology::check_deletion(const delete_exchange& c) const {
+  if (!c.topic_id.empty()) {
+    const auto* topic = find_topic_by_id(c.topic_id);
+    if (topic != nullptr && topic->definition.name == c.name) return std::nullopt;
+    return refusal{kind::not_found, "no topic " + quoted_name(c.name) + " in vhost " + quoted_name(vhost_)};
+  }
   if (c.name.empty()) return refusal{kind::access_refused, std::string{default_exchange_text}};
   if (c.name.starts_with("amq.")) {
     return refusal{kind::access_refused, "deletion of system exchange " + quoted_name(c.name) + " in vhost " +
@@ -102,7 +109,7 @@ std::optional<refusal> topology::check_deletion(const delete_exchange& c) const 
 
 std::variant<queue_ptr, refusal> topology::access_queue(std::string_view name, connection_id by) const {
   const auto* found = queues_.find(name);
-  if (found == nullptr) {
+  if (found == nullptr || (*found)->is_hidden()) {
     return refusal{kind::not_found, "no queue " + quoted_name(name) + " in vhost " + quoted_name(vhost_)};
   }
   if ((*found)->owner && *(*found)->owner != by) {
@@ -125,7 +132,9 @@ std::optional<refusal> topology::check_declaration(const declare_queue& c) const
   if (queues_.find(c.name) != nullptr) {
     auto access = access_queue(c.name, c.by);
     if (auto* refused = std::get_if<refusal>(&access)) return std::move(*refused);
-    return check_equivalent(*std::get<queue_ptr>(access), c, *arguments, described);
+    const auto& present = *std::get<queue_ptr>(access);
+    if (present.role != stream_role::plain) return kafka::belongs_to_topic(present, vhost_);
+    return check_equivalent(present, c, *arguments, described);
   }
   if (c.actor.value != 0) {
     queue_definition actor;
@@ -165,10 +174,15 @@ std::optional<refusal> topology::check_ends(destination_kind to, const std::stri
   if (source.empty() || (to == destination_kind::exchange && destination.empty())) {
     return refusal{kind::access_refused, std::string{default_exchange_text}};  // [amqp 14]
   }
-  if (find_exchange(source) == nullptr) return missing("exchange", source);
+  const auto has_exchange = [this](const std::string& name) {
+    const auto* found = find_exchange(name);
+    return found != nullptr && !found->is_hidden();
+  };
+  if (!has_exchange(source)) return missing("exchange", source);
   if (to == destination_kind::queue) {
-    if (queues_.find(destination) == nullptr) return missing("queue", destination);
-  } else if (find_exchange(destination) == nullptr) {
+    if (queues_.find(destination) == nullptr && !is_kind_feed(source, destination))
+      return missing("queue", destination);
+  } else if (!has_exchange(destination)) {
     return missing("exchange", destination);
   }
   return std::nullopt;

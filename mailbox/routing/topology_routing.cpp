@@ -6,6 +6,7 @@
 #include "mailbox/queue/balance.hpp"
 #include "mailbox/routing/delayed.hpp"
 #include "mailbox/routing/federation.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -27,6 +28,7 @@ bool exchange_state::key_decides() const noexcept {
     case exchange_type::recent_history:
     case exchange_type::delayed:
     case exchange_type::federation_upstream:
+    case exchange_type::partitioned:
     case exchange_type::deduplicating: return false;
   }
   return false;
@@ -86,6 +88,17 @@ const binding_ptr& chosen_binding(const exchange_state& exchange, std::string_vi
   return choice.at(hash_of(exchange.definition.name, chance));
 }
 
+// Returns null for the topic of the coordinators, which takes no messages.
+queue_ptr chosen_partition(const topology& where, const exchange_state& topic, std::string_view key,
+                           const passage& with) {
+  const auto count = topic.topic->partition_count;
+  const auto index =
+      !key.empty() || with.is_trial
+          ? kafka::partition_for_key(key, count)
+          : static_cast<std::int32_t>(topic.figures->next_turn() % static_cast<std::uint64_t>(count));
+  return kafka::find_partition(where, topic.definition.name, index);
+}
+
 }  // namespace
 
 // An exchange that remembers messages keeps one if it leads somewhere: nobody has to remember a message that went nowhere.
@@ -97,7 +110,7 @@ bool topology::is_kept(const exchange_state& exchange, std::string_view routing_
   if (!exchange.remembers || with.is_first) return false;
   std::vector<queue_ptr> behind;
   route(exchange, routing_key, properties, behind,
-        {.chance = with.chance, .by_key_alone = with.by_key_alone, .is_first = true});
+        {.chance = with.chance, .by_key_alone = with.by_key_alone, .is_first = true, .is_trial = true});
   return !behind.empty();
 }
 
@@ -132,7 +145,8 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
   if (start.definition.name.empty()) {
     // Every queue is bound to the default exchange by its name: [amqp 14].
     for_each_key([&](std::string_view key) {
-      if (const auto* queue = queues_.find(key)) out.push_back(*queue);
+      if (const auto* queue = queues_.find(key); queue != nullptr && !(*queue)->is_hidden())
+        out.push_back(*queue);
     });
   } else {
     to_visit.push_back(&start);
@@ -195,6 +209,11 @@ void topology::route(const exchange_state& start, std::string_view routing_key,
       case exchange_type::federation_upstream:
         if (!exchange->hops || exchange->hops->lets_pass(decoded_headers()))
           exchange->bindings.for_each(follow_each);
+        break;
+      case exchange_type::partitioned:  // Its bindings are feeds, which the partitions serve.
+        routed = true;
+        if (auto partition = chosen_partition(*this, *exchange, routing_key, with))
+          out.push_back(std::move(partition));
         break;
       case exchange_type::delayed:
       case exchange_type::deduplicating: break;  // no plain types

@@ -71,7 +71,7 @@ TEST_CASE("every type of exchange can be declared by its name, and is told apart
     CHECK(h.tell(with_arguments(name, name, arguments)).empty());
     CHECK(h.t.find_exchange(name)->definition.type == type);
   }
-  CHECK(std::set<exchange_type>(std::begin(exchange_types), std::end(exchange_types)).size() == 12);
+  CHECK(std::set<exchange_type>(std::begin(exchange_types), std::end(exchange_types)).size() == 13);
   CHECK(
       h.tell(host::an_exchange("x-random", "x-local-random")) ==
       "inequivalent arg 'type' for exchange 'x-random' in vhost '/': received ''x-local-random'' but current "
