@@ -33,7 +33,7 @@ cluster_core = static_library('cluster_core', cluster_schema_headers,
   'schema/absent_members.cpp', 'schema/metadata_leases.cpp', 'schema/schema.cpp', 'schema/schema_codec.cpp',
   'schema/schema_groups.cpp', 'schema/schema_shards.cpp', 'schema/schema_succession.cpp',
   'schema/schema_members.cpp', 'schema/schema_recovery.cpp', 'schema/topology_difference.cpp',
-  'standby/recovery_point.cpp',
+  'standby/recovery_point.cpp', 'schema/schema_topics.cpp',
   include_directories: [root_inc, raft_project.get_variable('raft_inc')],
   link_with: [cluster_messages, raft_project.get_variable('raft_core')],
   dependencies: [access_dep, persist_dep, net_dep, xxhash_dep, resolver_dep], cpp_pch: json_pch)

@@ -32,6 +32,9 @@ void let_work(queue_port& proxy, const std::shared_ptr<queue_port>& led, std::sh
   if (proxy.led.load() != led) {
     led->post(take_over{std::move(claimed)});
     proxy.led = led;
+    // The virtual host could not reach a partition until now, and its topic may have changed.
+    if (const auto rules = proxy.rules(); rules->stream && rules->stream->role == stream_role::partition)
+      led->post(change_rules{});
   }
   if (const auto rules = proxy.rules(); *rules != *led->rules()) {
     led->set_rules(*rules);

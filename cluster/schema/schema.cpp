@@ -2,6 +2,7 @@
 
 #include "access/access_record.hpp"
 #include "cluster/schema/topology_difference.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <algorithm>
 #include <span>
@@ -156,6 +157,8 @@ command_outcome schema::carry_out(shared_vhost& in, topology_command command, co
                                   node_number from, schema_effects& out) {
   const auto rules = access_.find_vhost(in.where.vhost());
   auto* const exchange = std::get_if<declare_exchange>(&command);
+  if (exchange != nullptr && kafka::declares_topic(*exchange))
+    return change_topic(in, *exchange, by, from, out);
   auto* const binding = std::get_if<bind>(&command);
   auto* const declared = std::get_if<declare_queue>(&command);
   if (declared != nullptr) {
@@ -174,7 +177,8 @@ command_outcome schema::carry_out(shared_vhost& in, topology_command command, co
   if (exchange != nullptr) place(in, std::get<exchange_added>(made.front()), by, out);
   if (exchange != nullptr && !exchange->durable && image_.protocol < leasing_protocol)
     in.transients[exchange->name] = {from};
-  if (binding != nullptr && binding->kind == destination_kind::queue) {
+  if (binding != nullptr && binding->kind == destination_kind::queue &&
+      !in.where.is_kind_feed(binding->source, binding->destination)) {
     const auto& queue = **in.where.find_queue(binding->destination);
     const auto source = in.transients.find(binding->source);
     if (source != in.transients.end() && !queue.of_actor) source->second.bound.insert(home_of(queue.id));
@@ -224,6 +228,7 @@ void schema::count_queue(const std::string& vhost, const queue_definition& queue
   if (queue.of_actor) return;
   ++group_loads_[queue.group];
   ++queue_counts_[home_of(queue.id)];
+  if (queue.role == stream_role::partition) ++partition_counts_[home_of(queue.id)];
   if (queue.owner) owned_[{vhost, *queue.owner}][queue.id] = queue.name;
 }
 
@@ -244,6 +249,7 @@ void schema::note(shared_vhost& in, const topology::changes& made, schema_effect
       image_.former_ids.erase(queue.id);
       --group_loads_[queue.group];
       --queue_counts_[home_of(queue.id)];
+      if (queue.role == stream_role::partition) --partition_counts_[home_of(queue.id)];
       if (!queue.owner) continue;
       const auto queues = owned_.find({vhost, *queue.owner});
       queues->second.erase(queue.id);

@@ -26,12 +26,15 @@
 namespace posthorn::cluster {
 
 // The newest member protocol that a `protocol_change` of this version may name.
-inline constexpr std::uint16_t schema_protocol_max = 8;
+inline constexpr std::uint16_t schema_protocol_max = 9;
 // From this protocol on, a non-durable exchange lives until all nodes have stopped, and nodes hold leases.
 inline constexpr std::uint16_t leasing_protocol = 4;
 
 // From this protocol on, groups replicate the exchanges that keep state.
 inline constexpr std::uint16_t exchange_replication_protocol = 4;
+
+// From this protocol on, there are Kafka topics.
+inline constexpr std::uint16_t topic_protocol = 9;
 
 // Before `leasing_protocol`, a transient exchange lives as long as the incarnation that declared it, or one
 // whose queues are bound to it.
@@ -200,6 +203,7 @@ private:
   struct placement {
     std::vector<node_number> homes;  // all are members
     unsigned groups_per_node = 1;
+    bool is_partition = false;
   };
   struct adoptee {
     std::string vhost;
@@ -220,6 +224,10 @@ private:
   // Every topology change goes through this function, which keeps the derived data up to date.
   void note(shared_vhost& in, const topology::changes& made, schema_effects& out);
   void count_queue(const std::string& vhost, const queue_definition& queue);
+
+  // Defined in schema_topics.cpp.
+  command_outcome change_topic(shared_vhost& in, declare_exchange command, placement by, node_number from,
+                               schema_effects& out);
 
   // Defined in schema_members.cpp.
   void change(const protocol_change& asked, node_number from, schema_effects& out);
@@ -280,7 +288,8 @@ private:
   // derived from the image
   access_registry access_;
   std::map<node_number, std::size_t> queue_counts_;
-  std::map<group_id, std::size_t> group_loads_;  // counts their queues and exchanges
+  std::map<node_number, std::size_t> partition_counts_;  // `queue_counts_` includes these
+  std::map<group_id, std::size_t> group_loads_;          // counts their queues and exchanges
   // The key is the virtual host and the owner.
   std::map<std::pair<std::string, connection_id>, std::map<mailbox_id, std::string>> owned_;
 };

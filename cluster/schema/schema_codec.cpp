@@ -67,9 +67,12 @@ void put_command(wire::SharedCommand::Builder to, const topology_command& comman
   if (const auto* exchange = std::get_if<declare_exchange>(&command)) {
     put_exchange(to.initDeclareExchange(), *exchange, exchange->type);
     to.setPassive(exchange->passive);
+    to.setTopicAction(static_cast<std::uint8_t>(exchange->action));
+    to.setTopicId(as_data(exchange->topic_id));
   } else if (const auto* deletion = std::get_if<delete_exchange>(&command)) {
     to.setDeleteExchange(as_data(deletion->name));
     to.setIfUnused(deletion->if_unused);
+    to.setTopicId(as_data(deletion->topic_id));
   } else if (const auto* queue = std::get_if<declare_queue>(&command)) {
     put_queue(to.initDeclareQueue(), *queue, queue->exclusive, queue->by);
     to.setServerNamed(queue->server_named);
@@ -270,9 +273,13 @@ topology_command command_in(wire::SharedCommand::Reader from) {
     auto out = exchange_in<declare_exchange>(from.getDeclareExchange());
     out.type = text_of(from.getDeclareExchange().getType());
     out.passive = from.getPassive();
+    out.action = static_cast<topic_action>(from.getTopicAction());
+    KJ_REQUIRE(out.action <= topic_action::internal, "this version does not know the change of a topic");
+    out.topic_id = text_of(from.getTopicId());
     return out;
   }
-  if (from.isDeleteExchange()) return delete_exchange{text_of(from.getDeleteExchange()), from.getIfUnused()};
+  if (from.isDeleteExchange())
+    return delete_exchange{text_of(from.getDeleteExchange()), from.getIfUnused(), text_of(from.getTopicId())};
   if (from.isDeclareQueue()) {
     auto out = queue_in<declare_queue>(from.getDeclareQueue());
     out.exclusive = from.getDeclareQueue().getExclusive();

@@ -32,6 +32,15 @@ bool replaces_a_queue(const topology::changes& changes) {
   return false;
 }
 
+// No snapshot may show a topic without all its partitions, or a partition without its topic.
+bool changes_partitions(const topology::changes& changes) {
+  return std::any_of(changes.begin(), changes.end(), [](const topology_change& one) {
+    if (const auto* gone = std::get_if<queue_removed>(&one)) return gone->queue->role != stream_role::plain;
+    const auto* added = std::get_if<queue_added>(&one);
+    return added != nullptr && added->queue->role != stream_role::plain;
+  });
+}
+
 // A node hears of such a group after its queues. Of one that is filled it has to hear before.
 bool adopts_own_mailboxes(const std::string& name, const std::string& text) {
   if (!name.starts_with(record_kind::group)) return false;
@@ -76,7 +85,7 @@ void schema_follower::add(schema_effects effects, role part) {
 void schema_follower::add_changes(const std::string& vhost, topology::changes changes, role part) {
   const auto& image = with_.truth.image();
   const bool goes_last = part == role::tells_last, is_deleted = !image.vhosts.contains(vhost);
-  const bool stays_whole = replaces_a_queue(changes);
+  const bool stays_whole = replaces_a_queue(changes) || changes_partitions(changes);
   const auto last_has_room = [&] {
     if (steps_.size() <= (handed_at_ || replaced_ ? 1U : 0U) ||
         (steps_.back().after_others != 0) != goes_last)

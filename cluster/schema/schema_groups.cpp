@@ -81,7 +81,7 @@ group_id schema::group_for(node_number home, unsigned size, const placement& by,
   auto groups = access_.groups();
   std::erase_if(groups, [&](const auto& one) {
     return one->home != home || one->size != size || one->adopts || !one->kinds.empty() ||
-           !one->chosen.empty();
+           !one->chosen.empty() || one->has_partitions != by.is_partition;
   });
   const auto rank = [&](const auto& one) {
     return std::pair{!seems_to_work(*one, by.homes), group_loads_[one->id]};
@@ -93,7 +93,8 @@ group_id schema::group_for(node_number home, unsigned size, const placement& by,
     const bool wants_another = is_away || (load != 0 && groups.size() < by.groups_per_node);
     if (!wants_another || !seems_to_work(plan_group(home, size, by.homes), by.homes)) return (*best)->id;
   }
-  const auto made = plan_group(home, size, by.homes);
+  auto made = plan_group(home, size, by.homes);
+  made.has_partitions = by.is_partition;
   keep_group(made, out);
   out.records_come_first = true;
   return made.id;
@@ -170,24 +171,27 @@ void schema::change(const replication_change& asked, node_number from, schema_ef
     if (const auto told = asked.stores.find(number); told != asked.stores.end()) one.store = told->second;
   }
   if (!image_.members.contains(from)) return;
-  const auto adopting_group = [&](unsigned size, std::vector<std::string> kinds) {
+  const auto adopting_group = [&](unsigned size, std::vector<std::string> kinds,
+                                  bool has_partitions = false) {
     auto made = plan_group(from, size, {});
     made.founders.resize(1);
     made.adopts = true;
+    made.has_partitions = has_partitions;
     made.kinds = std::move(kinds);
     keep_group(made, out);
     return made.id;
   };
   std::map<unsigned, unsigned> counts;  // by size
-  std::map<std::pair<unsigned, unsigned>, group_id> adopting;
-  const auto next_group = [&](unsigned size) {
-    auto& group = adopting[{size, counts[size]++ % asked.group_count}];
-    if (group == group_id{}) group = adopting_group(size, {});
+  std::map<std::tuple<unsigned, unsigned, bool>, group_id> adopting;
+  const auto next_group = [&](unsigned size, bool is_partition = false) {
+    auto& group = adopting[{size, counts[size]++ % asked.group_count, is_partition}];
+    if (group == group_id{}) group = adopting_group(size, {}, is_partition);
     ++group_loads_[group];
     return group;
   };
   for (const auto& [vhost, queue, size] : adoptees_of(from))
-    image_.vhosts.at(vhost).where.follow(in_group(*queue, next_group(size)), out.topologies[vhost]);
+    image_.vhosts.at(vhost).where.follow(
+        in_group(*queue, next_group(size, queue->role != stream_role::plain)), out.topologies[vhost]);
   for (auto& [vhost, exchange] : unreplicated_exchanges(from)) {
     exchange.group = next_group(exchange_replica_count);
     image_.vhosts.at(vhost).where.follow(exchange_added{std::move(exchange)}, out.topologies[vhost]);

@@ -97,8 +97,8 @@ schema_effects schema::on_removed(std::uint64_t index, node_number who,
     for (const auto& queue : declared_queues(in.where)) {
       if (home_of(queue->id) != who || (queue->group != group_id{} && !lost_groups.contains(queue->group)))
         continue;
-      if (successor) {
-        renew(in, queue_removed{queue}, *successor, out);
+      if (successor || queue->role != stream_role::plain) {  // A topic keeps all its partitions.
+        renew(in, queue_removed{queue}, heir, out);
       } else {
         in.where.on(remove_queue{queue->id, queue->name}, made);
       }

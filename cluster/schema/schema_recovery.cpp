@@ -47,6 +47,7 @@ void schema::change(const recovery_change& asked, node_number from, schema_effec
   auto made = plan_group(from, old->size, {});
   made.founders.resize(1);
   made.adopts = true;
+  made.has_partitions = old->has_partitions && asked.what == recovery_change::step::replace;
   made.filled_from = old->id;
   bool has_changed = false;
   for (std::size_t i = 0; i < asked.mailboxes.size(); ++i) {

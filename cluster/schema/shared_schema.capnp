@@ -56,6 +56,8 @@ struct SharedCommand {  # mailbox/routing/topology.hpp says what the fields mean
   staysHere @8 :Bool;
   namesActor @9 :Bool;
   connection @10 :UInt64;
+  topicAction @11 :UInt8;  # this and the next need protocol 9
+  topicId @12 :Data;
 }
 
 struct SharedImage {  # holds the whole schema, with every list in a fixed order.

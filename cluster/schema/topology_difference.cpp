@@ -1,4 +1,5 @@
 #include "cluster/schema/topology_difference.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -20,7 +21,7 @@ std::vector<exchange_definition> declared_exchanges(const topology& where) {
   std::vector<exchange_definition> out;
   where.for_each_exchange([&](const exchange_state& exchange) {
     const auto& name = exchange.definition.name;
-    if (!name.empty() && !name.starts_with("amq.")) out.push_back(exchange.definition);
+    if (exchange.topic || (!name.empty() && !name.starts_with("amq."))) out.push_back(exchange.definition);
   });
   std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
   return out;
@@ -57,7 +58,8 @@ topology::changes difference(topology from, const topology& to) {
   }
   for (const auto& exchange : declared_exchanges(from)) {
     const auto* kept = to.find_exchange(exchange.name);
-    if (kept == nullptr || traits_of(kept->definition) != traits_of(exchange))
+    if (kept == nullptr ||
+        (traits_of(kept->definition) != traits_of(exchange) && !kafka::is_same_topic(*kept, exchange)))
       from.follow(exchange_removed{exchange}, out);
   }
   for (const auto& exchange : declared_exchanges(to)) from.follow(exchange_added{exchange}, out);

@@ -7,6 +7,7 @@
 #include "cluster/schema/protocol_level.hpp"
 #include "cluster/schema/schema_codec.hpp"
 #include "cluster/schema/topology_difference.hpp"
+#include "mailbox/routing/topics.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -685,6 +686,80 @@ TEST_CASE("the former ids of a renewed queue lead to it until it is deleted", "[
   CHECK(nodes.value.successors() == std::map<mailbox_id, mailbox_id>{{oldest, id}, {older, id}});
   nodes.propose({.removals = {{id, "q"}}}, third);
   CHECK(nodes.value.image().former_ids.empty());
+}
+
+namespace {
+
+declare_exchange with_topic_id(declare_exchange command, std::uint8_t id = 1) {
+  command.topic_id = kafka::topic_id_text({std::byte{id}});
+  return command;
+}
+
+}  // namespace
+
+TEST_CASE("before protocol 9 a topic is rejected exactly like an unknown exchange type", "[schema]") {
+  three_nodes newer, older;
+  auto command = with_topic_id(kafka::create_topic("t"));
+  CHECK(newer.ask(command).refused.has_value());
+  command.type = "x-unknown";
+  older.ask(command);
+  CHECK(encode_schema(newer.value) == encode_schema(older.value));
+}
+
+TEST_CASE("partitions are dealt over the nodes and share no group with queues", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.apply(protocol_change{topic_protocol});
+  std::set<group_id> groups{nodes.declare(a_quorum_queue("before")).id};
+  REQUIRE(nodes.ask(with_topic_id(kafka::create_topic("t", 4))).has_changed);
+  nodes.value = decode_schema(encode_schema(nodes.value)).value();
+  REQUIRE(nodes.ask(kafka::grow_topic(*kafka::find_topic(nodes.where(), "t"), 6)).has_changed);
+  for (std::int32_t index = 0; index < 6; ++index) {
+    const auto group = nodes.group_of(kafka::partition_name("t", index));
+    CHECK(group.home.value == static_cast<std::uint64_t>(index % 3));
+    groups.insert(group.id);
+  }
+  groups.insert(nodes.declare(a_quorum_queue("after"), second).id);
+  CHECK(groups.size() == 8);
+}
+
+TEST_CASE("a node that compares keeps a changed topic and replaces a recreated one", "[schema]") {
+  three_nodes nodes;
+  nodes.apply(protocol_change{topic_protocol});
+  nodes.ask(with_topic_id(kafka::create_topic("t")));
+  auto feed = a_binding("t", "account/");
+  feed.actor = std::make_shared<const queue_definition>(actor_placeholder("account/"));
+  REQUIRE(nodes.ask(feed).has_changed);
+  auto follower = nodes.where();
+  const auto catch_up = [&] {
+    topology::changes made;
+    const auto restored = decode_schema(encode_schema(nodes.value)).value();
+    for (const auto& one : difference(follower, restored.image().vhosts.at("/").where))
+      follower.follow(one, made);
+    CHECK(contents_of(follower) == contents_of(nodes.where()));
+    return made.size();
+  };
+  nodes.ask(kafka::grow_topic(*kafka::find_topic(follower, "t"), 2));
+  CHECK(catch_up() == 2);
+  CHECK(follower.find_queue("account/") == nullptr);
+  nodes.ask(delete_exchange{"t"});
+  nodes.ask(with_topic_id(kafka::create_topic("t", 2), 2));
+  CHECK(catch_up() == 7);
+  nodes.ask(with_topic_id(kafka::create_groups_topic(), 3));
+  CHECK(catch_up() == 9);
+}
+
+TEST_CASE("a topic keeps all its partitions when their only node is removed", "[schema]") {
+  three_nodes nodes;
+  nodes.replicate();
+  nodes.apply(protocol_change{topic_protocol});
+  nodes.ask(with_topic_id(kafka::create_topic("t", 3, 1)));
+  nodes.propose({.removals = {{nodes.id_of("t-0"), "t-0"}}});
+  nodes.value.on_removed(++nodes.index, third, {});
+  CHECK(nodes.where().queue_count() == 3);
+  nodes.replicate();
+  CHECK(nodes.group_of("t-2").has_partitions);
+  CHECK(nodes.group_of("t-2").home == first);
 }
 
 TEST_CASE("a snapshot of the schema that is cut short is refused", "[schema]") {

@@ -1,0 +1,68 @@
+"""Topics in the metadata of a cluster."""
+from cluster_harness import cluster
+from harness import equal, poll, require, skip
+from kafka_admin import SET, alter, grow, settings_of, topics_of
+from kafka_login import SCRAM, add_user, scram
+from kafka_stage import stage, three_nodes
+from kafka_topology import TYPE, refusals
+
+WITHIN = 60
+
+
+def test_every_node_follows_the_changes_of_a_topic(t):
+    """[kafka 18] [kafka 26]"""
+    s = three_nodes(t, environment=SCRAM, down_after=2)
+    one, two, three = s.nodes
+    s.topic("t", 3)
+    s.produce(s.topic("again"), [b"old"])
+    s.produce("t", [b"kept"], 2)
+    s.commit("g", "again", 1)
+    for node in s.nodes:
+        refusals(node)(406, "", "call", "queue.delete", queue="t-0")
+    add_user(s)
+    three.terminate(WITHIN)
+    s.cluster.wait_formed()
+    first, second = s.connect(one), s.connect(two)
+    old = first.metadata("again").id
+    equal([grow(first, "t", 4), alter(second, "t", (SET, "flush.ms", "7")), first.delete_topic("again").error], [0, 0, 0])
+    new = second.create_topic("again", 2).id
+    require(new not in (old, bytes(16)), "the id is new")
+    s.cluster.start()
+    for node in s.nodes:
+        client = s.connect(node)
+        equal(scram(client, "anna").prove(), 0)
+        equal((topics_of(client), settings_of(client, "t"), client.metadata("again").id), ({"t": 4, "again": 2}, {"flush.ms": "7"}, new))
+    equal((s.values("t", 2), s.produce("t", [b"new"], 3), s.values("again"), s.committed("g", "again")), ([b"kept"], 0, [], -1))
+    two.kill()
+    three.kill()
+    equal(first.create_topic("minority", timeout_ms=300).error, 7)
+    s.cluster.start()
+
+
+def test_topics_wait_until_all_members_are_upgraded(t):
+    if not t.suite.options.older_node:
+        raise skip("needs --older-node")
+    one, _, three = group = cluster(t, down_after=2, start=False, listeners=["kafka"], environment=SCRAM)
+    ports, environment = three.ports, three.environment
+    three.binary, three.ports = t.suite.options.older_node, {}
+    three.environment = {name: value for name, value in environment.items() if name not in SCRAM}
+    group.start()
+    s = stage(t, group)
+    refusals(one)(406, "a Kafka topic is not available until all members of the cluster are upgraded", "exchange", "t", TYPE, durable=True)
+    add_user(s)
+    # After a valid entry, the older node proposes the topic without checking it.
+    exchanges = [{"vhost": "/", "name": name, "type": kind} for name, kind in (("x", "direct"), ("t", TYPE))]
+    three.api("POST", "definitions?report=true", {"exchanges": exchanges})
+    three.api("PUT", "queues/%2F/q", {"durable": True}, 201)
+    one.api("POST", "exchanges/%2F/amq.default/publish", {"routing_key": "q", "payload": "m", "payload_encoding": "string", "properties": {}})
+    poll("all nodes agree on the id of the next queue", lambda: three.api("GET", "queues/%2F/q")["messages"] == 1, WITHIN)
+    one.api("GET", "exchanges/%2F/t", status=404)
+    three.terminate(WITHIN)
+    three.binary, three.ports, three.environment = t.suite.posthornd, ports, environment
+    group.start()
+
+    def is_created():
+        three.api("POST", "definitions?report=true", {"exchanges": exchanges})
+        return any(each["name"] == "t" for each in three.api("GET", "exchanges"))
+    poll("topics are enabled", is_created, WITHIN)
+    equal((s.produce("t", [b"a"]), scram(s.connect(three), "anna").prove()), (0, 0))
