@@ -438,18 +438,28 @@ result<void> light_link::declare_queue(std::string_view name, const field_table&
   return state_->declare("the declaration of the queue '" + std::string{name} + "'", what);
 }
 
-result<void> light_link::declare_exchange(std::string_view name, exchange_type type) {
+result<void> light_link::declare_exchange(std::string_view name, exchange_type type,
+                                          const field_table& arguments) {
   if (auto named = check_names({name}); !named) return named;
+  const auto encoded = table_body(arguments);
+  if (encoded.size() > arguments_size_max)
+    return refused("the arguments have at most " + std::to_string(arguments_size_max) + " bytes");
   method::exchange_declare what;
+  what.arguments = as_bytes(encoded);
   what.exchange = name;
   what.type = to_string(type);
   what.durable = true;
   return state_->declare("the declaration of the exchange '" + std::string{name} + "'", what);
 }
 
-result<void> light_link::bind(std::string_view to, std::string_view exchange, std::string_view key) {
+result<void> light_link::bind(std::string_view to, std::string_view exchange, std::string_view key,
+                              const field_table& arguments) {
   if (auto named = check_names({to, exchange, key}); !named) return named;
+  const auto encoded = table_body(arguments);
+  if (encoded.size() > arguments_size_max)
+    return refused("the arguments have at most " + std::to_string(arguments_size_max) + " bytes");
   method::queue_bind what;
+  what.arguments = as_bytes(encoded);
   what.queue = to;
   what.exchange = exchange;
   what.routing_key = key;

@@ -64,8 +64,10 @@ public:
 
   // These wait for the broker.
   [[nodiscard]] result<void> declare_queue(std::string_view name, const field_table& arguments);
-  [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type);
-  [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange, std::string_view key);
+  [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type,
+                                              const field_table& arguments = {});
+  [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange, std::string_view key,
+                                  const field_table& arguments = {});
   [[nodiscard]] result<consumer_handle> consume(std::string_view queue, std::uint32_t credit);
 
   // Blocks until a message arrives. Returns nullopt if `stop_waiting` was called for this consumer, or the

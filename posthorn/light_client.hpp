@@ -171,13 +171,14 @@ public:
     return link_->declare_queue(name, arguments);
   }
   // Declares a durable exchange. It is not an error if an equivalent exchange exists.
-  [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type) {
-    return link_->declare_exchange(name, type);
+  [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type,
+                                              const field_table& arguments = {}) {
+    return link_->declare_exchange(name, type, arguments);
   }
   // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
   [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange,
-                                  std::string_view routing_key = "") {
-    return link_->bind(to, exchange, routing_key);
+                                  std::string_view routing_key = "", const field_table& arguments = {}) {
+    return link_->bind(to, exchange, routing_key, arguments);
   }
 
   // Calls `take` for each message of a queue, one at a time. Up to `credit` messages may be unacked (the

@@ -14,6 +14,7 @@
 #include "broker/schema_log.hpp"
 #include "mailbox/message/properties.hpp"
 #include "mailbox/routing/queue_arguments.hpp"
+#include "mailbox/routing/topic_arguments.hpp"
 
 #include <boost/container/small_vector.hpp>
 #include <caf/actor_companion.hpp>
@@ -419,10 +420,12 @@ std::future<result<envelope_ptr>> client::ask_raw(std::string_view to, const typ
   return state_->ask(to, m, deadline);
 }
 
-std::future<result<void>> client::declare_exchange(std::string_view name, exchange_type type) {
+std::future<result<void>> client::declare_exchange(std::string_view name, exchange_type type,
+                                                   const field_table& arguments) {
   posthorn::declare_exchange command;
   command.name = name;
   command.type = to_string(type);
+  command.arguments = kafka::encode_arguments(arguments);
   command.durable = true;
   return state_->change(std::move(command));
 }
@@ -442,20 +445,22 @@ std::future<result<void>> client::delete_exchange(std::string_view name) {
 }
 
 std::future<result<void>> client::bind(std::string_view to, std::string_view exchange,
-                                       std::string_view routing_key) {
+                                       std::string_view routing_key, const field_table& arguments) {
   posthorn::bind command;
   command.source = exchange;
   command.destination = to;
   command.routing_key = routing_key;
+  command.arguments = kafka::encode_arguments(arguments);
   return state_->change(std::move(command));
 }
 
 std::future<result<void>> client::unbind(std::string_view from, std::string_view exchange,
-                                         std::string_view routing_key) {
+                                         std::string_view routing_key, const field_table& arguments) {
   posthorn::unbind command;
   command.source = exchange;
   command.destination = from;
   command.routing_key = routing_key;
+  command.arguments = kafka::encode_arguments(arguments);
   return state_->change(std::move(command));
 }
 

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/durable/turn.hpp"
+#include "mailbox/message/field_table.hpp"
 #include "mailbox/queue/mailbox_rules.hpp"
 #include "mailbox/routing/exchange_type.hpp"
 
@@ -41,14 +42,17 @@ public:
 
   // Durable exchanges and queues of the vhost "/". Each is done, durably, when its future is ready; the rules and their
   // texts are AMQP's: what is there in the same way, or is not there to be removed, is no error.
-  [[nodiscard]] std::future<result<void>> declare_exchange(std::string_view name, exchange_type type);
+  [[nodiscard]] std::future<result<void>> declare_exchange(std::string_view name, exchange_type type,
+                                                           const field_table& arguments = {});
   [[nodiscard]] std::future<result<void>> declare_queue(std::string_view name, const mailbox_rules& rules);
   [[nodiscard]] std::future<result<void>> delete_exchange(std::string_view name);
   // `to`: a queue, or a durable actor ("kind/id").
   [[nodiscard]] std::future<result<void>> bind(std::string_view to, std::string_view exchange,
-                                               std::string_view routing_key);
+                                               std::string_view routing_key,
+                                               const field_table& arguments = {});
   [[nodiscard]] std::future<result<void>> unbind(std::string_view from, std::string_view exchange,
-                                                 std::string_view routing_key);
+                                                 std::string_view routing_key,
+                                                 const field_table& arguments = {});
   // One message of a queue, acknowledged; null: it is empty.
   [[nodiscard]] std::future<result<envelope_ptr>> take(std::string_view queue);
 

@@ -108,8 +108,8 @@ std::future<result<void>> node::retry_run(std::string_view name) {
   return client_->send_raw(name, detail::run_order(requests::retry_type));
 }
 
-result<void> node::declare_exchange(std::string_view name, exchange_type type) {
-  return client_->declare_exchange(name, type).get();
+result<void> node::declare_exchange(std::string_view name, exchange_type type, const field_table& arguments) {
+  return client_->declare_exchange(name, type, arguments).get();
 }
 
 result<void> node::declare_queue(std::string_view name, const mailbox_rules& rules) {
@@ -118,12 +118,14 @@ result<void> node::declare_queue(std::string_view name, const mailbox_rules& rul
 
 result<void> node::delete_exchange(std::string_view name) { return client_->delete_exchange(name).get(); }
 
-result<void> node::bind(std::string_view to, std::string_view exchange, std::string_view routing_key) {
-  return client_->bind(to, exchange, routing_key).get();
+result<void> node::bind(std::string_view to, std::string_view exchange, std::string_view routing_key,
+                        const field_table& arguments) {
+  return client_->bind(to, exchange, routing_key, arguments).get();
 }
 
-result<void> node::unbind(std::string_view from, std::string_view exchange, std::string_view routing_key) {
-  return client_->unbind(from, exchange, routing_key).get();
+result<void> node::unbind(std::string_view from, std::string_view exchange, std::string_view routing_key,
+                          const field_table& arguments) {
+  return client_->unbind(from, exchange, routing_key, arguments).get();
 }
 
 result<envelope_ptr> node::take(std::string_view queue) { return client_->take(queue).get(); }

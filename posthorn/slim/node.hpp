@@ -154,17 +154,20 @@ public:
 
   // Declares a durable exchange. This call and the following ones work on the vhost "/", and return when the
   // change is on disk. It is not an error if an equivalent exchange or queue exists.
-  [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type);
+  // The type `partitioned` declares a Kafka topic, whose `arguments` are x-partitions and its settings.
+  [[nodiscard]] result<void> declare_exchange(std::string_view name, exchange_type type,
+                                              const field_table& arguments = {});
   // Declares a durable queue, whose rules are then fixed. Returns `refused` if it exists with other rules.
   [[nodiscard]] result<void> declare_queue(std::string_view name, const mailbox_rules& rules = {});
   // Deletes an exchange and its bindings. It is not an error if the exchange does not exist.
   [[nodiscard]] result<void> delete_exchange(std::string_view name);
   // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
+  // A binding to a Kafka topic is a feed, and "kind/" then means the actor that each record's key names.
   [[nodiscard]] result<void> bind(std::string_view to, std::string_view exchange,
-                                  std::string_view routing_key = "");
+                                  std::string_view routing_key = "", const field_table& arguments = {});
   // Removes a binding. It is not an error if the binding does not exist.
   [[nodiscard]] result<void> unbind(std::string_view from, std::string_view exchange,
-                                    std::string_view routing_key = "");
+                                    std::string_view routing_key = "", const field_table& arguments = {});
   // Gets and acknowledges one message of a queue. Returns null if the queue is empty.
   [[nodiscard]] result<envelope_ptr> take(std::string_view queue);
 

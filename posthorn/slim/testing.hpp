@@ -198,16 +198,17 @@ public:
 
   // Declares a durable exchange, as `posthorn::node` does. This call and the next two run the node until they
   // are done.
-  void declare_exchange(std::string_view name, exchange_type type) {
-    done(client().declare_exchange(name, type));
+  void declare_exchange(std::string_view name, exchange_type type, const field_table& arguments = {}) {
+    done(client().declare_exchange(name, type, arguments));
   }
   // Declares a durable queue, whose rules are then fixed.
   void declare_queue(std::string_view name, const mailbox_rules& rules = {}) {
     done(client().declare_queue(name, rules));
   }
   // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
-  void bind(std::string_view to, std::string_view exchange, std::string_view routing_key = "") {
-    done(client().bind(to, exchange, routing_key));
+  void bind(std::string_view to, std::string_view exchange, std::string_view routing_key = "",
+            const field_table& arguments = {}) {
+    done(client().bind(to, exchange, routing_key, arguments));
   }
   // Publishes to an exchange. The message is on disk when this returns.
   template <class Message, class Fill = detail::no_fields>
