@@ -40,7 +40,8 @@ fail() { printf 'bootstrap.sh: %s\n' "$*" >&2; exit 1; }
 list_packages() {
   local purpose=$1
   packages=(g++ clang lld meson ninja-build pkg-config cmake ca-certificates libcapnp-dev capnproto liblmdb-dev libxxhash-dev
-    libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild)
+    libssl-dev libsodium-dev libre2-dev libcli11-dev libtomlplusplus-dev libspdlog-dev esbuild
+    zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev)
   backports=()
   case $codename in
     bookworm) packages+=(libboost1.81-dev libboost-url1.81-dev) ;;
@@ -67,12 +68,13 @@ list_test_packages() {
   if wants package; then packages+=(debootstrap iproute2 lintian); fi
   # pylint, too, reads pika.
   if wants checks smoke install dashboard e2e cluster suites; then packages+=(amqp-tools python3-pika); fi
-  if wants checks e2e cluster; then packages+=(python3-paho-mqtt python3-stomp python3-websocket); fi
+  if wants checks e2e cluster; then packages+=(python3-paho-mqtt python3-stomp python3-websocket python3-kafka python3-confluent-kafka); fi
+  if wants dashboard e2e cluster; then packages+=(kcat python3-crc32c python3-lz4 python3-snappy python3-zstandard); fi
   if wants install; then packages+=(curl); fi
   if wants e2e cluster suites; then packages+=(python3-celery python3-kombu python3-gevent python3-tornado); fi
   # A system that has Java, Go, Chromium or Node.js from elsewhere keeps them: those packages and Debian's exclude each other.
   if wants e2e cluster; then
-    packages+=(btrfs-progs fish iproute2 mosquitto-clients nftables prometheus python3-prometheus-client zsh)
+    packages+=(btrfs-progs fish iproute2 librdkafka-dev mosquitto-clients nftables prometheus python3-prometheus-client zsh)
     packages+=(librabbitmq-client-java golang-github-rabbitmq-amqp091-go-dev ruby-bunny php-amqplib php-cli)
     packages+=(curl dnsmasq-base etcd-client etcd-server haproxy keepalived libnginx-mod-stream nginx python3-kubernetes python3-yaml)
     command -v javac >/dev/null || packages+=(default-jdk-headless)
@@ -116,7 +118,7 @@ check_foreign_system() {
     command -v "$tool" >/dev/null || missing+=("$tool")
   done
   if command -v pkg-config >/dev/null; then
-    for library in capnp capnp-json lmdb libxxhash openssl libsodium re2 CLI11 tomlplusplus spdlog; do
+    for library in capnp capnp-json lmdb libxxhash openssl libsodium re2 CLI11 tomlplusplus spdlog zlib snappy liblz4 libzstd; do
       pkg-config --exists "$library" || missing+=("$library (library)")
     done
   fi
@@ -130,7 +132,8 @@ check_foreign_system() {
     if wants tidy; then tools+=(clang-tidy); fi
     if wants smoke dashboard e2e cluster suites; then tools+=(amqp-publish) modules+=(pika); fi
     if wants dashboard e2e cluster suites; then tools+=(node npm); fi
-    if wants e2e cluster; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket); fi
+    if wants e2e cluster; then tools+=(mosquitto_pub) modules+=(paho.mqtt stomp websocket kafka confluent_kafka); fi
+    if wants dashboard e2e cluster; then tools+=(kcat) modules+=(crc32c lz4 snappy zstandard); fi
     if wants suites; then modules+=(celery kombu gevent tornado); fi
     for tool in "${tools[@]}"; do
       command -v "$tool" >/dev/null || missing+=("$tool")
@@ -330,17 +333,49 @@ fetch_pika() {
     "the source archive of Debian's package python-pika 1.3.2-1."
 }
 
+# install_from_conda PREFIX PACKAGE...
+install_from_conda() {
+  command -v micromamba >/dev/null || return 1
+  rm -rf "$1"
+  quietly micromamba create --yes --prefix "$1" --override-channels --channel conda-forge "${@:2}" && return 0
+  rm -rf "$1"
+  return 1
+}
+
 # Debian 12 has RabbitMQ 3 only. tests/e2e/rabbitmq_peer.py looks for this one.
 install_rabbitmq() {
   local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/rabbitmq
   [[ -z ${POSTHORN_RABBITMQ_SERVER:-} && ! -x $prefix/bin/rabbitmq-server ]] || return 0
-  if command -v micromamba >/dev/null; then
-    rm -rf "$prefix"
-    quietly micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge rabbitmq-server=4 && return 0
-    rm -rf "$prefix"
-  fi
+  install_from_conda "$prefix" rabbitmq-server=4 && return 0
   say "The tests against RabbitMQ 4 will be skipped: micromamba is missing, or could not install it." \
     "To use another installation, set POSTHORN_RABBITMQ_SERVER to its sbin/rabbitmq-server."
+}
+
+# Debian 12's Kafka clients use neither topic ids nor most flexible versions. tests/e2e/kafka/kafka_stage.py looks for these.
+install_kafka_clients() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/kafka-clients
+  [[ -z ${POSTHORN_KAFKA_PYTHON:-} && ! -x $prefix/bin/python ]] || return 0
+  install_from_conda "$prefix" python-confluent-kafka=2 kafka-python=2 python-snappy lz4 zstandard && return 0
+  say "The tests with current Kafka clients will be skipped: micromamba is missing, or could not install them." \
+    "To use another installation, set POSTHORN_KAFKA_PYTHON to its interpreter."
+}
+
+# Debian 12's tshark knows too few versions of Kafka's requests. So Debian 13's is unpacked into a folder, with all its libraries.
+install_tshark() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/posthorn/tshark archive
+  [[ -z ${POSTHORN_TSHARK:-} && ! -x $prefix/tshark ]] || return 0
+  mkdir -p "$scratch/tshark/partial"
+  if [[ $debian != yes ]] ||
+    ! read_own_lists -o Dir::State::status=/dev/null -o Dir::Cache::archives="$scratch/tshark" -o Debug::NoLocking=true <<<"deb trixie" >&2 ||
+    ! quietly apt-get "${apt_own[@]}" install --yes --download-only --no-install-recommends tshark; then
+    say "The tests with tshark will be skipped, unless you set POSTHORN_TSHARK to the path of version 4.4 or later."
+    return 0
+  fi
+  mkdir -p "$prefix"
+  for archive in "$scratch"/tshark/*.deb; do dpkg-deb --extract "$archive" "$prefix"; done
+  local -a loaders=("$prefix"/usr/lib/*/ld*.so.*)
+  printf '#!/bin/bash\nexec %q --library-path %q %q "$@"\n' "${loaders[0]}" "${loaders[0]%/*}" "$prefix/usr/bin/tshark" >"$prefix/tshark"
+  chmod +x "$prefix/tshark"
 }
 
 os_release() {
@@ -376,7 +411,11 @@ prepare() {
   fetch_raft
   fetch_dashboard
   if [[ $purpose == test ]] && wants suites; then fetch_pika; fi
-  if [[ $purpose == test ]] && wants e2e cluster; then install_rabbitmq; fi
+  if [[ $purpose == test ]] && wants e2e cluster; then
+    install_rabbitmq
+    install_kafka_clients
+    install_tshark
+  fi
   clean_up
   trap - EXIT
 }
