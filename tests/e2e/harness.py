@@ -1,6 +1,7 @@
 """Every end-to-end test stands on this: a node as a process, free ports, polling with a deadline, and the runner's context."""
 import contextlib
 import http.client
+import importlib
 import os
 import random
 import shutil
@@ -41,6 +42,21 @@ def equal(actual, expected, what=""):
 def require(condition, what):
     if not condition:
         raise AssertionError(what)
+
+
+def library(name):
+    try:
+        return importlib.import_module(name)
+    except ImportError:
+        raise skip(f"the Python module {name} is not installed") from None
+
+
+def run_program(*command, **arguments):
+    if not shutil.which(command[0]):
+        raise skip(f"{command[0]} is not installed")
+    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=120, check=False, **arguments)
+    equal(done.returncode, 0, f"{command}: {done.stderr}")
+    return done.stdout.splitlines()
 
 
 @contextlib.contextmanager

@@ -19,6 +19,7 @@ LEFT_OUT = {
     "they are about the listeners of one process": ["protocol_listeners."],
     "they are about the listeners, limits and metrics of one process": ["stomp_node.", "bench_protocols."],
     "cluster_mqtt.py runs MQTT's scenarios on three nodes": ["mqtt_"],
+    "Kafka's clients connect to each partition's leader, which the cluster_kafka modules test": ["kafka_"],
     "cluster_shovels.py runs links in clusters": ["link_"],
     "they have no node": ["scheduler."],
     "they are about the settings, the start or the output of one process": [

@@ -1,24 +1,14 @@
 """paho, mosquitto-clients and MQTT.js, over TCP, TLS and WebSocket. With --peer, they use only TCP."""
-import importlib
 import os
 import queue
-import shutil
-import subprocess
 
-from harness import equal, require, skip
+from harness import equal, library, require, run_program, skip
 from mqtt_raw import DEADLINE, VERSIONS, connect_frame, frame
 from mqtt_stage import own_stage, stage
 from subjects import HERE
 from transport import authority, tls_options
 
 LISTENERS = {"mqtt": "mqtt", "mqtts": "mqtts", "ws": "web-mqtt", "wss": "web-mqtts"}  # The keys are URL schemes.
-
-
-def library(name):
-    try:
-        return importlib.import_module(name)
-    except ImportError:
-        raise skip(f"the Python module {name} is not installed") from None
 
 
 def with_all_listeners(t):
@@ -28,14 +18,6 @@ def with_all_listeners(t):
         return stage(t), [("mqtt", t.suite.peer.port)], root.certificate
     s = own_stage(t, *tls_options(root.issue("node")), listeners=LISTENERS.values())
     return s, [(scheme, port) for scheme, name in LISTENERS.items() for port in (s.node.ports[name], s.node.port)], root.certificate
-
-
-def run_program(*command, **arguments):
-    if not shutil.which(command[0]):
-        raise skip(f"{command[0]} is not installed")
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=120, check=False, **arguments)
-    equal(done.returncode, 0, f"{command}: {done.stderr}")
-    return done.stdout.splitlines()
 
 
 class paho_client:
