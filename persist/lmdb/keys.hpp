@@ -16,9 +16,10 @@ namespace posthorn {
 
 // Every table that a store may have.
 inline constexpr std::array table_names = {
-    "meta",     "exchanges",   "queues",        "bindings", "messages",      "graves",  "actors",     "state",
-    "timers",   "timer_names", "history",       "events",   "access",        "seen",    "deliveries", "bin",
-    "receipts", "groups",      "group_members", "replicas", "replica_notes", "entries", "indexes"};
+    "meta",       "exchanges", "queues",       "bindings", "messages",      "graves",   "actors",
+    "state",      "timers",    "timer_names",  "history",  "events",        "access",   "seen",
+    "deliveries", "bin",       "receipts",     "groups",   "group_members", "replicas", "replica_notes",
+    "entries",    "indexes",   "stream_spans", "segments"};
 
 inline std::span<const std::byte> as_key(std::string_view text) noexcept {
   return {reinterpret_cast<const std::byte*>(text.data()), text.size()};

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/result.hpp"
+#include "persist/lmdb/descriptor.hpp"
 
 #include <unistd.h>
 
@@ -17,25 +18,6 @@
 #include <utility>
 
 namespace posthorn {
-
-// Owns the file descriptor of a file or a pipe, and closes it on destruction.
-class descriptor {
-public:
-  explicit descriptor(int number = -1) noexcept : number_{number} {}
-  descriptor(descriptor&& other) noexcept : number_{std::exchange(other.number_, -1)} {}
-  descriptor& operator=(descriptor&& other) noexcept {
-    std::swap(number_, other.number_);
-    return *this;
-  }
-  ~descriptor() { close(); }
-  void close() noexcept {
-    if (number_ >= 0) ::close(std::exchange(number_, -1));
-  }
-  [[nodiscard]] int get() const noexcept { return number_; }
-
-private:
-  int number_;
-};
 
 // Converts `errno` to an error, which is `overloaded` if the disk is full.
 [[nodiscard]] error from_errno(const std::string& doing);
