@@ -5,6 +5,7 @@
 #include "node/private_file.hpp"
 #include "persist/lmdb/directory_lock.hpp"
 #include "persist/lmdb/file_system.hpp"
+#include "persist/segments/segment_files.hpp"
 #include "persist/store.hpp"
 #include "persist/store/commit_log.hpp"
 
@@ -20,8 +21,9 @@ namespace fs = std::filesystem;
 constexpr const char *next_store = "next-store", *former_within = "former";
 constexpr std::string_view former_prefix = "former-store-";
 // All else in a data directory stays where it is: an operator may keep the secret or the settings there.
-constexpr const char* parts_of_store[] = {"data.mdb", "lock.mdb",    commit_log::file_name,
-                                          "cluster",  "first-start", cluster_choice::file_name};
+constexpr const char* parts_of_store[] = {"data.mdb",       "lock.mdb",    commit_log::file_name,
+                                          "cluster",        "first-start", cluster_choice::file_name,
+                                          partitions_folder};
 
 error cannot_change(const fs::path& what, const std::error_code& why) {
   auto text = "the node cannot change its store: " + what.string() + ": " + why.message();

@@ -47,6 +47,28 @@ struct GroupChange {
     unbinned @6 :List(UInt64);
     records @7 :List(Record);
     entries @8 :List(Entry);  # needs protocol 6, like a timer without a name
+    logs @9 :List(Log);  # needs protocol 9
+  }
+  struct Log {  # mailbox/kafka/log_write.hpp. The record batches follow the head, after the envelopes of their Batch.
+    partition @0 :UInt64;
+    appends @1 :List(Append);
+    dropped @2 :List(Segment);
+  }
+  struct Segment {
+    base @0 :Int64;
+    generation @1 :UInt64;
+  }
+  struct Append {
+    base @0 :Int64;
+    generation @1 :UInt64;
+    position @2 :UInt64;
+    offset @3 :Int64;
+    nextOffset @4 :Int64;
+    arrivedAt @5 :Int64;  # a date: `clockAhead` does not apply
+    timestampMax @6 :Int64;
+    epoch @7 :Int32;
+    size @8 :UInt32;
+    isFromNode @9 :Bool;
   }
   struct State {
     path @0 :Data;

@@ -85,7 +85,26 @@ result<std::unique_ptr<store>> store::open(const store_settings& settings) {
   return made;
 }
 
-store::~store() = default;
+store::store(directory_lock lock, const store_settings& settings)
+    : lock_{std::move(lock)},
+      settings_{settings},
+      segments_{
+          std::make_unique<segment_writer>(settings.directory, settings.sync, tables_, settings_.at_point)},
+      recent_topics_{std::make_unique<unwritten_group>()} {}
+
+store::~store() { files().unlink_dropped(); }
+
+result<void> store::end_write(write_transaction txn, result<void> written) {
+  if (written) written = segments_->before_commit();
+  if (written) written = std::move(txn).commit();
+  if (written) {
+    erasures_.on_committed();
+  } else {
+    erasures_.on_rolled_back();
+  }
+  segments_->after_transaction(written.has_value());
+  return with_full_disk_named(std::move(written));
+}
 
 result<void> store::commit(const commit_request& request) {
   if (write_into_log(request)) return {};
@@ -101,7 +120,7 @@ result<void> store::commit_within(const commit_limits& limits, const commit_requ
   const bool takes_log = !log_.empty();
   auto written = write([&](write_transaction& txn) -> result<void> {
     const auto size_before = limits.growth_max ? size_of_tables(txn.handle()) : 0;
-    commit_writer writer{txn, tables_, erasures_, limits.erased_max, settings_.at_point};
+    commit_writer writer{txn, tables_, erasures_, *segments_, limits.erased_max, settings_.at_point};
     if (takes_log) {
       if (auto r = write_recent(writer, txn); !r) return r;
     }

@@ -9,7 +9,7 @@
 //
 // The code stands in parts: store.cpp opens it and writes; store_log.cpp has the log; store_full_disk.cpp writes what a full
 // disk still takes; store_reading.cpp reads while the node runs, recovery.cpp when it starts, and unread_mailbox.cpp
-// what a start has left out.
+// what a start has left out; store_partitions.cpp has the segments of partitions.
 #pragma once
 
 #include "base/result.hpp"
@@ -45,6 +45,11 @@ struct recovery_remains;
 class commit_writer;
 class read_ahead;
 class replicas;
+class segment_files;
+class segment_output;
+class segment_writer;
+class unwritten_group;
+struct partition_view;
 
 struct store_settings {
   std::filesystem::path directory;
@@ -107,6 +112,9 @@ public:
   // Reads the next slice of a mailbox that `recover` has left unread. The batch that it gives clears away what does not survive a
   // restart, and has to be committed before the next call, and before the mailbox is used. `corrupted`: this mailbox is damaged.
   [[nodiscard]] result<journal_batch> read_on(unread_mailbox& what) const;
+  // Stores spans of messages that had none (persist/tables/stream_spans.hpp). None of those messages may have been erased
+  // since it was read, unless the stream was deleted.
+  result<void> add_stream_spans(mailbox_id stream, std::span<const stream_segment> spans);
   // The highest sequence that the tables have of a mailbox; 0: they have none.
   [[nodiscard]] result<sequence> last_stored(mailbox_id mailbox) const;
   // The whole file is brought into memory as long as the answer lives.
@@ -120,7 +128,7 @@ public:
   // without its log. `overloaded`: there is no room; nothing is lost.
   result<void> empty_log();
   // Whether messages that take so many octets fit, and leave the reserve alone. Asked before they are committed.
-  [[nodiscard]] bool has_room_for(std::uint64_t growth) { return room_.make(growth + recent_.growth()); }
+  [[nodiscard]] bool has_room_for(std::uint64_t growth);
   // On a full disk: all of these but their new messages, each whole or not at all, in as many transactions as it takes. True
   // for those that are on disk now. Turns and dead letters are refused when they take more room than is left for them.
   result<std::vector<bool>> relieve(std::span<const mailbox_write> mailboxes);
@@ -147,6 +155,18 @@ public:
 
   // The mailboxes of journal groups: persist/replicas/replicas.hpp.
   [[nodiscard]] posthorn::replicas& replicas() const noexcept { return *replicas_; }
+
+  // Partitions are read through persist/segments/segment_reader.hpp, which uses this.
+  [[nodiscard]] result<partition_view> view_partition(mailbox_id mailbox, bool with_records) const;
+  // Passes appends of unreplicated partitions to their files before they are committed. Returns a checksum for each,
+  // or 0 if it does not continue its segment.
+  [[nodiscard]] result<std::vector<std::uint64_t>> write_ahead(std::span<const kafka::log_write> logs,
+                                                               segment_output& to) const;
+  // Frees the space of such appends, if they will not be committed.
+  void take_back(std::span<const kafka::log_write> logs) const;
+  // Dropped segments stay on disk until a caller unlinks them here, or the store is closed.
+  [[nodiscard]] segment_files& files() const noexcept;
+  [[nodiscard]] bool has_segments() const;
 
   // Nothing if the actor was never committed, or was forgotten. `refused`: this cannot be a path.
   [[nodiscard]] result<std::optional<actor_state>> read_state(std::string_view path) const;
@@ -202,8 +222,7 @@ private:
     std::size_t erased_max = erased_at_once_max;
   };
 
-  explicit store(directory_lock lock, const store_settings& settings)
-      : lock_{std::move(lock)}, settings_{settings} {}
+  explicit store(directory_lock lock, const store_settings& settings);
 
   // `fill` writes into a transaction of its own, which commits if that succeeds. Otherwise nothing was written. Whatever
   // `fill` opens of the transaction is closed when it returns.
@@ -212,14 +231,9 @@ private:
     auto txn = write_transaction::begin(environment_.get());
     if (!txn) return txn.error();
     auto written = fill(*txn);
-    if (written) written = std::move(*txn).commit();
-    if (written) {
-      erasures_.on_committed();
-    } else {
-      erasures_.on_rolled_back();
-    }
-    return with_full_disk_named(std::move(written));
+    return end_write(std::move(*txn), std::move(written));
   }
+  result<void> end_write(write_transaction txn, result<void> written);
   result<void> with_full_disk_named(result<void> written);
   result<void> commit_within(const commit_limits& limits, const commit_request& request);
   result<void> open_log();
@@ -228,6 +242,11 @@ private:
   // All that only the log has, as a part of a transaction.
   result<void> write_recent(commit_writer& writer, write_transaction& txn);
   void on_log_taken_over();
+  // Takes the partitions' section of a log entry.
+  result<void> add_recent_topics(std::string change);
+  [[nodiscard]] result<std::uint64_t> durable_size(mailbox_id partition, kafka::segment_name segment) const;
+  // Erases the segments and records that belong to no mailbox, and the bytes that no table records.
+  result<void> tidy_partitions(recovered_store& recovered);
   result<void> relieve_at_once(std::span<const mailbox_write> mailboxes, std::uint64_t growth_max);
   result<void> erase_unfinished(std::span<const std::pair<mailbox_id, sequence>> messages,
                                 const std::function<void()>& on_slice);
@@ -242,6 +261,7 @@ private:
   store_room room_;
   store_tables tables_;
   pending_erasures erasures_;
+  std::unique_ptr<segment_writer> segments_;
   std::shared_ptr<posthorn::replicas> replicas_;
 
   commit_log log_;
@@ -250,6 +270,7 @@ private:
   // Only the thread that commits changes them; others read under the mutex.
   mutable std::mutex recent_mutex_;
   recent_changes recent_;
+  std::unique_ptr<unwritten_group> recent_topics_;  // the appends to segments and the records in the log
   std::uint64_t logged_commits_ = 0;
   std::string log_fault_;
 };

@@ -1,8 +1,10 @@
 // The store's log: small commits go there, and what is left of them comes into the tables with the next large one.
 #include "persist/lmdb/damage_remedy.hpp"
 #include "persist/lmdb/keys.hpp"
+#include "persist/replicas/unwritten_group.hpp"
 #include "persist/store.hpp"
 #include "persist/store/commit_writer.hpp"
+#include "persist/tables/replica_tables.hpp"
 
 #include <sys/statvfs.h>
 
@@ -51,7 +53,38 @@ std::uint64_t log_size_for(const store_settings& settings) {
 // The log takes a turn that only changes its actor's state and sends messages. The tables report an invalid one.
 bool is_turn_for_log(const atomic_writes& turn) {
   return turn.only_updates_state() && turn.seen.empty() && turn.binned.empty() && turn.unbinned.empty() &&
-         turn.receipts.empty() && turn.records.empty() && check(turn);
+         turn.receipts.empty() && turn.records.empty() && turn.logs.empty() && check(turn);
+}
+
+// It also takes the batch of a partition or coordinator, unless that drops segments. The records of a journal
+// itself are read from the tables.
+bool is_topic_write_for_log(const mailbox_write& write) {
+  const auto& with = *write.with;
+  const auto drops = [](const kafka::log_write& log) { return !log.dropped.empty(); };
+  const auto is_of_journal = [](const mailbox_record& one) { return source_of(one.of) == id_source::outbox; };
+  return (!with.logs.empty() || !with.records.empty()) && write.log_checksums.empty() && !write.is_removed &&
+         !with.has_turn() && with.timers.empty() && with.prune_events.empty() && with.uses.empty() &&
+         with.seen.empty() && with.binned.empty() && with.unbinned.empty() && with.receipts.empty() &&
+         std::ranges::none_of(with.logs, drops) && std::ranges::none_of(with.records, is_of_journal) &&
+         check(with);
+}
+
+// Returns `logged_batches::topics`, or nullopt if the commit has to go to the tables. The appends go into their files
+// now, unsynced, so that a full disk cannot keep the log from being emptied later.
+std::optional<std::string> prepare_topics(const store& in, std::span<const mailbox_write> mailboxes) {
+  const auto has_any = [](const mailbox_write& m) { return m.with != nullptr && m.with->states.empty(); };
+  if (std::ranges::none_of(mailboxes, has_any)) return std::string{};
+  atomic_writes all;
+  for (const auto& m : mailboxes) {
+    if (!has_any(m)) continue;
+    all.logs.insert(all.logs.end(), m.with->logs.begin(), m.with->logs.end());
+    all.records.insert(all.records.end(), m.with->records.begin(), m.with->records.end());
+  }
+  segment_output output{in.files(), segment_output::durability::cached};
+  const auto checksums = in.write_ahead(all.logs, output);
+  if (!checksums || !output.finish() || std::ranges::count(*checksums, 0U) != 0) return std::nullopt;
+  const mailbox_write write{{}, nullptr, &all};
+  return encoded({.mailboxes = {&write, 1}});
 }
 
 // Whether the log knows all that the request has, and it costs less there than in the tables.
@@ -64,13 +97,16 @@ bool is_for_log(const commit_request& request, const recent_changes& recent) {
       std::max(logged_size_max, is_spread ? request.mailboxes.size() * spread_size_each : 0);
   std::size_t size = 0, count = 0;
   for (const auto& m : request.mailboxes) {
-    if (m.batch == nullptr || (m.with != nullptr && !is_turn_for_log(*m.with)) || m.parts_are_there ||
+    if (m.batch == nullptr ||
+        (m.with != nullptr && !is_turn_for_log(*m.with) && !is_topic_write_for_log(m)) || m.parts_are_there ||
         m.without_appends || m.batch->deliveries || !m.batch->counts.empty()) {
       return false;
     }
     if (m.with != nullptr) {
       count += m.with->transfers.size();
-      size += m.with->states.front().now.footprint();
+      size += appended_size(m.with->logs);
+      for (const auto& state : m.with->states) size += state.now.footprint();
+      for (const auto& one : m.with->records) size += one.key.size() + one.value.size();
       for (const auto& sent : m.with->transfers) size += sent.message->bytes().size();
       if (size > size_max) return false;
     }
@@ -128,13 +164,14 @@ result<void> store::open_log() {
     for (const auto& batches : *entries) {
       for (const auto& [mailbox, batch] : batches) recent_.add(mailbox, batch);
       for (const auto& state : batches.states) recent_.add(state);
+      if (auto r = add_recent_topics(batches.topics); !r) return r;
     }
   }
   const auto size = log_size_for(settings_);
   // The entries come into the tables now, and with them the number by which the next ones count.
   if (has_entries || (epoch == 0 && size != 0)) {
     const auto taken = write([&](write_transaction& txn) -> result<void> {
-      commit_writer writer{txn, tables_, erasures_, erased_at_once_max, settings_.at_point};
+      commit_writer writer{txn, tables_, erasures_, *segments_, erased_at_once_max, settings_.at_point};
       return write_recent(writer, txn);
     });
     if (!taken) return taken;
@@ -149,7 +186,7 @@ result<void> store::open_log() {
 }
 
 bool store::write_into_log(const commit_request& request) {
-  if (!log_.is_open()) return false;
+  if (!log_.is_open() || recent_topics_->size() > recent_spread_size_max) return false;
   if (!is_for_log(request, recent_)) {
     if (is_flood(request)) flood_commits_left_ = flood_commit_count;
     return false;
@@ -165,7 +202,9 @@ bool store::write_into_log(const commit_request& request) {
                               "commit.all_written"})
       settings_.at_point(point);
   }
-  const bool is_written = log_.write(request.mailboxes, settings_.at_point);
+  auto topics = prepare_topics(*this, request.mailboxes);
+  if (!topics) return false;
+  const bool is_written = log_.write(request.mailboxes, settings_.at_point, *topics);
   const std::lock_guard guard{recent_mutex_};
   if (!is_written) {
     if (!log_.is_open()) log_fault_ = "the disk failed to write it";
@@ -176,9 +215,18 @@ bool store::write_into_log(const commit_request& request) {
     recent_.add(m.mailbox, *m.batch);
     if (m.with == nullptr) continue;
     for (const auto& sent : m.with->transfers) recent_.add(sent);
-    recent_.add(m.with->states.front().now);
+    for (const auto& state : m.with->states) recent_.add(state.now);
   }
+  expects(add_recent_topics(std::move(*topics)).has_value(), "the store can read what it has logged");
   return true;
+}
+
+result<void> store::add_recent_topics(std::string change) {
+  if (change.empty()) return {};
+  auto decoded = decode_change(std::make_shared<const std::string>(std::move(change)), 0);
+  if (!decoded) return decoded.error();
+  recent_topics_->add(0, 1, std::move(*decoded));
+  return {};
 }
 
 result<void> store::write_recent(commit_writer& writer, write_transaction& txn) {
@@ -189,6 +237,14 @@ result<void> store::write_recent(commit_writer& writer, write_transaction& txn) 
   const auto states = recent_.states();
   writes.push_back({{}, nullptr, &states});
   if (auto r = writer.write({.mailboxes = writes}); !r) return r;
+  for (const auto& [id, its] : recent_topics_->mailboxes()) {
+    for (const auto& log : its.delta.logs) {
+      if (auto r = segments_->apply(txn, *log); !r) return r;
+    }
+    for (const auto& [key, value] : its.delta.records) {
+      if (auto r = put_mailbox_record(txn, tables_, {id, key, value}); !r) return r;
+    }
+  }
   return txn.put(tables_.meta, as_key(log_epoch_key), as_octets(next_epoch_));
 }
 
@@ -196,15 +252,21 @@ void store::on_log_taken_over() {
   log_.restart(std::exchange(next_epoch_, new_epoch()));
   const std::lock_guard guard{recent_mutex_};
   recent_.clear();
+  if (!recent_topics_->empty()) *recent_topics_ = unwritten_group{};
+}
+
+bool store::has_room_for(std::uint64_t growth) {
+  const auto records_size = recent_topics_->size() - recent_topics_->log_size();
+  return room_.make(growth + recent_.growth() + 2 * records_size);
 }
 
 log_figures store::figures_of_log() const {
   const std::lock_guard guard{recent_mutex_};
-  return {logged_commits_, recent_.size(), log_fault_};
+  return {logged_commits_, recent_.size() + recent_topics_->size(), log_fault_};
 }
 
 result<void> store::empty_log() {
-  if (!log_.empty() && !recent_.empty()) return commit_within({}, {});
+  if (!log_.empty() && (!recent_.empty() || !recent_topics_->empty())) return commit_within({}, {});
   const std::lock_guard guard{recent_mutex_};
   if (recent_.empty()) recent_.clear();
   return {};

@@ -68,7 +68,27 @@ private:
     if (!from.hasWith()) return {};
     if (auto r = read_actors(from.getWith(), out.with); !r) return r;
     if (auto r = read_notes(from.getWith(), out); !r) return r;
+    for (const auto log : from.getWith().getLogs()) {
+      if (auto r = read_log_change(log, out.logs.emplace_back()); !r) return r;
+    }
     return check(out.with);
+  }
+
+  result<void> read_log_change(wire::GroupChange::Log::Reader from, log_change& out) {
+    out.partition = {from.getPartition()};
+    for (const auto one : from.getAppends()) {
+      const auto length = one.getSize();
+      if (length > std::min(envelopes_.size(), envelope::body_size_max) || one.getBase() < 0)
+        return corrupted("a record batch has an invalid size or segment");
+      out.appends.push_back({{one.getBase(), one.getGeneration()},
+                             one.getPosition(),
+                             {one.getOffset(), one.getNextOffset(), one.getArrivedAt(), one.getTimestampMax(),
+                              one.getEpoch(), one.getIsFromNode()},
+                             envelopes_.first(length)});
+      envelopes_ = envelopes_.subspan(length);
+    }
+    for (const auto one : from.getDropped()) out.dropped.push_back({one.getBase(), one.getGeneration()});
+    return {};
   }
 
   result<void> read_actors(wire::GroupChange::Writes::Reader from, atomic_writes& out) const {

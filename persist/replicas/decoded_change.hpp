@@ -3,6 +3,7 @@
 #pragma once
 
 #include "persist/replicas/group_change.hpp"
+#include "persist/segments/segment_record.hpp"
 
 #include <memory>
 #include <string>
@@ -24,7 +25,8 @@ struct carried_batch {
   std::vector<sequence_range> erasures;
   std::vector<past_deliveries::returned_message> counts;
   std::vector<mailbox_use> uses;  // those that name an actor are also in `with`
-  atomic_writes with;             // its transfers are in `messages`
+  atomic_writes with;             // its transfers are in `messages`, and its logs in `logs`
+  std::vector<log_change> logs{};
 };
 
 struct decoded_change {

@@ -111,6 +111,29 @@ void encode_counts(wire::GroupChange::Batch::Builder to, const journal_batch& ba
   }
 }
 
+void encode_log(wire::GroupChange::Log::Builder to, const kafka::log_write& log,
+                std::vector<std::string_view>& bodies) {
+  to.setPartition(log.partition.value);
+  for (std::size_t i = 0; auto append : to.initAppends(wire_count(log.appends))) {
+    const auto& [segment, position, batch] = log.appends[i++];
+    append.setBase(segment.base);
+    append.setGeneration(segment.generation);
+    append.setPosition(position);
+    append.setOffset(batch.offset);
+    append.setNextOffset(batch.next_offset);
+    append.setArrivedAt(batch.arrived_at);
+    append.setTimestampMax(batch.timestamp_max);
+    append.setEpoch(batch.epoch);
+    append.setIsFromNode(batch.is_from_node);
+    append.setSize(wire_count(bodies.emplace_back(as_text(batch.bytes->body()))));
+  }
+  for (std::size_t i = 0; auto segment : to.initDropped(wire_count(log.dropped))) {
+    const auto name = log.dropped[i++];
+    segment.setBase(name.base);
+    segment.setGeneration(name.generation);
+  }
+}
+
 void encode_batch(wire::GroupChange::Batch::Builder to, const mailbox_write& write,
                   std::vector<std::string_view>& envelopes) {
   to.setMailbox(write.mailbox.value);
@@ -140,6 +163,9 @@ void encode_batch(wire::GroupChange::Batch::Builder to, const mailbox_write& wri
   };
   for (const auto& one : appends) add(write.mailbox, one);
   for (const auto& one : transfers) add(one.to, one);
+  if (write.with == nullptr || write.with->logs.empty()) return;
+  for (std::size_t i = 0; auto log : to.getWith().initLogs(wire_count(write.with->logs)))
+    encode_log(log, write.with->logs[i++], envelopes);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include "mailbox/message/outbox_ids.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/replica_transaction.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 #include "persist/store/restored_streams.hpp"
 #include "persist/tables/definitions.hpp"
 
@@ -115,9 +116,10 @@ result<void> replica_transaction::dissolve() {
   for (const auto& [group, index] : *groups) {
     if (auto r = read().each_member(group, replica_key::listed, {}, move_counts); !r) return r;
   }
-  for (const auto table : {tables_.groups, tables_.group_members, tables_.replicas, tables_.replica_notes}) {
+  for (const auto table : {tables_.groups, tables_.group_members, tables_.replicas}) {
     if (auto r = check_lmdb(mdb_drop(txn_.handle(), table, 0), "clearing a table"); !r) return r;
   }
+  if (auto r = keep_only_topic_records(txn_, tables_); !r) return r;
   if (auto r = dissolve_exchanges(txn_, tables_); !r) return r;
   return dissolve_definitions();
 }

@@ -1,6 +1,8 @@
 #include "persist/replicas/replica_transaction.hpp"
 
+#include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/message_record.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
 
@@ -47,6 +49,7 @@ result<void> replica_transaction::write_turn(group_id group, const atomic_writes
 result<void> replica_transaction::write_mailbox(group_id group, const mailbox_extract& one) {
   if (one.delta.dropped_by != 0) {
     if (auto r = erase_mailbox(group, one.id); !r) return r;
+    if (auto r = drop_segments(one.id); !r) return r;
   }
   if (!one.delta.exists) {
     const auto path = tables_.actors.path_of(txn_.handle(), one.id);
@@ -58,7 +61,26 @@ result<void> replica_transaction::write_mailbox(group_id group, const mailbox_ex
   }
   if (auto r = write_messages(one); !r) return r;
   if (auto r = write_notes(one.id, one.delta); !r) return r;
+  for (const auto& log : one.delta.logs) {
+    if (auto r = segments_.apply(txn_, *log); !r) return r;
+  }
   return write_standing(group, one.id, one.delta.used);
+}
+
+result<void> replica_transaction::write_drops(const group_extract& content) {
+  for (const auto& one : content.mailboxes) {
+    if (auto r = one.delta.dropped_by != 0 ? drop_segments(one.id) : result<void>{}; !r) return r;
+    for (const auto& log : one.delta.logs) {
+      if (auto r = segments_.apply(txn_, {one.id, {}, log->dropped}); !r) return r;
+    }
+  }
+  return {};
+}
+
+result<void> replica_transaction::copy_partition(mailbox_id from, group_id group, mailbox_id to) {
+  if (auto r = erase_topic_state(txn_, tables_, segments_, to); !r) return r;
+  if (auto r = copy_topic_state(txn_, tables_, segments_, from, to); !r) return r;
+  return write_standing(group, to, {});
 }
 
 result<void> replica_transaction::write_messages(const mailbox_extract& one) {
@@ -71,7 +93,11 @@ result<void> replica_transaction::write_messages(const mailbox_extract& one) {
     if (auto r = write_block(*c, one.id, {begin, end}); !r) return r;
     begin = end;
   }
-  return {};
+  span_writer spans{txn_, tables_, erasures_};
+  for (const auto& each : one.messages) {
+    if (auto r = spans.add(one.id, each.at, each.bytes.size(), each.expires_at); !r) return r;
+  }
+  return spans.flush();
 }
 
 result<void> replica_transaction::write_block(cursor& messages, mailbox_id mailbox,
@@ -226,6 +252,7 @@ result<void> replica_transaction::erase_range(mailbox_id mailbox, sequence_range
     return key_under(mailbox.value, replica_key::count, at.value);
   };
   if (auto r = erase_notes(count_key(range.first), count_key(range.last)); !r) return r;
+  if (auto r = erase_stream_spans(txn_, tables_.stream_spans, mailbox, range); !r) return r;
   auto c = cursor::open(txn_.handle(), tables_.messages);
   if (!c) return c.error();
   const auto erased = erase_messages(*c, mailbox, range, erased_max_);

@@ -6,6 +6,7 @@
 
 #include "persist/replicas/group_succession.hpp"
 #include "persist/replicas/unwritten_group.hpp"
+#include "persist/segments/segment_writer.hpp"
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/replica_tables.hpp"
 
@@ -15,10 +16,11 @@ class replica_transaction {
 public:
   // Erases up to `erased_max` message records directly. The others become pending erasures.
   replica_transaction(write_transaction& txn, const store_tables& tables, pending_erasures& erasures,
-                      std::size_t erased_max) noexcept
-      : txn_{txn}, tables_{tables}, erasures_{erasures}, erased_max_{erased_max} {}
+                      segment_writer& segments, std::size_t erased_max) noexcept
+      : txn_{txn}, tables_{tables}, erasures_{erasures}, segments_{segments}, erased_max_{erased_max} {}
 
   [[nodiscard]] replica_tables read() const noexcept { return {txn_.handle(), tables_}; }
+  [[nodiscard]] segment_table segments() const noexcept { return {txn_.handle(), tables_.segments}; }
 
   // Writes everything in the extract except its index.
   result<void> write(const group_extract& content);
@@ -31,6 +33,15 @@ public:
   result<void> erase_actor(group_id group, std::string_view path, std::uint64_t first = 0,
                            std::uint64_t last = UINT64_MAX);
   result<void> erase_entries(std::string_view path, std::string_view from);
+  // `erase_mailbox` leaves segments alone, so that a copy can keep them.
+  result<void> drop_segment(mailbox_id partition, kafka::segment_name name) {
+    return segments_.drop(txn_, {partition, name});
+  }
+  result<void> drop_segments(mailbox_id partition) { return segments_.drop_all(txn_, partition); }
+  // Drops the segments that the extract drops, and writes nothing else of it.
+  result<void> write_drops(const group_extract& content);
+  // Gives the stored segments and records of `from` to a new mailbox of the group.
+  result<void> copy_partition(mailbox_id from, group_id group, mailbox_id to);
 
   // Moves up to `count_max` actors from a group to its successors. Returns true when the group has nothing
   // left, and the successors are at index 1. It is defined in group_succession.cpp.
@@ -64,6 +75,7 @@ private:
   write_transaction& txn_;
   const store_tables& tables_;
   pending_erasures& erasures_;
+  segment_writer& segments_;
   std::size_t erased_max_;
 };
 

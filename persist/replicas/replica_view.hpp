@@ -5,6 +5,7 @@
 #pragma once
 
 #include "persist/replicas/unwritten_group.hpp"
+#include "persist/segments/segment_scan.hpp"
 #include "persist/tables/message_record.hpp"
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/replica_tables.hpp"
@@ -16,8 +17,12 @@ struct store_snapshot {
   read_transaction txn;
   const store_tables& tables;
   const pending_erasures& erasures;
+  const std::filesystem::path& directory;
 
   [[nodiscard]] replica_tables read() const noexcept { return {txn.handle(), tables}; }
+  [[nodiscard]] stored_segments segments() const noexcept {
+    return {txn.handle(), tables.segments, directory};
+  }
 };
 
 class replica_view {
@@ -32,8 +37,10 @@ public:
         is_dropped_{unwritten.delta.dropped_by != 0} {}
 
   [[nodiscard]] result<void> each_message(sequence_range where, const visitor& visit) const;
-  [[nodiscard]] result<void> each_outline(sequence up_to,
+  [[nodiscard]] result<void> each_outline(sequence_range where,
                                           const std::function<void(const message_outline&)>& visit) const;
+  // Returns the spans of a stream that can be counted in place of their messages.
+  [[nodiscard]] result<std::vector<stream_segment>> spans(sequence up_to) const;
   [[nodiscard]] result<sequence> used() const;
   // May include the counts of messages that were erased.
   [[nodiscard]] result<std::map<sequence, past_deliveries::returned_message>> counts(

@@ -1,6 +1,8 @@
 #include "persist/replicas/replica_writer.hpp"
 
 #include "mailbox/queue/parcel_record.hpp"
+#include "persist/replicas/kept_content.hpp"
+#include "persist/replicas/missing_spans.hpp"
 #include "persist/store.hpp"
 
 #include <algorithm>
@@ -46,8 +48,12 @@ result<change_serial> replica_writer::carry_out(group_id group, std::uint64_t in
 
 // The caller holds the mutex.
 void replica_writer::count_waiting() {
-  std::size_t all = 0;
-  for (const auto& [id, group] : groups_) all += group.size();
+  std::size_t all = 0, logs = 0;
+  for (const auto& [id, group] : groups_) {
+    all += group.size();
+    logs += group.log_size();
+  }
+  waiting_log_size_.store(logs, std::memory_order_relaxed);
   waiting_size_.store(all, std::memory_order_relaxed);
 }
 
@@ -77,10 +83,26 @@ result<store_snapshot> replica_writer::snapshot(const std::function<void(const g
   if (look) look(groups_);
   auto txn = read_transaction::begin(store_.environment_.get());
   if (!txn) return txn.error();
-  return store_snapshot{std::move(*txn), store_.tables_, store_.erasures_};
+  return store_snapshot{std::move(*txn), store_.tables_, store_.erasures_, store_.settings_.directory};
+}
+
+// A stream works without spans, so a full disk or damage is left to later writes and reads to report.
+std::uint64_t replica_writer::complete_spans() {
+  const auto missing = [this]() -> result<missing_spans> {
+    const auto stored = snapshot();
+    if (!stored) return stored.error();
+    const auto indices = stored->read().indices();
+    return indices && !indices->empty() ? find_missing_spans(*stored) : missing_spans{};
+  }();
+  if (!missing) return 0;
+  for (const auto& [stream, spans] : missing->by_stream) {
+    if (!store_.add_stream_spans(stream, spans)) break;
+  }
+  return missing->streams_size;
 }
 
 result<void> replica_writer::open() {
+  const auto streams_size = complete_spans();
   const auto stored = snapshot();
   if (!stored) return stored.error();
   const auto indices = stored->read().indices();
@@ -92,8 +114,11 @@ result<void> replica_writer::open() {
   // The start passes replicas over, and the first lead would get their pages from the disk one by one.
   whole_file_.reset();
   constexpr std::uint64_t small_file = std::uint64_t{8} << 20;
+  // A leader needs only the spans of a stream.
+  const bool has_mostly_streams =
+      2 * streams_size > size_of_table(stored->txn.handle(), stored->tables.messages);
   if (is_used_ && store_.space(false).file_size > small_file)
-    whole_file_.emplace(store_.settings_.directory, store_.settings_.read_ahead_max);
+    whole_file_.emplace(store_.settings_.directory, has_mostly_streams ? 0 : store_.settings_.read_ahead_max);
   return {};
 }
 
@@ -102,7 +127,7 @@ result<void> replica_writer::write(const filler& fill, std::optional<std::uint64
   const auto attempt = [&](std::size_t erased_max) {
     return store_.write([&](write_transaction& txn) -> result<void> {
       const auto before = growth_max ? size_of_tables(txn.handle()) : 0;
-      replica_transaction into{txn, store_.tables_, store_.erasures_, erased_max};
+      replica_transaction into{txn, store_.tables_, store_.erasures_, *store_.segments_, erased_max};
       if (auto r = fill(into); !r) return r;
       if (growth_max && size_of_tables(txn.handle()) > before + *growth_max)
         return overloaded("the disk is nearly full");
@@ -195,12 +220,25 @@ result<void> replica_writer::flush_without_room() {
   auto extracts = extract(0);
   if (auto written = write_extracts(extracts, store_.room_.left_for_others()); !found_no_room(written))
     return written;
+  // Segments are dropped ahead of the appends that wait for their space.
+  const auto drop = [&](replica_transaction& txn) -> result<void> {
+    for (const auto& one : extracts) {
+      if (auto r = txn.write_drops(one); !r) return r;
+    }
+    return {};
+  };
+  if (auto written = write(drop); !written && !found_no_room(written)) return written;
+  if (std::erase_if(extracts, [](const group_extract& one) { return one.log_size != 0; }) != 0) {
+    if (auto written = write_extracts(extracts, store_.room_.left_for_others()); !found_no_room(written))
+      return written;
+  }
   std::erase_if(extracts, [](const group_extract& one) { return !one.turns.empty(); });
   return write_extracts(extracts, {});
 }
 
 void replica_writer::take_room(std::uint64_t margin) {
-  is_short_ = !store_.has_room_for(std::max<std::uint64_t>(margin, 2 * waiting_size())) || lacked_room_;
+  is_short_ = !store_.has_room_for(std::max<std::uint64_t>(margin, 2 * waiting_size())) || lacked_room_ ||
+              (store_.has_segments() && store_.space(false).disk_free < margin);
 }
 
 result<void> replica_writer::serve_backups() {
@@ -234,6 +272,7 @@ result<void> replica_writer::write_slice(group_id group, std::shared_ptr<const s
   // A slice that takes no more than it frees is written on a full disk, too.
   std::optional<std::uint64_t> growth_max;
   if (is_short_of_room() || !store_.has_room_for(growth_by({&whole, 1}))) growth_max = 0;
+  if (growth_max && whole.log_size != 0) return overloaded("the disk is nearly full");
   const auto fill = [&, index = stored_index(group)](replica_transaction& txn) {
     if (auto r = erase_group_range(txn, group, from, to); !r) return r;
     if (auto r = txn.write(whole); !r) return r;
@@ -249,6 +288,26 @@ result<void> replica_writer::restart_at(group_id group, std::uint64_t index, con
   groups_.insert_or_assign(group, unwritten_group{index});
   count_waiting();
   return {};
+}
+
+result<std::string> replica_writer::begin_copy(group_id group, const segment_audit* audit) {
+  // The check after a rebuild leaves out replicas in the middle of a copy.
+  const bool is_suspect = scrub_.damaged_groups().contains(group) ||
+                          (!scrub_.rebuilt_because.empty() && stored_index(group) == 0);
+  const segment_audit nothing_intact;
+  if (audit == nullptr && is_suspect) audit = &nothing_intact;
+  const auto before = snapshot();
+  if (!before) return before.error();
+  std::string kept;
+  const auto cleared = restart_at(group, 0, [&](replica_transaction& txn) -> result<void> {
+    auto described = clear_for_copy(txn, *before, group, audit);
+    if (!described) return described.error();
+    kept = std::move(*described);
+    return txn.write_index(group, 0);
+  });
+  if (!cleared) return cleared.error();
+  scrub_.forget(group);
+  return kept;
 }
 
 result<void> replica_writer::end_copy(group_id group, std::uint64_t index) {
@@ -272,6 +331,10 @@ result<void> replica_writer::erase(group_id group) {
 }
 
 result<void> replica_writer::write_out(group_id group) { return write_if_room(extract(UINT64_MAX, group)); }
+
+result<void> replica_writer::copy_partition(mailbox_id from, group_id group, mailbox_id to) {
+  return write([&](replica_transaction& txn) { return txn.copy_partition(from, group, to); });
+}
 
 result<bool> replica_writer::pass_on(const group_succession& plan) {
   // This many take the committer about 10 ms, for which other groups wait.

@@ -30,6 +30,8 @@ struct flush_report {
   bool has_more = false, lacked_room = false;
 };
 
+class segment_audit;
+
 class replica_writer {
 public:
   using group_map = std::map<group_id, unwritten_group>;
@@ -46,6 +48,10 @@ public:
   // The bytes of memory that a flush can free.
   [[nodiscard]] std::size_t waiting_size() const noexcept {
     return waiting_size_.load(std::memory_order_relaxed);
+  }
+  // The part of it that goes to segment files.
+  [[nodiscard]] std::size_t waiting_log_size() const noexcept {
+    return waiting_log_size_.load(std::memory_order_relaxed);
   }
   // The number of messages that were flushed to the tables since the start.
   [[nodiscard]] std::uint64_t written_count() const noexcept {
@@ -74,12 +80,16 @@ public:
   // Each of the following takes effect after the changes applied so far. No change may be applied to the
   // group while it runs. Fails with `refused` if the data is not a slice.
   result<void> write_slice(group_id group, std::shared_ptr<const std::string> data, std::int64_t clock_ahead);
+  // See `clear_for_copy`. A damaged replica keeps nothing without an audit.
+  result<std::string> begin_copy(group_id group, const segment_audit* audit = nullptr);
   result<void> end_copy(group_id group, std::uint64_t index);
   // Does nothing if the group has an index already.
   result<void> adopt(group_id group, std::span<const mailbox_id> mailboxes);
   result<void> erase(group_id group);
   // Writes all of the group's changes to the tables.
   result<void> write_out(group_id group);
+  // See `replica_transaction::copy_partition`.
+  result<void> copy_partition(mailbox_id from, group_id group, mailbox_id to);
   // Moves some of a group's actors to its successors. Call it until it returns true.
   result<bool> pass_on(const group_succession& plan);
   // Turns all replicas into ordinary queues and actors, for a standalone node. Call it before
@@ -106,6 +116,8 @@ private:
                                                    std::optional<group_id> only = {}) const;
   result<void> restart_at(group_id group, std::uint64_t index, const filler& fill);
   void count_waiting();
+  // Returns the size of all streams.
+  std::uint64_t complete_spans();
 
   store& store_;
   std::optional<read_ahead> whole_file_;
@@ -116,7 +128,7 @@ private:
   group_map groups_;
   change_serial last_serial_ = 0;
 
-  std::atomic<std::size_t> waiting_size_{0};
+  std::atomic<std::size_t> waiting_size_{0}, waiting_log_size_{0};
   std::atomic<std::uint64_t> written_count_{0};
   std::atomic<bool> is_used_{false}, is_short_{false};
   replica_scrub scrub_;  // declared last, because its thread reads the other members

@@ -29,6 +29,7 @@ void unwritten_group::add(std::uint64_t index, change_serial serial, decoded_cha
   for (auto& batch : change.batches) {
     add_messages(batch, serial, change.bytes);
     add_notes(batch, serial);
+    for (auto& log : batch.logs) add_log({std::move(log), change.bytes}, serial);
     add_turn(std::move(batch.with), serial);
   }
   for (const auto id : change.dropped) drop(id, serial);
@@ -78,6 +79,13 @@ void unwritten_group::add_notes(carried_batch& batch, change_serial serial) {
     notes_size_ += unwritten_item_size + one.value.size();
     touch(one.of, serial).delta.records[one.key] = std::move(one.value);
   }
+}
+
+void unwritten_group::add_log(unwritten_log log, change_serial serial) {
+  notes_size_ += sizeof log + log.dropped.size() * sizeof(kafka::segment_name);
+  for (const auto& one : log.appends) log_size_ += sizeof one + one.body.size();
+  auto& logs = touch(log.partition, serial).delta.logs;
+  logs.push_back(std::make_shared<const unwritten_log>(std::move(log)));
 }
 
 void unwritten_group::add_turn(atomic_writes turn, change_serial serial) {
@@ -132,6 +140,7 @@ group_extract unwritten_group::extract(group_id group, change_serial last) const
   const auto younger = held_.upper_bound(last);
   group_extract out{group, younger == held_.end() ? carried_ : younger->second.index_before};
   out.notes_size = notes_size_;
+  out.log_size = log_size_;
   for (const auto& [serial, turn] : turns_) {
     if (turn) out.turns.push_back(turn);
   }
@@ -152,6 +161,7 @@ group_extract unwritten_group::extract(group_id group, change_serial last) const
 void unwritten_group::on_written(const group_extract& written) {
   stored_ = written.index;
   notes_size_ -= written.notes_size;
+  log_size_ -= written.log_size;
   const auto turn_count = written.turns.size() + written.superseded_count;
   turns_.erase(turns_.begin(), turns_.begin() + static_cast<std::ptrdiff_t>(turn_count));
   first_turn_ += turn_count;
@@ -170,6 +180,7 @@ void unwritten_group::on_written(const group_extract& written) {
     erase_equal_items(delta.counts, one.delta.counts);
     erase_equal_items(delta.records, one.delta.records);
     delta.bin.erase(delta.bin.begin(), delta.bin.begin() + std::ssize(one.delta.bin));
+    delta.logs.erase(delta.logs.begin(), delta.logs.begin() + std::ssize(one.delta.logs));
     if (delta.changed_by != one.delta.changed_by) continue;
     delta.changed_by = 0;
     if (messages.empty()) mailboxes_.erase(one.id);

@@ -30,6 +30,10 @@ struct unwritten_message {
   std::shared_ptr<const std::string> change;
 };
 
+struct unwritten_log : log_change {
+  std::shared_ptr<const std::string> change;  // contains the bodies
+};
+
 // How a mailbox differs from the tables, apart from its unwritten messages. The fields apply in declaration
 // order.
 struct mailbox_delta {
@@ -42,6 +46,7 @@ struct mailbox_delta {
   std::map<sequence, past_deliveries::returned_message> counts{};
   std::map<std::string, std::string, std::less<>> records{};
   std::vector<std::variant<trash_entry, trash_id>> bin{};  // adds a part, or removes an entry
+  std::vector<std::shared_ptr<const unwritten_log>> logs{};
 };
 
 struct mailbox_extract {
@@ -58,6 +63,7 @@ struct group_extract {
   std::vector<mailbox_extract> mailboxes{};
   std::size_t notes_size = 0;
   std::size_t superseded_count = 0;  // turns that are left out, because a later one replaces their state
+  std::size_t log_size = 0;          // 0 if it appends to no segment
 };
 
 class unwritten_group {
@@ -80,11 +86,14 @@ public:
   void on_written(const group_extract& written);
 
   [[nodiscard]] std::uint64_t stored_index() const noexcept { return stored_; }
+  [[nodiscard]] std::uint64_t applied_index() const noexcept { return carried_; }
   [[nodiscard]] bool empty() const noexcept {
     return stored_ == carried_ && mailboxes_.empty() && turns_.empty();
   }
   // The approximate memory use in bytes.
-  [[nodiscard]] std::size_t size() const noexcept { return held_size_ + notes_size_; }
+  [[nodiscard]] std::size_t size() const noexcept { return held_size_ + notes_size_ + log_size_; }
+  // The part of it that goes to segment files.
+  [[nodiscard]] std::size_t log_size() const noexcept { return log_size_; }
   // Returns true if a change up to `last` has unwritten states, timers or events.
   [[nodiscard]] bool has_turns_up_to(change_serial last) const noexcept {
     return !turns_.empty() && turns_.front().first <= last;
@@ -99,6 +108,7 @@ private:
   void add_messages(const carried_batch& batch, change_serial serial,
                     const std::shared_ptr<const std::string>& bytes);
   void add_notes(carried_batch& batch, change_serial serial);
+  void add_log(unwritten_log log, change_serial serial);
   void add_turn(atomic_writes turn, change_serial serial);
   void erase_messages(changed_mailbox& its, sequence_range range);
   void drop(mailbox_id id, change_serial serial);
@@ -110,7 +120,7 @@ private:
   std::deque<std::pair<change_serial, std::shared_ptr<const atomic_writes>>> turns_;  // null if superseded
   std::uint64_t first_turn_ = 0;             // the number of the first of `turns_`
   string_map<std::uint64_t> latest_states_;  // maps a path to the number of the turn that `find_state` reads
-  std::size_t held_size_ = 0, notes_size_ = 0;
+  std::size_t held_size_ = 0, notes_size_ = 0, log_size_ = 0;
 };
 
 }  // namespace posthorn

@@ -36,6 +36,8 @@ static_assert(sizeof(entry_header) == 24);
 constexpr std::uint32_t transient_flag = 1, repeated_flag = 2;
 // A section with this count of messages contains the state of an actor.
 constexpr std::uint32_t state_section = UINT32_MAX;
+// With this one, it contains `logged_batches::topics`, and its second count is their size.
+constexpr std::uint32_t topics_section = UINT32_MAX - 1;
 
 constexpr std::size_t up_to_sector(std::size_t size) noexcept {
   return (size + commit_log::sector - 1) / commit_log::sector * commit_log::sector;
@@ -100,6 +102,10 @@ public:
     put_sized(as_text(now.state));
     for (const auto& question : now.questions) put_sized(question);
   }
+  void add_topics(std::string_view change) {
+    begin_section({}, topics_section, change.size());
+    out_ += change;
+  }
   [[nodiscard]] std::uint32_t section_count() const noexcept { return section_count_; }
 
 private:
@@ -132,7 +138,7 @@ private:
   std::uint32_t section_count_ = 0, envelope_count_ = 0;
 };
 
-void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
+void encode_entry(std::span<const mailbox_write> mailboxes, std::string_view topics, std::string& out) {
   const auto count_at = out.size();
   put_number(out, std::uint32_t{0});
   entry_writer sections{out};
@@ -142,6 +148,7 @@ void encode_entry(std::span<const mailbox_write> mailboxes, std::string& out) {
     for (const auto& sent : m.with->transfers) sections.add(sent);
     for (const auto& state : m.with->states) sections.add(state.now);
   }
+  if (!topics.empty()) sections.add_topics(topics);
   const auto count = sections.section_count();
   std::memcpy(out.data() + count_at, &count, sizeof count);
 }
@@ -185,6 +192,9 @@ result<logged_batches> decode_entry(std::span<const std::byte> entry) {
       const auto& state = out.states.emplace_back(decode_logged_state(in, mailbox, erasures));
       if (!check_actor_path(state.path) || mailbox == mailbox_id{})
         return corrupted("an entry of the log has a state without a valid actor");
+      appends = erasures = 0;
+    } else if (appends == topics_section) {
+      out.topics = as_text(in.take(erasures));
       appends = erasures = 0;
     }
     for (; appends > 0 && in.is_sound(); --appends) {
@@ -313,10 +323,10 @@ bool commit_log::write_entry(std::size_t size) {
 }
 
 bool commit_log::write(std::span<const mailbox_write> mailboxes,
-                       const std::function<void(std::string_view)>& at_point) {
+                       const std::function<void(std::string_view)>& at_point, std::string_view topics) {
   entry_header header{0, epoch_, count_ + 1, 0};
   entry_.assign(sizeof header, '\0');
-  encode_entry(mailboxes, entry_);
+  encode_entry(mailboxes, topics, entry_);
   pad_entry(mailboxes.empty() ? mailbox_id{} : mailboxes.front().mailbox, entry_);
   const auto taken = up_to_sector(entry_.size());
   if (taken > size_ - end_) return false;

@@ -56,7 +56,8 @@ public:
   // log is full or the disk failed; the caller then writes to the tables instead.
   // `at_point` may be empty: see store_settings.
   [[nodiscard]] bool write(std::span<const mailbox_write> mailboxes,
-                           const std::function<void(std::string_view)>& at_point);
+                           const std::function<void(std::string_view)>& at_point,
+                           std::string_view topics = {});
 
   // The disk latency of each entry. May be read from any thread.
   [[nodiscard]] const duration_counts& sync_times() const noexcept { return sync_times_; }
@@ -88,6 +89,7 @@ struct logged_batches : std::vector<std::pair<mailbox_id, journal_batch>> {
   using vector::vector;
 
   std::vector<actor_state> states;
+  std::string topics;  // appends to segments, and records: an encoded `group_change`, or empty
 };
 
 // Parses a log's content, and returns the entries of `epoch` in order. Fails with `corrupted` if an entry

@@ -2,9 +2,11 @@
 
 #include "persist/lmdb/keys.hpp"
 #include "persist/lmdb/record.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/definitions.hpp"
 #include "persist/tables/message_record.hpp"
 #include "persist/tables/replica_tables.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
 #include <variant>
@@ -46,6 +48,21 @@ result<void> put_appends(cursor& messages, const mailbox_write& write) {
   return {};
 }
 
+result<void> put_spans_of(span_writer spans, const mailbox_write& write) {
+  if (write.batch != nullptr && !write.without_appends) {
+    for (const auto& a : write.batch->appends) {
+      if (a.transient) continue;
+      if (auto r = spans.add(write.mailbox, a.at, a.message->bytes().size(), a.expires_at); !r) return r;
+    }
+  }
+  if (write.with != nullptr) {
+    for (const auto& t : write.with->transfers) {
+      if (auto r = spans.add(t.to, t.at, t.message->bytes().size(), t.expires_at); !r) return r;
+    }
+  }
+  return spans.flush();
+}
+
 }  // namespace
 
 result<void> commit_writer::write(const commit_request& request) {
@@ -59,6 +76,7 @@ result<void> commit_writer::write(const commit_request& request) {
   reached("commit.messages_written");
   if (auto r = write_actors(request.mailboxes); !r) return r;
   reached("commit.actors_written");
+  if (auto r = write_partitions(request.mailboxes); !r) return r;
   if (auto r = write_erasures(request.mailboxes); !r) return r;
   if (auto r = tables_.events.write(txn_, request.events); !r) return r;
   reached("commit.all_written");
@@ -128,6 +146,7 @@ result<void> commit_writer::write_change(const std::string&, const queue_removed
   if (!standing) return standing.error();
   // Only its group's log erases a replica.
   if (standing->group != group_id{}) return {};
+  if (is_topic_mailbox(queue)) removed_partitions_.push_back(queue.id);
   if (change.into_bin) return queue.durable ? tables_.bin.write(txn_, *change.into_bin) : result<void>{};
   if (auto r = tables_.bin.erase(txn_, queue.id); !r) return r;
   return erase_removed(queue.id);
@@ -180,6 +199,7 @@ result<void> commit_writer::write_messages(mailbox_writes mailboxes) {
         if (!written) return written;
       }
     }
+    if (auto r = put_spans_of({txn_, tables_, erasures_}, m); !r) return r;
   }
   return {};
 }
@@ -202,9 +222,25 @@ result<void> commit_writer::write_actors(mailbox_writes mailboxes) {
       if (auto r = erasures_.add_mailbox(txn_, s.now.mailbox); !r) return r;
       if (auto r = note_removed_actor(txn_, tables_.meta, s.now.mailbox); !r) return r;
     }
+    if (m.is_removed) continue;
     for (const auto& one : m.with->records) {
       if (auto r = put_mailbox_record(txn_, tables_, one); !r) return r;
     }
+  }
+  return {};
+}
+
+result<void> commit_writer::write_partitions(mailbox_writes mailboxes) {
+  for (const auto& m : mailboxes) {
+    if (m.with == nullptr || m.is_removed) continue;
+    auto checksums = m.log_checksums;
+    for (const auto& log : m.with->logs) {
+      if (auto r = segments_.apply(txn_, change_of(log), checksums); !r) return r;
+      if (!checksums.empty()) checksums = checksums.subspan(log.appends.size());
+    }
+  }
+  for (const auto id : std::exchange(removed_partitions_, {})) {
+    if (auto r = erase_topic_state(txn_, tables_, segments_, id); !r) return r;
   }
   return {};
 }
@@ -226,6 +262,7 @@ result<void> commit_writer::write_erasures(mailbox_writes mailboxes) {
 result<void> commit_writer::erase_range(cursor& messages, mailbox_id mailbox, sequence_range range) {
   const bool is_wide = range.last.value - range.first.value >= wide_erasure_min;
   if (is_wide || erased_max_ == 0) return erasures_.add(txn_, mailbox, range);
+  if (auto r = erase_stream_spans(txn_, tables_.stream_spans, mailbox, range); !r) return r;
   const auto erased = erase_messages(messages, mailbox, range, erased_max_);
   if (!erased) return erased.error();
   erased_max_ -= erased->count;

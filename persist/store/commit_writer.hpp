@@ -5,6 +5,7 @@
 
 #include "base/result.hpp"
 #include "persist/lmdb/transaction.hpp"
+#include "persist/segments/segment_writer.hpp"
 #include "persist/tables/commit_request.hpp"
 #include "persist/tables/pending_erasures.hpp"
 #include "persist/tables/store_tables.hpp"
@@ -22,8 +23,14 @@ public:
   // `erased_max`: how many records it erases itself. All others become pending erasures. `at_point` may be empty: see
   // store_settings.
   commit_writer(write_transaction& txn, const store_tables& tables, pending_erasures& erasures,
-                std::size_t erased_max, const std::function<void(std::string_view)>& at_point) noexcept
-      : txn_{txn}, tables_{tables}, erasures_{erasures}, erased_max_{erased_max}, at_point_{at_point} {}
+                segment_writer& segments, std::size_t erased_max,
+                const std::function<void(std::string_view)>& at_point) noexcept
+      : txn_{txn},
+        tables_{tables},
+        erasures_{erasures},
+        segments_{segments},
+        erased_max_{erased_max},
+        at_point_{at_point} {}
 
   result<void> write(const commit_request& request);
 
@@ -43,6 +50,7 @@ private:
   result<void> write_parts(std::span<const part_write> parts);
   result<void> write_messages(mailbox_writes mailboxes);
   result<void> write_actors(mailbox_writes mailboxes);
+  result<void> write_partitions(mailbox_writes mailboxes);
   result<void> write_erasures(mailbox_writes mailboxes);
   result<void> erase_range(cursor& messages, mailbox_id mailbox, sequence_range range);
 
@@ -54,6 +62,8 @@ private:
   write_transaction& txn_;
   const store_tables& tables_;
   pending_erasures& erasures_;
+  segment_writer& segments_;
+  std::vector<mailbox_id> removed_partitions_;  // also coordinators; they are erased after the batches
   std::size_t erased_max_;
   std::span<const mailbox_id> erased_later_;  // of the topology that is being written
   const std::function<void(std::string_view)>& at_point_;

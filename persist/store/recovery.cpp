@@ -41,6 +41,7 @@ result<recovered_store> store::recover() {
   if (auto r = erase_unfinished(remains.unfinished, tell_progress); !r) return r.error();
   if (auto r = restore_deliveries(std::move(remains.deliveries), out); !r) return r.error();
   if (auto r = add_ownerless(remains); !r) return r.error();
+  if (auto r = tidy_partitions(out); !r) return r.error();
   const auto in_transaction = [this](const auto& work) { return write(work); };
   if (auto r = recover_stream_gaps(settings_.directory, environment_.get(), tables_, in_transaction, out); !r)
     return r.error();

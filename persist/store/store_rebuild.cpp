@@ -5,6 +5,7 @@
 #include "persist/lmdb/file_system.hpp"
 #include "persist/lmdb/page_check.hpp"
 #include "persist/lmdb/store_room.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/replica_tables.hpp"
 
 #include <algorithm>
@@ -28,7 +29,8 @@ public:
   explicit rebuilt_file(MDB_env* environment) : environment_{environment} {}
 
   void add(const std::string& table, const cursor::item& item) {
-    if (state_) state_ = append(table, item);
+    // Spans could name lost messages, and are made again.
+    if (state_ && table != "stream_spans") state_ = append(table, item);
   }
 
   result<void> finish(const page_report& report) {
@@ -39,7 +41,7 @@ public:
     if (!missing) return missing.error();
     std::set<mailbox_id> lossy;
     for (const auto& one : report.damage) {
-      if (one.table == free_list_name) continue;
+      if (one.table == free_list_name || one.table == "stream_spans") continue;
       // If the outlines miss as many messages as the table has lost, they name all of them.
       if (one.table == "messages" && report.lost.at(one.table) == *missing) continue;
       if (auto r = add_mailboxes(one, lossy); !r) return r;
@@ -111,13 +113,24 @@ private:
     return count;
   }
 
+  // Returns true if these ids may include a partition or coordinator that has no replicas.
+  bool has_unreplicated_topic(std::uint64_t first, std::uint64_t last) {
+    const auto queues = mailboxes_in(txn_->handle(), tables_.queues);
+    return !queues || std::ranges::any_of(*queues, [&](mailbox_id id) {
+      if (id.value < first || last < id.value) return false;
+      const auto queue = stored_queue(txn_->handle(), tables_, id);
+      return !queue || (*queue && is_topic_mailbox(**queue) && (*queue)->group == group_id{});
+    });
+  }
+
   // Adds the mailboxes that may have lost records by this damage, or fails unless all of them are replicated.
   result<void> add_mailboxes(const page_damage& one, std::set<mailbox_id>& into) {
     const auto id_in = [](const std::optional<std::string>& key, std::uint64_t otherwise) {
       return key && key->size() >= sizeof(std::uint64_t) ? id_key::read(as_key(*key)) : otherwise;
     };
     const auto first = id_in(one.first, 0), last = id_in(one.end, UINT64_MAX);
-    const bool has_only_replicas = one.table == "replica_notes";
+    const bool has_only_replicas =
+        (one.table == "replica_notes" || one.table == "segments") && !has_unreplicated_topic(first, last);
     if (!has_only_replicas && (one.table != "messages" || last - first > id_span_max))
       return may_be_only_copy(one.table);
     std::uint64_t count = 0;

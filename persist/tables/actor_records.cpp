@@ -91,6 +91,11 @@ result<void> check(const atomic_writes& writes) {
   for (const auto& e : writes.entries) {
     if (auto r = check_entry(e); !r) return r;
   }
+  for (const auto& log : writes.logs) {
+    for (const auto& one : log.appends) {
+      if (!one.batch.bytes) return refused("an append to a segment has no batch");
+    }
+  }
   for (const auto& u : writes.uses) {
     if (auto r = check_actor_path(u.path); !r) return r;
     if (u.mailbox == mailbox_id{}) return refused("actor " + u.path + " has no mailbox");

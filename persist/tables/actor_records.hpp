@@ -154,7 +154,7 @@ struct receipt {
   friend bool operator==(const receipt&, const receipt&) = default;
 };
 
-// A small value that belongs to a replicated mailbox, and is copied and erased with it. The store does not know what it means.
+// A value that belongs to a mailbox, and is copied and erased with it. The store does not know what it means.
 struct mailbox_record {
   mailbox_id of{};
   std::string key;    // up to 64 octets

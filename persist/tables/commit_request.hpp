@@ -25,6 +25,10 @@ struct mailbox_write {
   bool parts_are_there = false;
   // All of the batch is written but its new messages, for which there is no room.
   bool without_appends = false;
+  // The result of `store::write_ahead`, if the appends of `with->logs` are synced in their files already.
+  std::span<const std::uint64_t> log_checksums{};
+  // The partition or coordinator was deleted, so its logs and records are left out.
+  bool is_removed = false;
 };
 
 // The changes of one virtual host.

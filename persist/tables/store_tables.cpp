@@ -77,7 +77,8 @@ result<void> store_tables::open(write_transaction& txn) {
        {std::pair{"meta", &meta}, std::pair{"exchanges", &exchanges}, std::pair{"queues", &queues},
         std::pair{"bindings", &bindings}, std::pair{"messages", &messages}, std::pair{"groups", &groups},
         std::pair{"group_members", &group_members}, std::pair{"replicas", &replicas},
-        std::pair{"replica_notes", &replica_notes}}) {
+        std::pair{"replica_notes", &replica_notes}, std::pair{"stream_spans", &stream_spans},
+        std::pair{"segments", &segments}}) {
     if (auto r = check_lmdb(mdb_dbi_open(txn.handle(), name, MDB_CREATE, id), "opening a table"); !r)
       return r;
   }

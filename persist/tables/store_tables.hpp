@@ -21,12 +21,14 @@ namespace posthorn {
 
 // The version that this code writes. A store of a newer one is refused and left untouched. One of an older version is
 // raised to this one when it is opened.
-inline constexpr std::uint32_t store_version = 14;
+inline constexpr std::uint32_t store_version = 15;
 
 struct store_tables {
   table_id meta = 0, exchanges = 0, queues = 0, bindings = 0, messages = 0;
   table_id groups = 0, group_members = 0, replicas = 0,
            replica_notes = 0;  // persist/tables/replica_tables.hpp
+  table_id stream_spans = 0;   // persist/tables/stream_spans.hpp
+  table_id segments = 0;       // persist/segments/segment_table.hpp
   actor_tables actors;
   tree_event_table events;
   access_table access;
