@@ -1,5 +1,7 @@
 #include "broker/journal/batch_work.hpp"
 
+#include "persist/segments/segment_record.hpp"
+
 namespace posthorn {
 
 std::size_t work_of(const write_batch& b) noexcept {
@@ -16,8 +18,14 @@ std::size_t work_of(const write_batch& b) noexcept {
   for (const auto& s : with.states) work += commit_share::batch_work + s.now.state.size();
   for (const auto& e : with.events) work += commit_share::batch_work + e.bytes.size();
   for (const auto& e : with.entries) work += commit_share::batch_work + e.entry.value.size();
+  for (const auto& r : with.records) work += r.key.size() + r.value.size();
+  work += segment_growth_of(b);
   return work + commit_share::batch_work *
                     (with.timers.size() + with.prune_events.size() + with.uses.size() + with.seen.size());
+}
+
+std::size_t segment_growth_of(const write_batch& b) noexcept {
+  return b.with ? appended_size(b.with->writes.logs) : 0;
 }
 
 std::size_t part_count_of(const write_batch& b) noexcept {

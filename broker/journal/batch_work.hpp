@@ -17,6 +17,8 @@ namespace posthorn {
 inline constexpr std::uint64_t growth_of_record = 4096;
 
 [[nodiscard]] std::size_t work_of(const write_batch& b) noexcept;
+// The bytes that it appends to segment files. They are part of its work.
+[[nodiscard]] std::size_t segment_growth_of(const write_batch& b) noexcept;
 
 // visit(mailbox, sequence, envelope) for each message that a batch writes, always in the same order.
 template <class Visit>

@@ -9,10 +9,12 @@
 #include "broker/journal/commit_share.hpp"
 #include "broker/journal/disk_watch.hpp"
 #include "broker/journal/event_digest.hpp"
+#include "broker/journal/segment_thread.hpp"
 #include "broker/queues/outgoing.hpp"
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/vhost.hpp"
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 
 #include <pthread.h>
 
@@ -41,6 +43,12 @@ constexpr int waits_alone_max = 3;
 constexpr std::size_t brief_work_max = std::size_t{16} << 10;
 // The store counts as shared until nobody but one mailbox wrote for so long.
 constexpr auto sharing_is_over = std::chrono::milliseconds{100};
+// Appends to segments skip the segment thread up to these sizes, for one batch and for one commit. They then
+// share one sync of the store's log.
+constexpr std::size_t direct_append_max = std::size_t{48} << 10U,
+                      direct_appends_max = std::size_t{192} << 10U;
+// A deleted partition may still send a batch. It is remembered for this many checks of the disk.
+constexpr unsigned removed_checks_max = 600;
 
 }  // namespace
 
@@ -94,6 +102,8 @@ public:
     if (!finishing_) wait_for_company();
     take_in();
     if (!finishing_) return commit();
+    segments_.finish();
+    take_from_segments();
     do {
       commit(true);
     } while (!batches_.empty() && !no_room_);
@@ -104,7 +114,9 @@ public:
 
 private:
   struct waiting {
-    explicit waiting(write_batch&& b) : batch{std::move(b)}, work{work_of(batch)} {
+    explicit waiting(write_batch&& b, std::vector<std::uint64_t> written_ahead = {})
+        : batch{std::move(b)}, work{work_of(batch)}, checksums{std::move(written_ahead)} {
+      if (!checksums.empty()) work -= segment_growth_of(batch);
       if (work > commit_share::work_max) parts = part_count_of(batch);
     }
 
@@ -116,12 +128,32 @@ private:
     std::size_t work;  // that is left to do for it
     // The messages of a batch that is too large for one commit are written ahead of it, in so many parts.
     std::size_t parts = 0, parts_done = 0;
+    std::vector<std::uint64_t> checksums;  // see `mailbox_write::log_checksums`
   };
 
   void handle(write_batch& message) {
     if (node_.faults.confirm_before_commit && message.from) message.from->post(journal_written{});
+    const auto size = segment_growth_of(message);
+    if (size > direct_append_max || direct_size_ + size > direct_appends_max ||
+        segments_.has_batch_of(message.mailbox))
+      return segments_.write(std::move(message));
+    direct_size_ += size;
     batches_.push_back(waiting{std::move(message)});
   }
+
+  void take_from_segments() {
+    for (auto& [batch, checksums] : segments_.take_written()) {
+      if (checksums) {
+        batches_.push_back(waiting{std::move(batch), std::move(*checksums)});
+        continue;
+      }
+      stop_unless_room(checksums);
+      node_.counters.commit_failures->inc();
+      disk_.on_no_room();
+      give_back(std::move(batch));
+    }
+  }
+
   void handle(write_topology& message) { topologies_.push_back(std::move(message)); }
   void handle(write_access& message) { accesses_.push_back(std::move(message)); }
   void handle(record_event& message) {
@@ -249,11 +281,18 @@ private:
     }
     no_room_ = false;
     choose();
+    direct_size_ = 0;
+    std::uint64_t segment_growth = 0;
     std::vector<mailbox_write> writes;
     writes.reserve(writing_.size());
     for (auto& w : writing_) {
       auto& b = w.batch;
       writes.push_back({b.mailbox, &b.batch, b.with ? &b.with->writes : nullptr, w.parts != 0});
+      if (!b.with) continue;
+      segment_growth += segment_growth_of(b);
+      writes.back().log_checksums = w.checksums;
+      writes.back().is_removed = removed_partitions_.contains(b.mailbox);
+      if (writes.back().is_removed) node_.store.take_back(b.with->writes.logs);
     }
     std::vector<store::topology_write> topologies;
     topologies.reserve(topologies_.size());
@@ -275,7 +314,7 @@ private:
     note_sharing(begin);
     node_.reached("commit.begun");
     const auto growth = growth_now();
-    disk_.on_growth(growth);
+    disk_.on_growth(growth + segment_growth);
     const auto written = growth == 0 || node_.store.has_room_for(growth)
                              ? write(writes, topologies)
                              : result<void>{overloaded("the disk is nearly full: new messages must wait")};
@@ -332,6 +371,8 @@ private:
     for (const auto& t : topologies_) {
       for (const auto& change : t.changes) {
         const auto* removed = std::get_if<queue_removed>(&change);
+        if (removed != nullptr && is_topic_mailbox(*removed->queue))
+          removed_partitions_[removed->queue->id] = disk_check_count_;
         if (removed == nullptr || removed->into_bin) continue;
         for (auto& w : batches_) {
           if (w.batch.mailbox != removed->queue->id || !w.batch.from || w.batch.with) continue;
@@ -400,7 +441,7 @@ private:
       rest.appends = std::move(b.batch.appends);
       b.from->post(journal_unwritten{std::move(rest), true});
     } else {
-      std::int64_t bytes = 0;
+      auto bytes = static_cast<std::int64_t>(segment_growth_of(b));
       for (const auto& a : b.batch.appends) bytes += static_cast<std::int64_t>(a.message->bytes().size());
       node_.counters.bytes_written->inc(bytes);
       node_.counters.messages_written->inc(static_cast<std::int64_t>(b.batch.appends.size()));
@@ -421,6 +462,8 @@ private:
         for (const auto& s : with.states) growth += growth_of_record + s.now.state.size();
         for (const auto& e : with.events) growth += growth_of_record + e.bytes.size();
         for (const auto& e : with.entries) growth += growth_of_record + e.entry.value.size();
+        for (const auto& r : with.records) growth += 2 * (r.key.size() + r.value.size());
+        if (segment_growth_of(w.batch) != 0) growth += growth_of_record;
       }
     }
     for (const auto& w : batches_) {
@@ -448,6 +491,8 @@ private:
       w.parts_are_there = false;
       // That something was seen is written with what was seen, or a second try would be taken for a repetition.
       if (w.with != nullptr && !w.with->seen.empty() && !w.batch->appends.empty()) w = {};
+      if (w.with != nullptr && appended_size(w.with->logs) != 0) w = {};
+      w.is_removed = removed_partitions_.contains(w.mailbox);
     }
     const auto done = node_.store.relieve(writes);
     stop_unless_room(done);
@@ -459,7 +504,8 @@ private:
         continue;
       }
       // A turn that has to wait leaves everything as it was.
-      is_kept = is_kept && (b.batch.erasures.empty() || (b.with && b.with->writes.has_turn()));
+      is_kept = is_kept && (b.batch.erasures.empty() || (b.with && b.with->writes.has_turn()) ||
+                            segment_growth_of(b) != 0);
       give_back(std::move(b));
     }
     disk_.on_removals(is_kept);
@@ -476,6 +522,7 @@ private:
   }
 
   void give_back(write_batch&& b) {
+    if (b.with) node_.store.take_back(b.with->writes.logs);
     if (!b.from) {
       again_.push_back(waiting{std::move(b)});
     } else {
@@ -498,6 +545,7 @@ private:
   }
 
   void erase_pending_later() {
+    segments_.unlink_dropped();
     if (erasing_ || !node_.store.has_pending_erasures()) return;
     erasing_ = true;
     self_->send(self_, tick{erasure_tick});
@@ -528,6 +576,9 @@ private:
     self_->delayed_send(self_, is_seldom ? watch_interval_simulated : disk_watch_interval, tick{watch_tick});
     wake_deferred();  // Its timer may have ended with a predecessor.
     node_.store.forget_dead_readers();
+    ++disk_check_count_;
+    std::erase_if(removed_partitions_,
+                  [this](const auto& one) { return disk_check_count_ - one.second > removed_checks_max; });
     node_.publishes.look_around();
     node_.uploads.look_around(upload_looks_max);
     commit();  // what found no room before
@@ -587,6 +638,11 @@ private:
   bool is_wake_armed_ = false;  // a tick will call `wake_deferred`
   bool has_watch_failed_ = false;
   std::size_t erased_at_once_ = erasure_slice;
+  std::size_t direct_size_ = 0;  // bytes that have skipped the segment thread since the last commit
+  unsigned disk_check_count_ = 0;
+  std::map<mailbox_id, unsigned>
+      removed_partitions_;  // also coordinators; each has that count at its removal
+  segment_thread segments_{node_, [this] { take_from_segments(); }};
 };
 
 committer_port::committer_port(node_context& node) : state{std::make_unique<committer_logic>(node)} {}

@@ -48,7 +48,10 @@ bool disk_watch::is_short_of_room() const {
            space.room_in_map() < std::min(node_.disk_free_min, space.map_size / 20);
   };
   if (node_.store.replicas().writer().is_short_of_room()) return true;
-  return is_short(node_.store.space(false)) && is_short(node_.store.space(true));
+  const auto outside = node_.store.space(false);
+  // Segment files cannot use those pages.
+  if (outside.disk_free < node_.disk_free_min && node_.store.has_segments()) return true;
+  return is_short(outside) && is_short(node_.store.space(true));
 }
 
 void disk_watch::set_low(bool is_low) {

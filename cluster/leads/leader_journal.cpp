@@ -68,14 +68,14 @@ std::string leader_journal::change_of(std::span<const mailbox_write> writes,
 
 void leader_journal::write(write_batch batch) {
   const auto size = work_of(batch);
+  const bool has_bodies = !batch.batch.appends.empty() || segment_growth_of(batch) != 0;
   const auto is_alone = [this] {
     const std::lock_guard guard{mutex_};
     return waiting_.empty();
   };
-  auto change =
-      size > copied_size_max || (size >= encoded_early_min && !batch.batch.appends.empty() && is_alone())
-          ? change_of(std::array{write_of(batch)}, {})
-          : std::string{};
+  auto change = size > copied_size_max || (size >= encoded_early_min && has_bodies && is_alone())
+                    ? change_of(std::array{write_of(batch)}, {})
+                    : std::string{};
   std::unique_lock held{mutex_};
   if (is_over_) return;
   // A stream has to get a parcel before it shows later sequences of its own, or its readers would pass the parcel by. The courier
@@ -178,7 +178,7 @@ void leader_journal::submit_waiting() {
   }
 }
 
-// On a full disk, new messages and turns go back to their mailboxes, and what makes room is written.
+// On a full disk, new messages, turns and appends to segments go back to their mailboxes, and what makes room is written.
 void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mailbox_id> dropped) {
   const bool is_full = with_.groups.is_full(group_);
   std::vector<sent_batch> sent;
@@ -187,7 +187,7 @@ void leader_journal::submit(std::vector<waiting_batch> batches, std::vector<mail
   for (auto& waiting : batches) {
     auto& one = waiting.what;
     const bool goes_back = is_full && one.from;
-    if (goes_back && one.with && one.with->writes.has_turn()) {
+    if (goes_back && one.with && (one.with->writes.has_turn() || segment_growth_of(one) != 0)) {
       one.from->post(journal_unwritten{std::move(one.batch)});
       continue;
     }
