@@ -261,6 +261,7 @@ result<cluster_copy> back_up_cluster(const cluster_backup_request& request,
   cluster_copy out{static_cast<std::size_t>(std::count_if(members.begin(), members.end(),
                                                           [](const auto& one) { return one.has_snapshot; })),
                    moment->plan.group_count, 0, moment->spread, moment->plan.gaps};
+  (*merged)->expect(moment->definitions);
   if (auto r = fetch_all(*moment, **merged, request.rate_max, on_progress); !r) return r.error();
   out.message_count = (*merged)->message_count();
   if (auto r = request.on_fetched ? request.on_fetched(out) : result<void>{}; !r) return r.error();

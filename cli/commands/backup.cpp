@@ -15,6 +15,7 @@
 #include "persist/store/store_copy.hpp"
 #include "persist/tools/archive.hpp"
 #include "persist/tools/compaction.hpp"
+#include "persist/tools/segment_backup.hpp"
 
 #include <CLI/CLI.hpp>
 #include <boost/json/object.hpp>
@@ -51,10 +52,18 @@ struct backup_options {
   std::string note{};  // empty: the version and the time
 };
 
-std::uint64_t size_of_store(const fs::path& directory) {
+std::uint64_t size_of_data_file(const fs::path& directory) {
   std::error_code failed;
   const auto size = fs::file_size(directory / "data.mdb", failed);
   return failed ? 0 : size;
+}
+
+std::uint64_t size_of_store(const fs::path& directory) {
+  auto size = size_of_data_file(directory);
+  if (const auto segments = find_segment_files(directory)) {
+    for (const auto& one : *segments) size += one.size;
+  }
+  return size;
 }
 
 std::string note_of_now() {
@@ -176,6 +185,7 @@ result<cluster_copy> fetch_cluster(const command_context& context, const backup_
     const auto written = write_to_file({directory, options.to, options.rate_mib, false, note_of(*copy)}, {});
     if (!written) copy = written.error();
     for (const auto* name : {"data.mdb", "lock.mdb"}) fs::remove(directory / name, failed);
+    remove_segments(directory);
   }
   if (is_file) fs::remove(directory, failed);
   return copy;
@@ -229,7 +239,7 @@ result<void> check_place_for_store(const fs::path& directory, bool has_to_be_emp
   std::error_code failed;
   if (fs::exists(directory / "data.mdb", failed))
     return refused("there is already a store in " + directory.string() + ": choose another directory");
-  constexpr std::array harmless{"lost+found", "data.mdb.copying", "recent.log"};
+  constexpr std::array harmless{"lost+found", "data.mdb.copying", "recent.log", partitions_folder};
   constexpr std::array of_node{"cluster", "cluster-choice", "next-store"};
   for (fs::directory_iterator one{directory, failed}; !failed && one != fs::directory_iterator{};
        one.increment(failed)) {
@@ -276,7 +286,7 @@ exit_code restore_store(const command_context& context, const backup_options& op
 
 exit_code shrink_store(const command_context& context, const std::string& directory) {
   const damage_guard guard{"posthorn", directory};
-  const auto before = size_of_store(directory);
+  const auto before = size_of_data_file(directory);
   work_progress progress{context.err, "MiB", before >> 20, context.is_json};
   const auto begin = std::chrono::steady_clock::now();
   const auto size = compact_store(directory, [&](std::uint64_t written) { progress.show(written >> 20); });

@@ -37,6 +37,8 @@ std::string as_json(const verify_report& report) {
   out["bindings"] = report.bindings;
   out["messages"] = report.messages;
   out["message_bytes"] = report.message_bytes;
+  out["segments"] = report.segments;
+  out["segment_bytes"] = report.segment_bytes;
   out["actors"] = report.actors;
   out["timers"] = report.timers;
   out["actor_events"] = report.actor_events;
@@ -74,6 +76,10 @@ std::string as_text(const verify_report& report) {
   add("bindings", report.bindings);
   add("messages", report.messages);
   add("bytes", report.message_bytes, "in their bodies");
+  if (report.segments != 0) {
+    add("segments", report.segments, "files of topics");
+    add("segment bytes", report.segment_bytes);
+  }
   add("actors", report.actors, "with a durable state");
   add("timers", report.timers, "of durable actors");
   add("actor events", report.actor_events, "in their journals");

@@ -22,6 +22,11 @@ constexpr std::size_t answer_size_max = std::size_t{2} << 20;
 constexpr unsigned lease_looks_max = 50;
 constexpr std::chrono::milliseconds lease_look_interval{10};
 
+struct pinned_snapshot {
+  descriptor pin;  // keeps the files of its segments
+  store_snapshot tables;
+};
+
 // A snapshot is made in three steps, on two threads:
 //
 //   the cluster's   notes the groups whose lease this node has. So it has carried out all that they have confirmed.
@@ -64,6 +69,8 @@ private:
     const auto report = writer.flush();
     if (!report) return report.error();
     if (auto r = node_.store.empty_log(); !r) return r;
+    auto pin = pin_segments(node_.store.files().directory());
+    if (!pin) return pin.error();
     auto made = writer.snapshot();
     if (!made) return made.error();
     auto indices = made->read().indices();
@@ -71,7 +78,8 @@ private:
     // On a full disk the replicas are not whole, and this node hands its leads over.
     if (!report->lacked_room) indices_ = std::move(*indices);
     clock_ahead_ = node_.clock.date_of(0);
-    on_taken_({std::make_shared<const store_snapshot>(std::move(*made)), clock_ahead_});
+    const auto kept = std::make_shared<pinned_snapshot>(pinned_snapshot{std::move(*pin), std::move(*made)});
+    on_taken_({{kept, &kept->tables}, clock_ahead_});
     return {};
   }
 

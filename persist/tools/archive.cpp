@@ -3,6 +3,7 @@
 #include "persist/lmdb/file_system.hpp"
 #include "persist/store/commit_log.hpp"
 #include "persist/store/store_copy.hpp"
+#include "persist/tools/segment_backup.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -30,7 +31,7 @@ constexpr std::size_t greeting_size_max = 256;
 // The log is one piece, and is never larger than this.
 constexpr std::size_t piece_size_max = std::size_t{256} << 20;
 
-enum class piece_kind : char { log = 'l', tables = 't', end = 'e' };
+enum class piece_kind : char { log = 'l', tables = 't', segment = 's', end = 'e' };
 
 struct piece_head {
   piece_kind kind;
@@ -149,13 +150,18 @@ private:
 
 result<void> read_pieces(archive_reader& from, int log, int tables, const fs::path& to,
                          const std::function<void(std::uint64_t)>& on_progress) {
+  segment_restorer segments{to};
   for (;;) {
     const auto piece = from.next();
     if (!piece) return piece.error();
     const auto& [kind, octets] = *piece;
-    if (kind == piece_kind::end) return {};
-    if (kind != piece_kind::log && kind != piece_kind::tables) return from.damaged();
-    if (auto r = write_synced(kind == piece_kind::log ? log : tables, octets, to.string()); !r) return r;
+    if (kind == piece_kind::end) return segments.finish();
+    if (kind != piece_kind::log && kind != piece_kind::tables && kind != piece_kind::segment)
+      return from.damaged();
+    const auto written = kind == piece_kind::segment
+                             ? segments.add(octets)
+                             : write_synced(kind == piece_kind::log ? log : tables, octets, to.string());
+    if (!written) return written.error().code == errc::corrupted ? from.damaged() : written.error();
     if (on_progress) on_progress(from.size());
   }
 }
@@ -178,8 +184,12 @@ result<std::uint64_t> write_archive(const archive_request& request,
   log->resize(log_size(*log));
   if (auto r = out.write(piece_kind::log, *log); !r) return r.error();
   const auto take = [&](std::span<const std::byte> octets) { return out.write(piece_kind::tables, octets); };
-  if (const auto copied = copy_tables(request.from, request.rate_max, take, on_progress); !copied)
-    return copied;
+  const auto add = [&](std::span<const std::byte> chunk) { return out.write(piece_kind::segment, chunk); };
+  const auto pin = pin_segments(request.from);
+  if (!pin) return pin.error();
+  auto copied = copy_tables(request.from, request.rate_max, take, on_progress);
+  if (copied) copied = copy_segments(request.from, request.rate_max, add, on_progress, *copied);
+  if (!copied) return copied;
   if (auto r = out.end(); !r) return r.error();
   return out.size();
 }
@@ -215,6 +225,7 @@ result<restored> restore_archive(int from, const std::string& name, const fs::pa
   if (!done) {
     fs::remove(tables_path, failed);
     fs::remove(log_path, failed);
+    remove_segments(to);
     return done.error();
   }
   if (auto r = sync_directory(to); !r) return r.error();

@@ -3,6 +3,7 @@
 //   "posthorn backup 1 (0.9.0, 2026-12-23T20:41:05Z)\n"   the format, and a free-text note
 //   'l' u32 bytes      the store's log, in one piece
 //   't' u32 bytes      its tables, piece by piece
+//   's' u32 bytes      its segment files, chunk by chunk (segment_backup.hpp)
 //   'e' 8, checksum    XXH3 of everything before this piece
 //
 // Numbers are little endian. A truncated stream lacks the last piece, and is rejected.

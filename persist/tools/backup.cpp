@@ -3,6 +3,7 @@
 #include "persist/lmdb/file_system.hpp"
 #include "persist/store/commit_log.hpp"
 #include "persist/store/store_copy.hpp"
+#include "persist/tools/segment_backup.hpp"
 
 #include <fcntl.h>
 
@@ -32,7 +33,15 @@ result<std::uint64_t> copy_into(const fs::path& path, const backup_request& requ
     (void)::posix_fadvise(file.get(), 0, 0, POSIX_FADV_DONTNEED);
     return written;
   };
-  return copy_tables(request.from, request.rate_max, take, on_progress);
+  const auto pin = pin_segments(request.from);
+  if (!pin) return pin.error();
+  auto size = copy_tables(request.from, request.rate_max, take, on_progress);
+  if (!size || !request.with_segments) return size;
+  segment_restorer segments{request.to};
+  const auto add = [&segments](std::span<const std::byte> chunk) { return segments.add(chunk); };
+  size = copy_segments(request.from, request.rate_max, add, on_progress, *size);
+  if (auto r = size ? segments.finish() : result<void>{}; !r) return r.error();
+  return size;
 }
 
 }  // namespace
@@ -67,6 +76,7 @@ result<std::uint64_t> back_up(const backup_request& request,
   }
   if (!written) {
     fs::remove(aside, failed);
+    remove_segments(request.to);
     fs::remove(request.to / commit_log::file_name, failed);
     return written;
   }

@@ -25,7 +25,7 @@ result<std::uint64_t> compact_store(const std::filesystem::path& directory,
   if (!lock) return lock.error();
   std::error_code failed;
   fs::remove_all(aside, failed);  // an interrupted run leaves it behind
-  auto size = back_up({directory, aside}, on_progress);
+  auto size = back_up({.from = directory, .to = aside, .with_segments = false}, on_progress);
   if (size) {
     fs::permissions(aside / "data.mdb", static_cast<fs::perms>(found.st_mode) & fs::perms::all, failed);
     // LMDB's table of readers counts the transactions of the old file, and a backup that still runs would keep it alive.

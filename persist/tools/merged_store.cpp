@@ -5,8 +5,10 @@
 #include "persist/lmdb/file_system.hpp"
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/decoded_change.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 #include "persist/tables/definitions.hpp"
 #include "persist/tools/backup_pieces.hpp"
+#include "persist/tools/segment_backup.hpp"
 
 #include <deque>
 #include <system_error>
@@ -117,6 +119,14 @@ merged_store::~merged_store() {
   fs::remove(scratch_, ignored);
 }
 
+void merged_store::expect(const copied_definitions& all) {
+  for (const auto& [name, vhost] : all.vhosts) {
+    for (const auto& queue : vhost.queues) {
+      if (is_topic_mailbox(queue)) topic_mailboxes_.insert(queue.id);
+    }
+  }
+}
+
 result<void> merged_store::add(node_number from, std::int64_t clock_ahead, std::string_view part,
                                std::string data) {
   if (part == notes_part) return add_notes(data, clock_ahead);
@@ -163,6 +173,11 @@ result<void> merged_store::add_slice(std::optional<node_number> owner, std::stri
     for (const auto& record : std::exchange(one.with.records, {})) {
       if (auto kept = receipt_in_record(record.key, record.value)) add_receipt(std::move(*kept));
       if (const auto seen = seen_in_record(record, 0)) one.with.seen.push_back(*seen);
+      if (topic_mailboxes_.contains(record.of) && !is_record_of_raft_group(record.key, record.value))
+        one.with.records.push_back(record);
+    }
+    for (const auto& log : one.logs) {
+      if (topic_mailboxes_.contains(log.partition)) one.with.logs.push_back(log.to_write());
     }
     writes.push_back({is_renamed ? merged_outbox(*owner, one.mailbox) : one.mailbox, &batch, &one.with});
   }
@@ -196,6 +211,12 @@ result<void> merged_store::finish(const copied_definitions& all, const fs::path&
     return r;
   store_.reset();
   std::error_code failed;
+  if (const auto segments = scratch_ / growing_folder / partitions_folder; fs::exists(segments, failed)) {
+    remove_segments(directory);  // An interrupted backup may have left some.
+    fs::rename(segments, directory / partitions_folder, failed);
+    if (auto r = sync_directory(directory); !r) return r;
+  }
+  if (failed) return cannot_make(directory / partitions_folder, failed);
   fs::rename(scratch_ / growing_folder / growing_file, directory / "data.mdb", failed);
   if (failed) return cannot_make(directory / "data.mdb", failed);
   if (auto r = sync_directory(directory); !r) return r;

@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -37,6 +38,8 @@ public:
   merged_store(const merged_store&) = delete;
   merged_store& operator=(const merged_store&) = delete;
 
+  // Call this first, or partitions and coordinators lose their records.
+  void expect(const copied_definitions& all);
   // Adds a piece of any part except the definitions. Adding `clock_ahead` to a time of node `from` gives a
   // date.
   result<void> add(node_number from, std::int64_t clock_ahead, std::string_view part, std::string data);
@@ -58,6 +61,7 @@ private:
   const directory_lock lock_;
   std::unique_ptr<store> store_;
   std::map<std::pair<mailbox_id, node_number>, receipt> receipts_;
+  std::set<mailbox_id> topic_mailboxes_;
   std::uint64_t message_count_ = 0;
 };
 

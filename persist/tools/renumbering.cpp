@@ -1,9 +1,11 @@
 // The ids of a cluster's mailboxes name their homes. A store that founds another cluster gives them ids of its own first.
 #include "persist/lmdb/record.hpp"
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 #include "persist/store.hpp"
 #include "persist/store/restored_streams.hpp"
 #include "persist/tables/definitions.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <set>
 
@@ -30,7 +32,8 @@ result<void> put_sealed(write_transaction& txn, table_id table, std::span<const 
 
 class renumberer {
 public:
-  renumberer(const store_tables& tables, mailbox_id last) : tables_{tables}, last_{last} {}
+  renumberer(const store_tables& tables, segment_writer& segments, mailbox_id last)
+      : tables_{tables}, segments_{segments}, last_{last} {}
 
   // Gives the change that was cut off, if there is one.
   result<std::optional<id_change>> find_half_moved(MDB_txn* txn) {
@@ -110,6 +113,8 @@ private:
 
   // False: some are left. A reference to a shared message stays as it is, and so does that one's count.
   result<bool> move_messages(write_transaction& txn, id_change ids) {
+    if (auto r = erase_stream_spans(txn, tables_.stream_spans, ids.from, {{0}, sequence_end}); !r)
+      return r.error();
     auto c = cursor::open(txn.handle(), tables_.messages);
     if (!c) return c.error();
     std::vector<std::byte> value;
@@ -149,8 +154,9 @@ private:
   result<void> rename(write_transaction& txn, id_change ids) {
     constexpr std::size_t size_beside_messages = 256;
     moved_ += size_beside_messages;
-    for (const auto step : {&renumberer::rename_queue, &renumberer::rename_exchange,
-                            &renumberer::rename_actor, &renumberer::rename_notes, &renumberer::rename_gap}) {
+    for (const auto step :
+         {&renumberer::rename_queue, &renumberer::rename_exchange, &renumberer::rename_actor,
+          &renumberer::rename_notes, &renumberer::rename_gap, &renumberer::rename_partition}) {
       if (auto r = (this->*step)(txn, ids); !r) return r;
     }
     return txn.erase(tables_.meta, as_key(half_moved_key));
@@ -199,6 +205,12 @@ private:
     return write_stream_gap(txn, tables_, ids.to, *end);
   }
 
+  // Until the transaction commits, the files have both names.
+  result<void> rename_partition(write_transaction& txn, id_change ids) {
+    if (auto r = copy_topic_state(txn, tables_, segments_, ids.from, ids.to); !r) return r;
+    return erase_topic_state(txn, tables_, segments_, ids.from);
+  }
+
   result<void> rename_notes(write_transaction& txn, id_change ids) {
     auto parts = tables_.bin.read_parts(txn.handle(), ids.from);
     if (!parts) return parts.error();
@@ -214,6 +226,7 @@ private:
   }
 
   const store_tables& tables_;
+  segment_writer& segments_;
   mailbox_id last_;
   std::optional<id_change> under_way_;
   std::size_t moved_ = 0;     // octets, in this transaction
@@ -226,7 +239,7 @@ private:
 }  // namespace
 
 result<void> replica_writer::renumber(std::optional<mailbox_id> last_own) {
-  renumberer work{store_.tables_, last_own.value_or(mailbox_id{})};
+  renumberer work{store_.tables_, *store_.segments_, last_own.value_or(mailbox_id{})};
   {
     const auto txn = read_transaction::begin(store_.environment_.get());
     if (!txn) return txn.error();

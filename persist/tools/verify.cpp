@@ -1,5 +1,6 @@
 #include "persist/tools/verify.hpp"
 
+#include "mailbox/kafka/record_batch.hpp"
 #include "mailbox/message/envelope.hpp"
 #include "persist/lmdb/directory_lock.hpp"
 #include "persist/lmdb/environment.hpp"
@@ -8,6 +9,7 @@
 #include "persist/lmdb/record.hpp"
 #include "persist/lmdb/transaction.hpp"
 #include "persist/lmdb/trial_read.hpp"
+#include "persist/segments/segment_scan.hpp"
 #include "persist/store/commit_log.hpp"
 #include "persist/store/recent_changes.hpp"
 #include "persist/tables/access_table.hpp"
@@ -22,6 +24,7 @@
 #include "persist/tables/seen_table.hpp"
 #include "persist/tables/shared_bodies.hpp"
 #include "persist/tables/store_tables.hpp"
+#include "persist/tables/stream_spans.hpp"
 #include "persist/tables/trash_table.hpp"
 #include "persist/tables/tree_events.hpp"
 
@@ -81,7 +84,9 @@ public:
     read_receipts();
     read_replicas();
     read_messages();
+    read_stream_spans();
     compare_references();
+    read_segments();
     return std::move(report_);
   }
 
@@ -343,6 +348,20 @@ private:
     });
   }
 
+  void read_stream_spans() {
+    const auto messages = table("messages");
+    each("stream_spans", [&](const cursor::item& item) {
+      const auto span = stream_span_in(item);
+      if (!span) return problem("table stream_spans: a record is damaged");
+      const auto stream = message_key::mailbox_of(item.key);
+      for (auto at = span->first; at <= span->last; ++at.value) {
+        if (look_up(messages, message_key{stream, at}) && !covers(erasures_, stream, at)) continue;
+        return problem("table stream_spans: message " + std::to_string(at.value) + " of mailbox " +
+                       std::to_string(stream.value) + " is missing");
+      }
+    });
+  }
+
   void read_receipts() {
     each("receipts", [&](const cursor::item& item) {
       if (const auto r = read_receipt_record(item); !r) problem("table receipts: " + r.error().text);
@@ -444,6 +463,35 @@ private:
         ++summary->messages;
         summary->checksum =
             seed_of(summary->checksum ^ seed_of(mailbox, at)) ^ seed_of_key(r->message->bytes());
+      }
+    });
+  }
+
+  // A start removes the files and the bytes that the table does not record, so those are no damage.
+  void read_segments() {
+    const auto id = table("segments"), replicated = table("replicas");
+    if (!id) return;
+    const stored_segments stored{txn_, *id, directory_};
+    each("segments", [&](const cursor::item& item) {
+      const auto row = read_segment_row(item);
+      if (!row) return problem(row.error().text);
+      const auto partition = message_key::mailbox_of(item.key);
+      if (as_text(item.key) != segment_key(partition, segment_row::state, row->name)) {
+        if (const auto whole = stored.state_of(partition, row->name); whole && whole->size == 0)
+          problem("table segments: an index entry of mailbox " + std::to_string(partition.value) +
+                  " has no segment");
+        return;
+      }
+      ++report_.segments;
+      report_.segment_bytes += row->size;
+      segment_state checked;
+      if (auto r = stored.check(partition, *row, checked, UINT64_MAX, kafka::is_intact_batch); !r)
+        problem(r.error().text);
+      const id_key key{partition.value};
+      const auto standing = look_up(replicated, key).value_or(std::span<const std::byte>{});
+      if (const auto group = read_replica_record("replicas", {key, standing})) {
+        auto& checksum = report_.replicas[id_key::read(*group)].checksum;
+        checksum = seed_of(checksum ^ seed_of_key(item.key)) ^ row->checksum;
       }
     });
   }

@@ -18,7 +18,8 @@ namespace posthorn {
 // Two replicas that were stopped in order at the same index have the same count and checksum.
 struct replica_summary {
   std::uint64_t index = 0, messages = 0;
-  std::uint64_t checksum = 0;  // covers the mailbox, the sequence and the bytes of each message
+  std::uint64_t checksum =
+      0;  // covers the mailbox, the sequence and the bytes of each message, and all segments
 
   friend bool operator==(const replica_summary&, const replica_summary&) = default;
 };
@@ -38,8 +39,9 @@ struct verify_report {
   std::uint64_t logged = 0;        // commits that the next start takes out of the log
   std::map<std::uint64_t, replica_summary> replicas;  // by the number of their group
   std::uint64_t problem_count = 0;
-  std::vector<std::string> problems;  // the first hundred
-  std::uint64_t actor_entries = 0;    // of the maps and indexes of actors
+  std::vector<std::string> problems;              // the first hundred
+  std::uint64_t actor_entries = 0;                // of the maps and indexes of actors
+  std::uint64_t segments = 0, segment_bytes = 0;  // of partitions, without the batches in the log
 
   [[nodiscard]] bool clean() const noexcept { return problem_count == 0; }
 };
