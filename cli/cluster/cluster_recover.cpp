@@ -7,6 +7,7 @@
 #include "cli/cluster/recovery_note.hpp"
 #include "cli/cluster/standby.hpp"
 #include "cli/verb.hpp"
+#include "mailbox/routing/topic_definition.hpp"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -64,7 +65,8 @@ bool needs_new_cluster(const command_context& context, const recovery_order& giv
     const bool is_meant = given.is_for_actors
                               ? text_at(one, "name") == name ||
                                     std::count(kinds.begin(), kinds.end(), boost::json::value(name)) != 0
-                              : text_at(one, "vhost") == given.vhost && text_at(one, "queue") == name;
+                              : text_at(one, "vhost") == given.vhost &&
+                                    (text_at(one, "queue") == name || text_at(one, "topic") == name);
     return is_meant && std::count(survivors.begin(), survivors.end(), boost::json::value(given.from)) != 0;
   });
 }
@@ -103,11 +105,58 @@ exit_code recover_actors(const command_context& context, const recovery_order& g
   return exit_code::ok;
 }
 
+// Returns the partitions without a leader that the name means. A queue goes before a topic of the same name.
+boost::json::array stalled_partitions(const boost::json::value& now, const std::string& vhost,
+                                      std::string_view name) {
+  boost::json::array out;
+  for (const auto& one : items_at(now, "standing")) {
+    if (text_at(one, "vhost") != vhost) continue;
+    const bool is_named = text_at(one, "queue") == name;
+    if (is_named) out.clear();
+    if (is_named ? part(one, "topic").is_string() : text_at(one, "topic") == name)
+      out.push_back(part(one, "queue"));
+    if (is_named) break;
+  }
+  return out;
+}
+
+// The node may have replicas of only some, so a failure does not stop the others.
+exit_code recover_partitions(const command_context& context, const recovery_order& given,
+                             const boost::json::array& partitions) {
+  auto code = exit_code::ok;
+  boost::json::array recovered;
+  for (const auto& name : partitions) {
+    boost::json::object body{{"vhost", given.vhost}, {"queue", name}};
+    if (!given.from.empty()) body["node"] = given.from;
+    const auto done =
+        ask_about_recovery(context, {"POST", "/api/cluster/recover", boost::json::serialize(body)});
+    if (done) {
+      recovered.push_back(name);
+    } else {
+      code = context.fail(done.error());
+    }
+  }
+  if (context.is_json) {
+    (void)show_json(context, boost::json::object{{"recovered", recovered}});
+  } else if (!context.is_quiet && !recovered.empty()) {
+    context.out << "partitions that resume with the records that " << printable(given.from)
+                << " had: " << recovered.size() << " of " << partitions.size() << '\n';
+    if (!given.queue.starts_with(kafka::groups_topic))
+      context.out << "consumer groups are recovered in the same way, under the name " << kafka::groups_topic
+                  << '\n';
+  }
+  return code;
+}
+
 exit_code recover_a_queue(const command_context& context, const recovery_order& given) {
   if (!given.directory.empty()) return bring_in(context, given.directory, given.vhost, given.queue);
   if (given.queue.empty()) return show_recoveries(context);
   if (given.is_forced && needs_new_cluster(context, given)) return found_new_cluster(context, given);
   if (given.is_for_actors) return recover_actors(context, given);
+  if (const auto now = ask_about_recovery(context, {"GET", "/api/cluster/recover"})) {
+    if (const auto partitions = stalled_partitions(*now, given.vhost, given.queue); !partitions.empty())
+      return recover_partitions(context, given, partitions);
+  }
   boost::json::object body{{"vhost", given.vhost}, {"queue", given.queue}};
   if (!given.from.empty()) body["node"] = given.from;
   const auto done =

@@ -3,6 +3,8 @@
 #include "mailbox/message/field_table.hpp"
 #include "mailbox/queue/stream_gap.hpp"
 #include "persist/replicas/group_change.hpp"
+#include "persist/replicas/partition_salvage.hpp"
+#include "persist/segments/topic_mailboxes.hpp"
 
 #include <array>
 
@@ -10,7 +12,6 @@ namespace posthorn::cluster {
 
 namespace {
 
-constexpr const char* fill_note_key = "filled";
 constexpr std::size_t noted_ranges_max = 1024;
 constexpr std::chrono::milliseconds room_look_interval{10};
 
@@ -30,7 +31,7 @@ std::string text_of_note(fill_note note) {
 
 fill_note read_fill_note(const replicas& store, mailbox_id filled) {
   constexpr std::size_t pair_size = 16;
-  const auto text = store.record(filled, fill_note_key);
+  const auto text = store.record(filled, fill_record_key);
   if (!text || text->size() < pair_size) return {};
   const auto number_at = [octets = std::as_bytes(std::span{*text})](std::size_t offset) {
     return big_endian::load<std::uint64_t>(&octets[offset]);
@@ -59,8 +60,12 @@ void group_filler::go_on() {
   if (what_.into != group_id{} && (!with_->store.has_room() || with_->store.is_full()))
     return with_->network.after(room_look_interval, [self] { self->go_on(); });
   with_->node.to_committer(write_replicas{[self] {
-    if (const auto read = self->read_slice(); !read)
-      return self->with_->node.on_fatal("cannot read from the store: " + read.error().text);
+    const auto read = self->read_slice();
+    if (!read && read.error().code == errc::overloaded) {
+      return self->with_->back->post(
+          [self] { self->with_->network.after(std::chrono::seconds{1}, [self] { self->go_on(); }); });
+    }
+    if (!read) return self->with_->node.on_fatal("cannot read from the store: " + read.error().text);
     self->with_->back->post([self] { self->take(); });
   }});
 }
@@ -83,21 +88,29 @@ result<void> group_filler::read_slice() {
     of_log_ = std::move(*read);
   }
   const auto id = what_.sources.front().id;
+  atomic_writes with;
+  if (!reading_ && what_.sources.front().is_of_topic) {
+    auto rest = salvage_partition(with_->node.store, id, what_.into, what_.sources.front().into,
+                                  what_.end.changes, what_.end.last);
+    if (!rest) return rest.error();
+    with = std::move(*rest);
+  }
   if (!reading_) {
     auto opened = mailbox_salvage::open(store, id, std::move(of_log_->at(id)), what_.sources.front().taken);
-    if (!opened) return opened.error();
+    // Only the steps above can be repeated.
+    if (!opened) return corrupted(opened.error().text);
     reading_ = std::move(*opened);
     count_ = 0;
   }
   auto messages = reading_->next(store);
-  if (!messages) return messages.error();
+  if (!messages) return corrupted(messages.error().text);
   count_ += messages->size();
   if (count_ != 0) with_messages_.insert(id);
   const bool only_looks = what_.into == group_id{} && !what_.instead;
   if (what_.instead) {
     messages_ = std::move(*messages);
   } else if (!only_looks) {
-    change_ = change_of(std::move(*messages));
+    change_ = change_of(std::move(*messages), std::move(with));
   }
   if (reading_->is_done() || (only_looks && count_ != 0)) {
     reading_.reset();
@@ -106,18 +119,17 @@ result<void> group_filler::read_slice() {
   return {};
 }
 
-std::string group_filler::change_of(std::vector<loaded_message> messages) const {
+std::string group_filler::change_of(std::vector<loaded_message> messages, atomic_writes with) const {
   const auto& from = what_.sources.front();
   journal_batch batch;
   for (auto& one : messages)
     batch.appends.push_back({one.at, std::move(one.message), false, from.keeps_times ? one.expires_at : 0});
-  atomic_writes with;
   if (reading_->is_done()) {
     const auto used = reading_->used();
     with.uses.push_back(
         {{}, from.into, from.leaves_gap ? end_of_stream_gap(used, with_->node.clock.date()) : used});
-    with.records.push_back(
-        {from.into, fill_note_key, text_of_note({count_, what_.end.carried, reading_->committed()})});
+    with.records.push_back({from.into, std::string{fill_record_key},
+                            text_of_note({count_, what_.end.carried, reading_->committed()})});
   }
   const std::array writes{mailbox_write{from.into, &batch, &with}};
   return encoded({.mailboxes = writes, .clock_ahead = with_->node.clock.cluster_ahead()});

@@ -39,6 +39,7 @@ public:
     mailbox_id into{};
     bool keeps_times = false;  // otherwise no message expires
     bool leaves_gap = false;   // the sequences continue after a gap: mailbox/queue/stream_gap.hpp
+    bool is_of_topic = false;  // its segments and records are kept, too
   };
   // Called with the ids of the sources that have messages.
   using outcome = std::function<void(const std::set<mailbox_id>&)>;
@@ -60,7 +61,7 @@ private:
   void take();
   // These run on the committer's thread.
   result<void> read_slice();
-  [[nodiscard]] std::string change_of(std::vector<loaded_message> messages) const;
+  [[nodiscard]] std::string change_of(std::vector<loaded_message> messages, atomic_writes with) const;
 
   std::optional<parts> with_;
   order what_;

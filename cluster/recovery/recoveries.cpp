@@ -246,8 +246,14 @@ void recoveries::fill(const group_record& old, const group_record& made) {
   for (const auto& [id, into] : made.fills) {
     const auto& open = old.recoveries.at(id);
     const auto queue = into.is_successor ? replicated_queue(open.vhost, open.name) : nullptr;
-    sources.push_back(
-        {id, open.taken, into.id, into.is_successor, queue && declares_stream(queue->arguments)});
+    const bool is_of_topic = queue && queue->role != stream_role::plain;
+    sources.push_back({id, open.taken, into.id, into.is_successor, queue && declares_stream(queue->arguments),
+                       is_of_topic});
+    if (is_of_topic) {
+      say(level::warning, "partition " + in_quotes(open.name) + " in vhost " + in_quotes(open.vhost) +
+                              " is being recovered from this node's replica");
+      continue;
+    }
     news.emplace_back(
         into.id, described(open.vhost, open.name) +
                      (into.is_successor ? " is recovered from this node's replica, with "

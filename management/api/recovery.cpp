@@ -8,6 +8,7 @@
 #include "base/readable_text.hpp"
 #include "cluster/recovery/recovery_commands.hpp"
 #include "mailbox/message/field_table.hpp"
+#include "mailbox/routing/topic_definition.hpp"
 #include "management/api/groups.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
@@ -104,16 +105,18 @@ response list_recoveries(const call& asked) {
   take_leaders_word(now);
   json::array standing, open, actors;
   for (const auto& where : topologies_of(asked)) {
-    const auto add = [&](const std::string& name, group_id in) {
+    const auto add = [&](const std::string& name, group_id in, stream_role role = stream_role::plain) {
       const auto* const group = now.find(in);
       if (group == nullptr || group->leader) return;
       standing.push_back({{"vhost", text_of(where->vhost())},
                           {"queue", text_of(name)},
                           {"group", group->id.value},
                           {"survivors", list_of(survivors_of(*group))}});
+      if (role != stream_role::plain)
+        standing.back().as_object()["topic"] = text_of(kafka::topic_of_partition(name));
     };
     where->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor) add(queue->name, queue->group);
+      if (!queue->of_actor) add(queue->name, queue->group, queue->role);
     });
     where->for_each_exchange(
         [&](const exchange_state& one) { add(one.definition.name, one.definition.group); });
