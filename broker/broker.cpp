@@ -16,6 +16,7 @@
 #include "broker/former_member.hpp"
 #include "broker/health_history.hpp"
 #include "broker/journal/committer.hpp"
+#include "broker/kafka/reader_threads.hpp"
 #include "broker/load_history.hpp"
 #include "broker/node_events.hpp"
 #include "broker/node_totals.hpp"
@@ -84,11 +85,13 @@ struct broker::runtime {
         system{std::make_unique<caf::actor_system>(config)},
         context{*system, opened,
                 simulated == nullptr ? node_clock::source{} : [simulated] { return simulated->clocks(); }},
+        readers{simulated != nullptr ? 0 : std::clamp(threads, 4U, 16U)},
         bus{*system,
             {[this](const std::string& line) { context.log(node_context::severity::warning, line); },
              [this] { return context.clock.date(); }, [this] { return context.simulated != nullptr; }}} {
     context.unread = &unread;
     context.quotas = &quotas;
+    context.readers = &readers;
     if (simulated == nullptr) return;
     context.simulated = simulated;
     simulated->attach(*system);
@@ -99,6 +102,7 @@ struct broker::runtime {
   ~runtime() {
     load.reset();
     unread.stop();
+    readers.stop();
     root.reset();
     vhosts.reset();
     context.access.reset();
@@ -119,6 +123,7 @@ struct broker::runtime {
   queue_problems piles;
   quota_registry quotas;
   unread_queues unread{context};
+  reader_threads readers;
   event_bus bus;
   std::shared_ptr<supervisor> root;
   std::shared_ptr<supervisor> vhosts;
@@ -369,6 +374,7 @@ void broker::stop(std::string_view how) {
   if (!runtime_->root) return runtime_.reset();  // the start has failed before anything ran
   logins_->stop();
   runtime_->unread.stop();
+  runtime_->readers.stop();
   keep_event(runtime_->context, "node_stopped", "node", how);
   runtime_->context.stopping = true;
   runtime_->root->shut_down();

@@ -4,6 +4,8 @@
 #include "broker/access_registry.hpp"
 #include "broker/durable/actor_mailbox.hpp"
 #include "broker/durable/message_handler.hpp"
+#include "broker/kafka/coordinator.hpp"
+#include "broker/kafka/partition.hpp"
 #include "broker/queues/leadership_guard.hpp"
 #include "broker/queues/queue.hpp"
 #include "broker/queues/rebuild.hpp"
@@ -33,9 +35,15 @@ const child_spec queue_supervision{.name = "",
                                    .handler_limit = std::chrono::seconds{1},
                                    .budget = restart_intensity{1000, std::chrono::seconds{10}}};
 
+stream_role role_of_port(const queue_port& port) {
+  return port.rules()->stream.value_or(stream_rules{}).role;
+}
+
 std::unique_ptr<mailbox_logic> make_bare_logic(queue_port& port, const recovered_mailbox& recovered) {
   if (port.is_proxy()) return port.origin->node.others->make_outbox(port, recovered);
   if (port.exchange) return make_led_exchange_logic(port, recovered);
+  if (role_of_port(port) == stream_role::partition) return kafka::make_partition_logic(port, recovered);
+  if (role_of_port(port) == stream_role::coordinator) return kafka::make_coordinator_logic(port, recovered);
   return port.stream ? make_stream_logic(port, recovered) : make_queue_logic(port, recovered);
 }
 
@@ -222,8 +230,11 @@ std::shared_ptr<queue_port> add_queue(node_context& node, const std::shared_ptr<
   if (!node.is_home(queue.id)) make_proxy(*port);
   auto child = child_of(node, port, queue_supervision, queue.name, port->is_proxy() ? "outbox" : "queue");
   if (recovered.is_unread) port->state = when_read(*port, recovered, make_logic);
-  if (recovered.is_unread ||
-      (recovered.count == 0 && recovered.binned.empty() && (!port->rules()->expires || port->is_proxy()))) {
+  // Retention, feeds and the expiry of offsets go on without a client.
+  if (role_of_port(*port) != stream_role::plain && !port->is_proxy()) {
+    if (!port->state) port->state = make_logic(*port, recovered);
+  } else if (recovered.is_unread || (recovered.count == 0 && recovered.binned.empty() &&
+                                     (!port->rules()->expires || port->is_proxy()))) {
     port->is_wanted = false;
     child.is_wanted = [weak = std::weak_ptr<queue_port>{port}] {
       const auto alive = weak.lock();

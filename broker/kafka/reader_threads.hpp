@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -24,6 +25,8 @@ public:
   void post(std::function<void()> job);
   // Waits for the running jobs. All others are destroyed without being run, now and later.
   void stop();
+  // Returns null while an earlier result lives, which limits the memory for key maps.
+  [[nodiscard]] std::shared_ptr<void> reserve_compaction();
 
 private:
   void work();
@@ -33,6 +36,7 @@ private:
   std::condition_variable changed_;
   std::deque<std::function<void()>> jobs_;
   std::vector<std::jthread> threads_;
+  std::weak_ptr<void> compaction_;
   bool is_stopped_ = false;
 };
 

@@ -55,11 +55,12 @@ void write_parcels(const queue_port& queue, std::span<const recorded_parcel> par
 }
 
 // A stream that was deleted and declared again is read from its beginning.
-void resume_link(const queue_port& stream, consume& wanted) {
+void resume_link(const queue_port& stream, consume& wanted, std::optional<sequence> last) {
   const auto id = parcel_id_of_stream(stream);
   const auto& link = *wanted.link;
   if (link.parcel >> 32U != id >> 32U) return;
-  const bool is_same = link.parcel == id && link.position <= stream.last_sequence;
+  const bool is_same =
+      link.parcel == id && link.position <= (last ? last->value : stream.last_sequence.load());
   wanted.reading = std::make_shared<const stream_reading>(
       stream_reading{{stream_start::from::offset, is_same ? link.position : 0},
                      wanted.reading ? wanted.reading->filter : stream_filter{}});

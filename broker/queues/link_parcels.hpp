@@ -1,4 +1,4 @@
-// What queues and streams do for exactly-once links, beside mailbox/queue/reserved_parcels.hpp.
+// The part that queues and streams play in exactly-once links, beside mailbox/queue/reserved_parcels.hpp.
 //
 // Threads   plain functions.
 #pragma once
@@ -18,8 +18,8 @@ namespace posthorn {
                                                                const recovered_mailbox& recovered);
 void write_parcels(const queue_port& queue, std::span<const recorded_parcel> parcels, outgoing& with);
 
-// Makes a link's consumer of a stream continue after the destination's position.
-void resume_link(const queue_port& stream, consume& wanted);
+// Makes a link's consumer of a stream continue after the destination's position. A partition passes its `last` record.
+void resume_link(const queue_port& stream, consume& wanted, std::optional<sequence> last = {});
 // Replaces the message by a parcel that contains it.
 void wrap_for_link(const queue_port& stream, delivery& one);
 

@@ -13,7 +13,7 @@ bool is_from_client(const queue_message& message) noexcept {
   if (const auto* some = std::get_if<arrived>(&message))
     return some->stored.empty() && !some->unstored.empty();
   return !is_any_of<journal_written, journal_unwritten, finish_queue, queue_removed_now, queue_not_removed,
-                    change_rules>(message);
+                    change_rules, call_mailbox>(message);
 }
 
 }  // namespace

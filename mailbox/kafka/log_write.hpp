@@ -16,7 +16,7 @@ namespace posthorn::kafka {
 // A record batch in a log. Its bytes are as they came, so a reader fills in the base offset and the leader epoch.
 struct log_batch {
   std::int64_t offset = 0, next_offset = 0;
-  std::int64_t arrived_at = 0;  // A date in milliseconds since 1970. It never decreases within a log.
+  std::int64_t arrived_at = 0;  // In milliseconds since 1970. It never decreases within a log.
   std::int64_t timestamp_max = -1;
   std::int32_t epoch = 0;
   bool is_from_node = false;  // The node made it from AMQP messages.

@@ -1,0 +1,244 @@
+#include "broker/kafka/partition_feeds.hpp"
+
+#include "actors/supervisor.hpp"
+#include "broker/actor_registry.hpp"
+#include "broker/durable/internal_actors.hpp"
+#include "broker/queues/target_capacity.hpp"
+#include "mailbox/kafka/feed.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+namespace posthorn::kafka {
+namespace {
+
+// The recovery of a group knows positions by this first letter.
+constexpr char feed_key_tag = 'F';
+// Further feeds wait for the next write when this one has so many bytes of messages.
+constexpr std::size_t forwarded_size_max = std::size_t{1} << 20U;
+// In milliseconds.
+constexpr std::int64_t feed_pause_min = 10, feed_pause_max = 500, unbound_lifetime = 60'000;
+
+std::optional<std::string> feed_argument(const field_table& arguments, std::string_view name) {
+  const auto* const value = arguments.find(name);
+  const auto text = value != nullptr ? as_string(*value) : std::nullopt;
+  if (!text) return std::nullopt;
+  return std::string{text->substr(0, envelope::name_size_max)};
+}
+
+}  // namespace
+
+partition_feeds::partition_feeds(partition_context& of, log_reads& reads, const partition_records& records)
+    : of_{of}, reads_{reads} {
+  for (const auto& [key, value] : records) {
+    if (!key.starts_with(feed_key_tag)) continue;
+    const auto numbers = numbers_in(value);
+    if (numbers.size() != 1 || numbers.front() < 0)
+      throw std::runtime_error{"the position of a feed is malformed"};
+    all_[key].stored = numbers.front();
+  }
+}
+
+void partition_feeds::follow(const exchange_state& topic) {
+  std::map<std::string, binding_ptr> newest;
+  topic.bindings.for_each([&](const std::string&, const binding_ptr& binding) {
+    auto& known = newest[feed_key_tag + std::to_string(feed_id(*binding).value)];
+    if (!known || known->id < binding->id) known = binding;
+  });
+  for (auto at = all_.begin(); at != all_.end();) {
+    if (const auto& [key, one] = *at++; one.cursor && !newest.contains(key)) remove(key);
+  }
+  for (const auto& [key, binding] : newest) {
+    if (auto& one = all_[key]; !one.cursor || one.arguments != binding->arguments) start(one, *binding);
+  }
+}
+
+void partition_feeds::start(feed& one, const binding_definition& binding) {
+  auto arguments = decode_arguments(binding.arguments);
+  if (!arguments) arguments = field_table{};
+  auto from = stream_start_of(*arguments, of_.node.clock.date());
+  if (const auto at = one.cursor && !one.cursor->is_searching() ? one.cursor->position() : one.stored)
+    from = {stream_start::from::offset, static_cast<std::uint64_t>(*at)};
+  if (from.where == stream_start::from::time)
+    from.value = static_cast<std::uint64_t>(
+        std::max<std::int64_t>(0, of_.node.clock.time_of(static_cast<std::int64_t>(from.value))));
+  one.id = feed_id(binding);
+  one.destination = binding.destination;
+  one.arguments = binding.arguments;
+  one.dead_letter_exchange = feed_argument(*arguments, "x-dead-letter-exchange");
+  one.cursor = std::make_shared<record_cursor>(
+      of_, reads_, from, feed_marks{of_.port.origin->name, feed_argument(*arguments, "x-type").value_or("")});
+}
+
+void partition_feeds::remove(const std::string& key) {
+  of_.report(key, {});
+  all_.erase(removed_.emplace_back(key));
+}
+
+void partition_feeds::forget_unbound() {
+  const auto now = of_.node.now();
+  for (auto at = all_.begin(); at != all_.end();) {
+    auto& [key, one] = *at++;
+    if (one.cursor) continue;
+    if (!one.unbound_since) one.unbound_since = now;
+    if (now - *one.unbound_since >= unbound_lifetime) remove(key);
+  }
+}
+
+void partition_feeds::add_to(outgoing& write, const topology& where) {
+  being_removed_ = std::exchange(removed_, {});
+  for (const auto& key : being_removed_) write.writes.records.push_back({of_.port.id, key, {}});
+  std::size_t size = 0;
+  auto at = all_.upper_bound(last_served_);
+  for (auto left = all_.size(); left != 0; --left, ++at) {
+    if (at == all_.end()) at = all_.begin();
+    auto& [key, one] = *at;
+    if (!one.cursor) continue;
+    const bool goes_on = size < forwarded_size_max && one.next_try <= of_.node.now();
+    const auto position = goes_on ? forward(key, one, write, where, size) : one.cursor->position();
+    if (one.cursor->is_searching() || position == one.stored) continue;
+    one.being_stored = position;
+    write.writes.records.push_back({of_.port.id, key, stored_numbers({position})});
+  }
+}
+
+// Returns the feed's position after the write.
+std::int64_t partition_feeds::forward(const std::string& key, feed& one, outgoing& write,
+                                      const topology& where, std::size_t& size) {
+  last_served_ = key;
+  one.next_try.reset();
+  std::optional<obstacle> stopped;
+  if (const auto failed = one.cursor->take_failure()) {
+    stopped = obstacle{failed->text};
+  } else {
+    one.cursor->fill();
+  }
+  auto position = one.cursor->position();
+  for (const auto& record : one.cursor->ready()) {
+    stopped = forward_record(one, record.message, write, where);
+    if (stopped) break;
+    position = record.offset + 1;
+    size += record.message->footprint();
+  }
+  if (position != one.stored) {
+    one.pause = 0;
+    of_.report(key, {});
+  }
+  if (!stopped) return position;
+  one.pause = std::clamp(one.pause * 2, feed_pause_min, feed_pause_max);
+  one.next_try = of_.node.now() + one.pause;
+  // A program adds its kinds a moment after the start, which is no problem yet.
+  if (!stopped->reason.empty() && one.pause == feed_pause_max)
+    of_.report(key, "the feed to " + quoted_name(one.destination) + " has stopped at offset " +
+                        std::to_string(position) + ": " + stopped->reason);
+  return position;
+}
+
+std::optional<partition_feeds::obstacle> partition_feeds::forward_record(const feed& one,
+                                                                         const envelope_ptr& message,
+                                                                         outgoing& write,
+                                                                         const topology& where) {
+  auto& actors = *of_.node.actors;
+  std::shared_ptr<queue_port> target;
+  if (const auto* const queue = where.find_queue(one.destination)) {
+    if ((*queue)->port) target = actors.port_for(**queue);
+  } else if (one.destination.ends_with('/') &&
+             of_.node.actors_vhost.lock() == of_.port.origin->vhost.lock()) {
+    const auto id = message->routing_key();
+    const auto name = one.destination + std::string{id};
+    if (id.empty() || name.size() > envelope::name_size_max || path_part(id) != id)
+      return dead_letter(one, *message, write, where);
+    if (actors.knows(name) && !is_internal_actor(name)) target = actors.find(name);
+  }
+  if (!target) return obstacle{"no node runs this kind of actors"};
+  if (!has_capacity(*target, *message) || !send(*target, message, write)) return obstacle{};
+  if (of_.node.flows.is_on())
+    write.flows.add_route(of_.node.flows, where.vhost(), flow_end::of_mailbox(of_.port.origin->name, false),
+                          "", {target});
+  return std::nullopt;
+}
+
+std::optional<partition_feeds::obstacle> partition_feeds::dead_letter(const feed& one,
+                                                                      const envelope& message,
+                                                                      outgoing& write,
+                                                                      const topology& where) {
+  const std::string cause = "the record's key is missing, or cannot be the id of an actor";
+  if (!one.dead_letter_exchange) return obstacle{cause + ", and the feed has no x-dead-letter-exchange"};
+  death event;
+  event.queue = of_.port.origin->name;
+  event.time = std::chrono::seconds{of_.node.clock.date() / 1000};
+  event.exchange = *one.dead_letter_exchange;
+  event.text = cause;
+  const auto letter = make_dead_letter(message, event);
+  if (!letter) return obstacle{letter.error().text};
+  auto queues = route_of(where, **letter, {.chance = of_.node.next_chance()});
+  std::erase_if(queues, [this](const queue_ptr& to) {
+    return to->role == stream_role::partition && topic_of_partition(to->name) == of_.topic;
+  });
+  if (queues.empty())
+    return obstacle{cause + ", and exchange " + quoted_name(event.exchange) + " routes it to no queue"};
+  for (const auto& queue : queues) {
+    const auto target = of_.node.actors->port_for(*queue);
+    if (!target) return obstacle{"no node runs the actor " + quoted_name(queue->name)};
+    if (!has_capacity(*target, **letter)) return obstacle{};
+  }
+  bool is_sent = false;
+  for (const auto& queue : queues) {
+    // An actor that falls asleep just now is awake at the second try.
+    for (int tries = 0; tries < 2; ++tries) {
+      const auto target = of_.node.actors->port_for(*queue);
+      if (!target || !send(*target, *letter, write)) continue;
+      is_sent = true;
+      break;
+    }
+  }
+  if (!is_sent) return obstacle{};
+  of_.node.counters.dead_lettered->inc();
+  return std::nullopt;
+}
+
+// The backlog of a slow actor stays in the topic, where it costs least.
+bool partition_feeds::has_capacity(queue_port& to, const envelope& message) const {
+  const auto& from = of_.port.origin->journal;
+  if (const auto queue = port_within(from, to)) return has_capacity_for(*queue, message.body().size());
+  if (!to.path.empty() && (to.ready >= outbox_count_max || to.ready_size >= outbox_size_max)) return false;
+  return capacity_of(from, to, of_.node.now()) == capacity::free;
+}
+
+bool partition_feeds::send(queue_port& to, const envelope_ptr& message, outgoing& write) const {
+  if (!write.add(of_.port.origin->journal, to, message, of_.node.now())) return false;
+  write.claim_capacity(*message);
+  return true;
+}
+
+void partition_feeds::on_answered(bool is_written) {
+  for (auto& key : std::exchange(being_removed_, {})) {
+    if (!is_written) removed_.push_back(std::move(key));
+  }
+  for (auto& [key, one] : all_) {
+    const auto position = std::exchange(one.being_stored, std::nullopt);
+    if (!position || !is_written) continue;
+    one.stored = position;
+    one.cursor->skip_to(*position);
+  }
+}
+
+std::int64_t partition_feeds::needed_from() const noexcept {
+  std::int64_t out = INT64_MAX;
+  for (const auto& [key, one] : all_) out = std::min(out, one.cursor ? one.cursor->position() : *one.stored);
+  return out;
+}
+
+std::int64_t partition_feeds::next_try() const noexcept {
+  std::int64_t out = INT64_MAX;
+  for (const auto& [key, one] : all_) out = std::min(out, one.next_try.value_or(INT64_MAX));
+  return out;
+}
+
+void partition_feeds::list(std::vector<stream_figures::reader>& to) const {
+  for (const auto& [key, one] : all_) {
+    if (one.cursor) to.push_back(one.cursor->figures(one.id));
+  }
+}
+
+}  // namespace posthorn::kafka

@@ -1,0 +1,132 @@
+#include "broker/kafka/partition_queries.hpp"
+
+#include <algorithm>
+
+namespace posthorn::kafka {
+namespace {
+
+constexpr std::size_t search_step_size = std::size_t{1} << 20U;
+
+}  // namespace
+
+void partition_queries::answer(const partition_call_ptr& asked, partition_answer what) {
+  if (what.error == error_code::none) {
+    what.start = of_.log.start();
+    what.end = of_.log.end();
+  }
+  answer_as_leader(of_.port.origin->journal, asked, std::move(what));
+}
+
+bool partition_queries::refuses_epoch(const partition_call_ptr& asked, std::int32_t assumed) {
+  const auto code = of_.log.check_epoch(assumed);
+  if (code != error_code::none) answer(asked, {code});
+  return code != error_code::none;
+}
+
+void partition_queries::wake_fetches() {
+  for (const auto& one : std::exchange(waiting_, {})) {
+    if (const auto wake = one.lock()) (*wake)();
+  }
+}
+
+void partition_queries::on(const partition_call_ptr& asked, const fetch_batches& request) {
+  if (refuses_epoch(asked, request.current_epoch)) return;
+  if (request.offset < of_.log.start() || request.offset > of_.log.end())
+    return answer(asked, {error_code::offset_out_of_range});
+  if (waiting_.size() == waiting_.capacity())
+    std::erase_if(waiting_, [](const auto& one) { return one.expired(); });
+  if (!request.on_growth.expired()) waiting_.push_back(request.on_growth);
+  if (request.size_max == 0 && !request.first_may_exceed)
+    return answer(asked, {.epoch = of_.log.state().epoch()});
+  reads_.read({.offset = request.offset, .size_max = request.size_max},
+              [this, asked, request](log_reads::outcome found) {
+                if (request.offset < of_.log.start()) return answer(asked, {error_code::offset_out_of_range});
+                if (!found) return answer(asked, {error_code::storage_error});
+                if (!found->empty() && !request.first_may_exceed &&
+                    found->front().bytes->body().size() > request.size_max)
+                  found->clear();
+                std::uint64_t count = 0;
+                for (const auto& batch : *found)
+                  count += static_cast<std::uint64_t>(header_of(batch.bytes->body()).count);
+                if (count != 0) {
+                  of_.node.counters.delivered->inc(static_cast<std::int64_t>(count));
+                  of_.port.figures().add(queue_event::delivered_no_ack, count);
+                }
+                answer(asked, {.epoch = of_.log.state().epoch(), .batches = std::move(*found)});
+              });
+}
+
+void partition_queries::on(const partition_call_ptr& asked, const find_offset& request) {
+  if (refuses_epoch(asked, request.current_epoch)) return;
+  const auto& log = of_.log;
+  if (request.timestamp == find_offset::latest || request.timestamp == find_offset::earliest) {
+    const auto offset = request.timestamp == find_offset::latest ? log.end() : log.start();
+    return answer(asked, {.offset = offset, .epoch = log.epoch_at(offset)});
+  }
+  time_search state{log.start(), std::max<std::int64_t>(request.timestamp, 0),
+                    request.timestamp == find_offset::highest_timestamp};
+  if (state.wants_highest) {
+    // The highest timestamp of a segment that begins before the start may be that of a deleted record.
+    for (auto at = log.segments().lower_bound(log.start()); at != log.segments().end(); ++at)
+      state.at_least = std::max(state.at_least, at->second.timestamp_max);
+  }
+  search(asked, state);
+}
+
+void partition_queries::time_search::look_at(const std::vector<log_batch>& batches) {
+  std::size_t work = 0;
+  for (const auto& batch : batches) {
+    const auto first = std::exchange(from, batch.next_offset);
+    if (batch.timestamp_max < at_least) continue;
+    auto records = record_reader::open(batch.bytes);
+    if (!records) {
+      best = {error_code::storage_error};
+      is_over = true;
+      return;
+    }
+    work += records->remaining_size();
+    while (const auto record = records->next()) {
+      const auto offset = batch.offset + record->offset_delta;
+      if (offset < first || record->timestamp < at_least) continue;
+      best = {.offset = offset, .timestamp = record->timestamp, .epoch = batch.epoch};
+      is_over = !wants_highest || record->timestamp == INT64_MAX;
+      if (is_over) return;
+      at_least = record->timestamp + 1;
+    }
+    if (work >= search_step_size) return;
+  }
+}
+
+void partition_queries::search(const partition_call_ptr& asked, const time_search& state) {
+  if (state.is_over) return answer(asked, state.best);
+  const segment_read wanted{.offset = state.from,
+                            .timestamp = state.at_least,
+                            .size_max = state.wants_highest ? search_step_size : 0};
+  reads_.read(wanted, [this, asked, state](log_reads::outcome found) {
+    if (!found) return answer(asked, {error_code::storage_error});
+    if (found->empty()) return answer(asked, state.best);
+    of_.in_background(
+        [next = state, batches = std::move(*found)]() mutable {
+          next.look_at(batches);
+          return next;
+        },
+        [this, asked](const time_search& next) { search(asked, next); });
+  });
+}
+
+void partition_queries::on(const partition_call_ptr& asked, const find_arrival& request) {
+  reads_.read({.offset = request.offset}, [this, asked](const log_reads::outcome& found) {
+    if (!found) return answer(asked, {error_code::storage_error});
+    answer(asked,
+           {.timestamp =
+                found->empty() ? -1 : of_.node.clock.date_of(found->front().arrived_at - of_.time_ahead())});
+  });
+}
+
+void partition_queries::on(const partition_call_ptr& asked, const find_epoch_end& request) {
+  if (refuses_epoch(asked, request.current_epoch)) return;
+  const auto found = of_.log.end_of_epoch(request.epoch);
+  answer(asked, {.offset = found.second, .epoch = found.first});
+}
+
+}  // namespace posthorn::kafka

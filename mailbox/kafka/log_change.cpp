@@ -1,0 +1,132 @@
+#include "mailbox/kafka/log_change.hpp"
+
+#include "mailbox/queue/stream_gap.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace posthorn::kafka {
+namespace {
+
+// These keep one commit short. The next change does the rest.
+constexpr std::size_t dropped_at_once_max = 64, forgotten_at_once_max = 4096;
+constexpr std::size_t tombstone_marks_max = 64;
+
+}  // namespace
+
+log_change::log_change(const partition_log& log, const topic_settings& settings, std::int64_t now,
+                       std::int64_t closed_below)
+    : log_{log}, settings_{settings}, now_{now}, arrival_{now}, end_{log.end()}, state_{log.state()} {
+  if (log.segments().empty()) return;
+  const auto& last = log.segments().rbegin()->second;
+  arrival_ = std::max(now, last.last_arrival);
+  if (last.next_offset > closed_below && !is_closed_segment(last, settings, now)) open_segment_ = last;
+}
+
+void log_change::follow_gap(sequence used, std::int64_t date) {
+  state_.used = std::min(state_.used, used.value);
+  if (used.value - state_.used < stream_gap_min / 2) return;
+  state_.used = used.value;
+  state_.epochs.push_back(
+      {end_, std::min<std::int64_t>(std::max(std::int64_t{state_.epoch()} + 1, date / 60'000), INT32_MAX)});
+  state_.has_forgotten_producer = true;
+}
+
+const producer_state* log_change::find_producer(std::int64_t id) const {
+  if (const auto changed = producers_.find(id); changed != producers_.end())
+    return changed->second ? &*changed->second : nullptr;
+  const auto known = log_.producers_.find(id);
+  return known == log_.producers_.end() ? nullptr : &known->second;
+}
+
+append_outcome log_change::append(envelope_ptr batch, bool is_from_node) {
+  const auto header = header_of(batch->body());
+  if (header.producer >= 0) {
+    const auto* const known = find_producer(header.producer);
+    if (known != nullptr) {
+      if (const auto decided = known->check(header)) return *decided;
+    } else if (header.base_sequence != 0 && !state_.has_forgotten_producer) {
+      return {error_code::out_of_order_sequence};
+    }
+    auto next = known != nullptr ? *known : producer_state{};
+    next.add(header, end_, now_);
+    producers_[header.producer] = std::move(next);
+  }
+  log_batch entry{end_,           end_ + header.count, arrival_,        header.timestamp_max,
+                  state_.epoch(), is_from_node,        std::move(batch)};
+  const auto size = stored_size(entry);
+  if (!open_segment_ || std::cmp_greater(open_segment_->size + size, settings_.segment_bytes))
+    open_segment_ = segment_summary{.name = {end_}};
+  write_.appends.push_back({open_segment_->name, open_segment_->size, std::move(entry)});
+  open_segment_->add(write_.appends.back().batch);
+  appended_size_ += size;
+  return {.offset = std::exchange(end_, open_segment_->next_offset)};
+}
+
+void log_change::delete_before(std::int64_t offset) {
+  expects(offset <= log_.end(), "only committed records are deleted");
+  state_.start = std::max(state_.start, offset);
+}
+
+void log_change::retain(std::int64_t needed_from) {
+  expects(write_.appends.empty(), "retention comes before appends");
+  auto size = log_.size() - (log_.unfinished_ ? log_.unfinished_->size : 0);
+  for (const auto& [base, segment] : log_.segments()) {
+    size -= segment.size;
+    const bool is_old = settings_.retention_ms >= 0 && now_ - segment.last_arrival > settings_.retention_ms;
+    const bool is_surplus =
+        settings_.retention_bytes >= 0 && std::cmp_greater_equal(size, settings_.retention_bytes);
+    const bool expires = settings_.deletes && (is_old || is_surplus) && segment.next_offset <= needed_from;
+    if ((segment.next_offset > state_.start && !expires) || write_.dropped.size() >= dropped_at_once_max)
+      return;
+    write_.dropped.push_back(segment.name);
+    state_.start = std::max(state_.start, segment.next_offset);
+    if (open_segment_ && open_segment_->name == segment.name) open_segment_.reset();
+  }
+}
+
+void log_change::forget_producers() {
+  auto count = log_.producers_.size();
+  for (const auto& [seen_at, id] : log_.producers_by_age_) {
+    if (count <= producers_max && now_ - seen_at < producer_lifetime) return;
+    if (log_.producers_.size() - count >= forgotten_at_once_max) return;
+    if (!producers_.try_emplace(id).second) continue;
+    state_.has_forgotten_producer = true;
+    --count;
+  }
+}
+
+void log_change::add(compaction_output output) {
+  std::move(output.appends.begin(), output.appends.end(), std::back_inserter(write_.appends));
+  write_.dropped.insert(write_.dropped.end(), output.replaced.begin(), output.replaced.end());
+  if (!output.replaced.empty()) ++state_.generation;
+  if (!output.finished) return;
+  const auto& done = *output.finished;
+  state_.compacted_below = done.compacted_below;
+  auto& marks = state_.tombstones;
+  std::erase_if(marks, [&](const auto& one) { return one.offset <= done.tombstones_expired_below; });
+  if (!done.has_new_tombstones) return;
+  if (marks.size() >= tombstone_marks_max) marks.pop_back();
+  marks.push_back({done.compacted_below, now_});
+}
+
+void log_change::drop_unfinished_segment() {
+  if (!log_.unfinished_) return;
+  write_.dropped.push_back(log_.unfinished_->name);
+  state_.generation = log_.unfinished_->name.generation;
+}
+
+bool log_change::empty() const {
+  return write_.appends.empty() && write_.dropped.empty() && producers_.empty() && state_ == log_.state();
+}
+
+partition_records log_change::records() const {
+  partition_records out;
+  if (state_ != log_.state()) out.emplace(log_state_key, state_.stored());
+  for (const auto& [id, state] : producers_)
+    out.emplace(std::string{producer_key_prefix} + std::to_string(id),
+                state ? state->stored() : std::string{});
+  return out;
+}
+
+}  // namespace posthorn::kafka

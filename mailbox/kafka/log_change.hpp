@@ -1,0 +1,60 @@
+// Builds the next write of a partition: appends, retention and the output of a compaction.
+//
+// Ownership   It refers to its log, which must not change until it has applied this or this is dropped.
+// Threads     a plain value.
+#pragma once
+
+#include "mailbox/kafka/compaction.hpp"
+#include "mailbox/kafka/partition_log.hpp"
+
+namespace posthorn::kafka {
+
+class log_change {
+public:
+  static constexpr std::size_t producers_max = 10'000;
+  static constexpr std::int64_t producer_lifetime = topic_settings::day;
+
+  // A running compaction reads the segments up to `closed_below`, so they take no more batches.
+  log_change(const partition_log& log, const topic_settings& settings, std::int64_t now,
+             std::int64_t closed_below = 0);
+
+  // Begins a leader epoch if a restore, recovery or promotion has left a stream gap in the mailbox's sequences.
+  void follow_gap(sequence used, std::int64_t date);
+
+  // `batch` was checked. The outcome holds only if this change is written.
+  [[nodiscard]] append_outcome append(envelope_ptr batch, bool is_from_node = false);
+
+  // Moves the start up to an offset within the committed log. `retain` then frees the space.
+  void delete_before(std::int64_t offset);
+  // Drops deleted and expired segments. No record from `needed_from` on expires. Call it at most once, before any
+  // append, and not while a compaction runs.
+  void retain(std::int64_t needed_from);
+  void forget_producers();
+
+  void add(compaction_output output);
+  // Drops the output of an interrupted compaction.
+  void drop_unfinished_segment();
+
+  [[nodiscard]] bool empty() const;
+  [[nodiscard]] std::int64_t end() const noexcept { return end_; }
+  [[nodiscard]] std::uint64_t appended_size() const noexcept { return appended_size_; }
+  // Its `partition` is not set.
+  [[nodiscard]] const log_write& write() const noexcept { return write_; }
+  [[nodiscard]] partition_records records() const;
+
+private:
+  friend class partition_log;
+
+  [[nodiscard]] const producer_state* find_producer(std::int64_t id) const;
+
+  const partition_log& log_;
+  topic_settings settings_;
+  std::int64_t now_, arrival_, end_;
+  log_state state_;
+  std::optional<segment_summary> open_segment_;
+  std::map<std::int64_t, std::optional<producer_state>> producers_;  // Changed or forgotten.
+  log_write write_;
+  std::uint64_t appended_size_ = 0;
+};
+
+}  // namespace posthorn::kafka
