@@ -176,7 +176,13 @@ private:
     if (held) port_.origin->journal.when_leading([all = std::exchange(held, nullptr)] { all->send(); });
   }
 
-  void handle(arrived& message) { expects(message.stored.empty(), "no message is routed to a coordinator"); }
+  // A program's router can name any queue as its member. Its messages are dropped here.
+  void handle(arrived& message) {
+    journal_batch batch;
+    for (const auto& one : message.stored) batch.erasures.push_back({one.at, one.at});
+    if (!batch.erasures.empty()) port_.origin->journal.write({nullptr, port_.id, std::move(batch), nullptr});
+    port_.take_reserved(message.stored);
+  }
 
   // To all others, a coordinator is a queue that does not exist.
   template <class Message>
