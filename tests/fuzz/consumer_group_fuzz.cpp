@@ -1,0 +1,40 @@
+// The input is read as a consumer's subscription, as its assignment, and as the records of a group and of an offset.
+//
+// Beyond not crashing, this must hold: an accepted record is written back with the same content, and a coordinator can
+// describe its group and let all members expire.
+#include "mailbox/kafka/group_payloads.hpp"
+#include "mailbox/kafka/group_table.hpp"
+#include "tests/fuzz/invariant.hpp"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace posthorn::kafka;
+  using namespace posthorn::fuzz;
+  const auto input = chars_of(std::as_bytes(std::span{data, size}));
+  if (const auto topics = subscribed_topics(input))
+    require(topics->size() <= size / 2, "each topic takes bytes");
+  if (const auto topics = assigned_topics(input))
+    require(topics->size() <= size / 6, "each assignment takes bytes");
+  if (const auto offset = read_offset_record(offset_record_key(1, {}, 0), input))
+    require(offset_record_value(offset->topic, offset->value) == input,
+            "an offset is written as it was read");
+
+  const auto key = group_record_key(1);
+  const auto group = read_group_record(key, input);
+  if (!group) return 0;
+  const auto written = group_record_value(group->id, group->empty_since, group->roster);
+  const auto again = read_group_record(key, written);
+  require(again && group_record_value(again->id, again->empty_since, again->roster) == written,
+          "a group is unchanged");
+
+  group_table table{0};
+  group_effects out;
+  require(table.restore({{key, written}}, {1, 1}).has_value(), "a coordinator takes the group");
+  table.on(1, {}, group_list{.with_members = true}, {1, 1}, out);
+  require(out.replies.at(0).answer.groups.at(0).members.size() == group->roster.members.size(),
+          "all members are listed");
+  table.on_time({INT64_MAX / 2, 1}, out);
+  table.on(2, {}, group_list{}, {INT64_MAX / 2, 1}, out);
+  for (const auto& one : out.replies.at(1).answer.groups)
+    require(one.state == group_state::empty, "silent members expire");
+  return 0;
+}
