@@ -104,7 +104,8 @@ private:
 // Sums over all mailboxes of a node.
 struct mailbox_totals {
   std::uint64_t ready = 0, held = 0, delayed = 0, dead_waiting = 0, consumers = 0, resident = 0;
-  std::uint64_t streams = 0, stream_segments = 0, stream_bytes = 0, stream_readers = 0, lag_max = 0;
+  std::uint64_t streams = 0, stream_messages = 0, stream_segments = 0, stream_bytes = 0, stream_readers = 0,
+                lag_max = 0;
   std::int64_t head_since = 0;  // of the queue whose head has waited longest
 
   void add(const queue_port& port) {
@@ -118,6 +119,7 @@ struct mailbox_totals {
     if (since != 0 && (head_since == 0 || since < head_since)) head_since = since;
     if (!port.stream) return;
     ++streams;
+    stream_messages += port.ready.load(std::memory_order_relaxed);
     stream_segments += port.stream->segments.load(std::memory_order_relaxed);
     stream_bytes += port.ready_size.load(std::memory_order_relaxed);
     stream_readers += port.consumers.load(std::memory_order_relaxed);
@@ -151,6 +153,7 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
       blocked += working_port { *exchange.own_mailbox } -> dead_waiting.load(std::memory_order_relaxed);
     });
     snapshot->for_each_queue([&](const queue_ptr& queue) {
+      if (queue->is_hidden()) return;
       // A queue counts at its home only, so that the nodes of a cluster add up.
       if (queue->of_actor || (queue->port && working_port { *queue } -> is_proxy())) {
         --queues;
@@ -174,6 +177,8 @@ void add_mailboxes(const std::vector<std::shared_ptr<vhost_port>>& vhosts, const
               blocked);
   lines.gauge("posthorn_consumers", "Consumers.", all.consumers);
   lines.gauge("posthorn_messages_ready", "Messages ready for delivery.", all.ready);
+  lines.gauge("posthorn_stream_messages", "Ready messages that streams and partitions retain.",
+              all.stream_messages);
   lines.gauge("posthorn_oldest_message_seconds", "Age of the oldest message at the head of any queue.",
               all.head_since == 0
                   ? 0

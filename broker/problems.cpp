@@ -46,6 +46,7 @@ std::string_view to_string(problem_kind what) noexcept {
     case problem_kind::poison_message: return "poison_message";
     case problem_kind::workflow_stopped: return "workflow_stopped";
     case problem_kind::link: return "link";
+    case problem_kind::partition: return "partition";
   }
   return "unknown";
 }
@@ -76,6 +77,10 @@ std::string remedy_of(const problem& which) {
     case problem_kind::disk: return "posthorn alarms list";
     case problem_kind::quota: return "posthorn limits list";
     case problem_kind::link: return "posthorn links";
+    case problem_kind::partition:
+      return "give a stopped feed a dead letter exchange (`posthorn topics add-feed --help`); restore a "
+             "damaged "
+             "partition from a backup, unless another node has a replica";
     case problem_kind::damaged:
       return "restore a backup, or discard its messages: posthorn delete_queue" + queue;
     case problem_kind::replica_damaged:

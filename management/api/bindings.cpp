@@ -37,12 +37,6 @@ std::string properties_key(std::string_view routing_key, std::string_view argume
   return key + '~' + number.data();
 }
 
-json::object shown(const binding_definition& binding, const std::string& vhost) {
-  auto out = entry_of(binding, vhost);
-  out["properties_key"] = text_of(properties_key(binding.routing_key, binding.arguments));
-  return out;
-}
-
 // Every queue is bound to the default exchange by its name.
 binding_definition given_to(const std::string& queue) {
   binding_definition out;
@@ -67,7 +61,7 @@ response bindings_that(const call& asked, Wanted&& is_wanted) {
     auto given = given_to({});
     where->for_each_queue([&](const queue_ptr& queue) {
       given.destination = given.routing_key = queue->name;
-      if (!queue->of_actor && is_wanted(given))
+      if (!queue->of_actor && !queue->is_hidden() && is_wanted(given))
         found.push_back({{"", true, queue->name, queue->name}, where.get(), nullptr});
     });
     where->for_each_binding([&](const binding_definition& each) {
@@ -82,7 +76,8 @@ response bindings_that(const call& asked, Wanted&& is_wanted) {
   }
   const auto entry = [&](std::size_t i) {
     const auto& [order, where, declared] = found[i];
-    return shown(declared != nullptr ? *declared : given_to(std::string{std::get<2>(order)}), where->vhost());
+    return binding_as_json(declared != nullptr ? *declared : given_to(std::string{std::get<2>(order)}),
+                           where->vhost());
   };
   return object_list(asked.request.query, list_source{found.size(), entry});
 }
@@ -124,6 +119,12 @@ binding_ptr binding_in_path(const call& asked) {
 
 }  // namespace
 
+json::object binding_as_json(const binding_definition& binding, const std::string& vhost) {
+  auto out = entry_of(binding, vhost);
+  out["properties_key"] = text_of(properties_key(binding.routing_key, binding.arguments));
+  return out;
+}
+
 response list_bindings(const call& asked) {
   return bindings_that(asked, [](const auto&) { return true; });
 }
@@ -157,7 +158,7 @@ response list_bindings_between(const call& asked) {
 
 response show_binding(const call& asked) {
   const auto found = names_a_kind(asked) ? binding_in_path(asked) : nullptr;
-  return found ? json_response(shown(*found, asked["vhost"])) : no_binding();
+  return found ? json_response(binding_as_json(*found, asked["vhost"])) : no_binding();
 }
 
 void add_binding(const call& asked, const responder& answer) {

@@ -68,14 +68,19 @@ response check_quorum(const call& asked) {
     return stops(group) && !asked.access->kinds_of(group.id).empty();
   };
   if (queues.empty() && std::none_of(cluster.groups.begin(), cluster.groups.end(), stops_actors)) {
-    bool stops_exchange = false;
+    bool stops_exchange = false, stops_coordinator = false;
     for (const auto& where : topologies_of(asked)) {
+      where->for_each_queue([&](const queue_ptr& queue) {
+        const auto* const group = queue->is_hidden() ? cluster.find(queue->group) : nullptr;
+        stops_coordinator = stops_coordinator || (group != nullptr && stops(*group));
+      });
       where->for_each_exchange([&](const exchange_state& exchange) {
         const auto* const group = cluster.find(exchange.definition.group);
         // An exchange with one replica is away during a restart, like a classic queue.
         stops_exchange = stops_exchange || (group != nullptr && group->replicas.size() > 1 && stops(*group));
       });
     }
+    if (stops_coordinator) return failed_for_queues("consumer groups have no majority without this node", {});
     if (!stops_exchange) return check_service(asked);
     return failed_for_queues("replicated exchanges have no majority without this node", {});
   }

@@ -61,7 +61,9 @@ response list_exchanges(const call& asked) {
   std::vector<std::pair<const topology*, const exchange_state*>> found;
   for (const auto& where : snapshots) {
     const auto first = static_cast<std::ptrdiff_t>(found.size());
-    where->for_each_exchange([&](const exchange_state& each) { found.emplace_back(where.get(), &each); });
+    where->for_each_exchange([&](const exchange_state& each) {
+      if (!each.is_hidden()) found.emplace_back(where.get(), &each);
+    });
     std::sort(found.begin() + first, found.end(), [](const auto& a, const auto& b) {
       return a.second->definition.name < b.second->definition.name;
     });
@@ -81,7 +83,8 @@ response show_exchange(const call& asked) {
   const auto where = find_topology(asked, asked["vhost"]);
   const auto name = exchange_in_path(asked["exchange"]);
   const auto* const found = where == nullptr ? nullptr : where->find_exchange(name);
-  if (found == nullptr) return error_response(404, "there is no exchange '" + name + "'");
+  if (found == nullptr || found->is_hidden())
+    return error_response(404, "there is no exchange '" + name + "'");
   auto out = exchange_as_json(*found, asked.access->find_vhost(asked["vhost"]).get(), asked["vhost"],
                               asked.node.topology->now(), other_members(asked));
   // Nobody counts by channel and queue: it would cost each message more than it is worth.

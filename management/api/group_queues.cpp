@@ -41,7 +41,9 @@ response list_group_queues(const call& asked) {
   std::uint64_t total = 0;
   for (const auto& where : topologies_of(asked)) {
     where->for_each_queue([&](const queue_ptr& queue) {
-      if (queue->of_actor || queue->group != group || queue->name.find(part) == std::string::npos) return;
+      if (queue->of_actor || queue->is_hidden() || queue->group != group ||
+          queue->name.find(part) == std::string::npos)
+        return;
       ++total;
       first.add(where->vhost(), queue->name);
     });

@@ -11,8 +11,8 @@ namespace posthorn::http {
 // health.cpp
 response show_health(const call& asked);
 response show_metrics(const call& asked);
-response show_metrics_of_queues(const call& asked);
-response show_detailed_metrics(const call& asked);
+void show_metrics_of_queues(const call& asked, const responder& answer);
+void show_detailed_metrics(const call& asked, const responder& answer);
 response list_problems(const call& asked);
 response show_health_history(const call& asked);
 response check_alarms(const call& asked);
@@ -129,6 +129,7 @@ void list_queues_of_user(const call& asked, const responder& answer);
 void add_consumers(const call& asked, boost::json::object to, const responder& answer);
 
 // bindings.cpp
+boost::json::object binding_as_json(const binding_definition& binding, const std::string& vhost);
 response list_bindings(const call& asked);
 response list_bindings_of_queue(const call& asked);
 response list_bindings_from_exchange(const call& asked);
@@ -269,7 +270,7 @@ void reshard_actors(const call& asked, const responder& answer);
 // streams.cpp
 response list_streams(const call& asked);
 void show_stream(const call& asked, const responder& answer);
-response read_stream(const call& asked);
+void read_stream(const call& asked, const responder& answer);
 
 // limits.cpp
 response list_vhost_limits(const call& asked);

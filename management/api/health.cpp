@@ -9,6 +9,7 @@
 #include "access/pattern.hpp"
 #include "base/letter_case.hpp"
 #include "base/version.hpp"
+#include "management/api/group_lag.hpp"
 #include "management/api/handlers.hpp"
 #include "management/api/json_answer.hpp"
 #include "management/api/members.hpp"
@@ -95,24 +96,24 @@ response show_metrics(const call& asked) {
                           asked.node.broker.metrics() + (durable != nullptr ? durable->metrics() : ""));
 }
 
-response show_metrics_of_queues(const call& asked) {
-  return metrics_response(asked.request, asked.node.broker.metrics_of_queues({}));
+void show_metrics_of_queues(const call& asked, const responder& answer) {
+  answer_with_group_metrics(asked, {}, asked.node.broker.metrics_of_queues({}), answer);
 }
 
 // ?family=queue_coarse_metrics&family=queue_consumer_count&vhost=/&queue=REGEX
-response show_detailed_metrics(const call& asked) {
+void show_detailed_metrics(const call& asked, const responder& answer) {
   const auto parameters = parse_query(asked.request.query);
-  if (!parameters) return error_response(parameters.error());
+  if (!parameters) return answer(error_response(parameters.error()));
   metrics_choice wanted{.is_detailed = true};
   for (const auto& [name, value] : *parameters) {
     if (name == "family") wanted.families.push_back(value);
     if (name == "vhost") wanted.vhosts.push_back(value);
     if (name != "queue") continue;
     auto fits = pattern::compile(value);
-    if (!fits) return error_response(fits.error());
+    if (!fits) return answer(error_response(fits.error()));
     wanted.chosen = [fits = std::move(*fits)](std::string_view queue) { return fits.matches(queue); };
   }
-  return metrics_response(asked.request, asked.node.broker.metrics_of_queues(wanted));
+  answer_with_group_metrics(asked, wanted, asked.node.broker.metrics_of_queues(wanted), answer);
 }
 
 namespace {
@@ -167,6 +168,7 @@ std::string_view protocol_called(std::string_view name) {
                                                                      {"amqp-0-9-1", "amqp"},
                                                                      {"amqps", "amqp/ssl"},
                                                                      {"amqp091/ssl", "amqp/ssl"},
+                                                                     {"kafkas", "kafka/ssl"},
                                                                      {"mqtts", "mqtt/ssl"},
                                                                      {"stomps", "stomp/ssl"},
                                                                      {"web-mqtt", "http/web-mqtt"},

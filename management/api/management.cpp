@@ -115,8 +115,8 @@ bool is_action(const route_match& found, const request& asked) {
   const auto last = found.line->pattern.substr(found.line->pattern.rfind('/') + 1);
   const bool is_of_program = !asked.authorization.empty() || asked.origin.empty();
   if (is_of_program && (last == "publish" || last == "get" || sends_to_actor(*found.line))) return false;
-  const bool has_plan =
-      last == "{policy}" || last == "publish" || last == "send-back" || last == "move" || last == "park";
+  const bool has_plan = last == "{policy}" || last == "publish" || last == "send-back" || last == "move" ||
+                        last == "park" || last == "reset-offsets";
   return !(has_plan && parse_query(asked.query) && parameter_in(asked.query, "plan"));
 }
 

@@ -224,11 +224,13 @@ response show_cluster(const call& asked) {
             [](const auto& a, const auto& b) { return a.name < b.name; });
   take_leaders_word(now);
   std::map<node_number, std::uint64_t> queues;
-  std::map<group_id, std::uint64_t> replicated;
+  std::map<group_id, std::uint64_t> replicated, coordinators;
   std::map<group_id, first_queues> named;
   std::uint64_t unreplicated = 0;
   each_declared_queue(asked, [&](const std::string& vhost, const queue_definition& queue) {
-    if (queue.group != group_id{}) {
+    if (queue.is_hidden()) {
+      ++coordinators[queue.group];
+    } else if (queue.group != group_id{}) {
       ++replicated[queue.group];
       named.try_emplace(queue.group, queues_named_max).first->second.add(vhost, queue.name);
     } else {
@@ -257,6 +259,7 @@ response show_cluster(const call& asked) {
     auto shown = group_as_json(group, now, replicated[group.id]);
     shown["chosen"] = list_of(chosen[group.id]);
     shown["first_queues"] = named.try_emplace(group.id, queues_named_max).first->second.as_json();
+    shown["coordinators"] = coordinators[group.id];
     shown["kinds"] = list_of(asked.access->kinds_of(group.id));
     groups.push_back(std::move(shown));
   }

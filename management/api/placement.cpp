@@ -11,6 +11,7 @@
 #include "management/api/openapi.hpp"
 #include "management/api/other_nodes.hpp"
 #include "management/api/shard_lists.hpp"
+#include "management/api/topic_job.hpp"
 #include "management/api/topology_request.hpp"
 #include "management/views/json_body.hpp"
 #include "net/http/query.hpp"
@@ -75,6 +76,12 @@ found_home home_of_exchange(const call& asked, const std::string& vhost, const s
   return node_running(asked, *exchange->own_mailbox);
 }
 
+found_home home_of_consumer_group(const call& asked, const std::string& name) {
+  const auto where = topics_of(asked) == nullptr ? nullptr : find_topology(asked, asked["vhost"]);
+  const auto coordinator = where ? topics_of(asked)->coordinator_of(*where, name) : nullptr;
+  return coordinator ? node_running(asked, *coordinator) : std::nullopt;
+}
+
 // The path is that of an actor in the tree: "/vhosts/%2F/queues/orders", "/actors/order/7".
 found_home home_of_path(const call& asked, const std::string& path) {
   const auto parts = path_segments(path).value_or(std::vector<std::string>{});
@@ -99,6 +106,7 @@ found_home home_named_by(const call& asked) {
     if (name != nullptr) return home_of_queue(asked, asked["vhost"], *name);
   }
   if (const auto* name = asked.find("exchange")) return home_of_exchange(asked, asked["vhost"], *name);
+  if (const auto* name = asked.find("consumer_group")) return home_of_consumer_group(asked, *name);
   const auto& query = asked.request.query;
   if (const auto node = parameter_in(query, "node"); node && asked.request.path.starts_with("/api/actors")) {
     const auto now = asked.node.cluster->summary();

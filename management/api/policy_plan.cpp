@@ -26,13 +26,14 @@ struct ruled_object {
 std::vector<ruled_object> ruled_objects(const topology& within) {
   std::vector<ruled_object> out;
   within.for_each_queue([&](const queue_ptr& queue) {
-    if (queue->of_actor) return;
+    if (queue->of_actor || queue->is_hidden()) return;
     out.push_back({policy_subject::classic_queue, queue->name, queue->arguments});
     if (!queue->arguments.empty()) out.back().subject = policy_subject_of(out.back().arguments());
   });
   within.for_each_exchange([&](const exchange_state& exchange) {
     const auto& its = exchange.definition;
-    if (!its.name.empty()) out.push_back({policy_subject::exchange, its.name, its.arguments});
+    if (!its.name.empty() && !exchange.is_hidden())
+      out.push_back({policy_subject::exchange, its.name, its.arguments});
   });
   return out;
 }

@@ -51,7 +51,8 @@ result<named_groups> groups_that_fit(const call& asked, const json::object& fiel
   for (const auto& where : topologies_of(asked)) {
     if (!vhosts->matches(where->vhost())) continue;
     where->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor && queue->group != group_id{} && queues->matches(queue->name)) ++out[queue->group];
+      if (!queue->of_actor && queue->group != group_id{} && queues->matches(queue->name))
+        out[queue->group] += queue->is_hidden() ? 0U : 1U;
     });
   }
   return out;
@@ -130,7 +131,9 @@ void change_replicas_in(cluster_view& cluster, const call& asked, const json::ob
   std::uint64_t others = 0;
   for (const auto& vhost : asked.access->vhosts()) {
     if (const auto where = find_topology(asked, vhost->what.name))
-      where->for_each_queue([&](const queue_ptr& queue) { others += chosen.count(queue->group); });
+      where->for_each_queue([&](const queue_ptr& queue) {
+        if (!queue->is_hidden()) others += chosen.count(queue->group);
+      });
   }
   for (const auto& [id, holders] : chosen) others -= std::min(others, named->at(id));
   if (others != 0)

@@ -1,5 +1,6 @@
 #include "management/api/routes.hpp"
 
+#include "management/api/consumer_groups.hpp"
 #include "management/api/durable_overview.hpp"
 #include "management/api/flow.hpp"
 #include "management/api/group_queues.hpp"
@@ -8,6 +9,8 @@
 #include "management/api/links.hpp"
 #include "management/api/merged.hpp"
 #include "management/api/park_actors.hpp"
+#include "management/api/topic_job.hpp"
+#include "management/api/topics.hpp"
 
 namespace posthorn::http {
 namespace {
@@ -15,7 +18,7 @@ namespace {
 using enum who_may;
 
 // Paths and JSON are those of RabbitMQ's management API; /api/actors, /api/alarms, /api/delayed,
-// /api/links, /api/problems, /api/workflows, /actors and /healthz are Posthorn's own.
+// /api/links, /api/problems, /api/topics, /api/consumer-groups, /api/workflows, /actors and /healthz are Posthorn's own.
 // A GET of the same path shows what a PUT made. A PUT is answered when the change is durable and holds: 201, or 204 when there
 // was one before. Errors: 400 wrong, and why; 401 not allowed; 404 there is none; 503 not just now.
 //
@@ -139,6 +142,18 @@ constexpr route table[] = {
   {"GET",    "/api/streams/{vhost}",               in_vhost,             list_streams,       answered::joined},
   {"GET",    "/api/streams/{vhost}/{stream}",      in_vhost,             show_stream,        answered::home},
   {"GET",    "/api/streams/{vhost}/{stream}/messages", in_vhost,             read_stream,    answered::home},
+
+  {"GET",    "/api/topics",                        any_tag,              list_topics,        answered::surveyed},
+  {"GET",    "/api/topics/{vhost}",                in_vhost,             list_topics,        answered::surveyed},
+  {"GET",    "/api/topics/{vhost}/{topic}",        in_vhost,             show_topic,         answered::surveyed},
+  {"PUT",    "/api/topics/{vhost}/{topic}",        in_vhost,             set_topic},
+  {"DELETE", "/api/topics/{vhost}/{topic}",        in_vhost,             erase_topic,        body_rule::none},
+  {"POST",   "/api/topic-probes/{vhost}",          in_vhost,             answer_probes},
+  {"GET",    "/api/consumer-groups",               any_tag,              list_consumer_groups},
+  {"GET",    "/api/consumer-groups/{vhost}",       in_vhost,             list_consumer_groups},
+  {"GET",    "/api/consumer-groups/{vhost}/{consumer_group}", in_vhost,  show_consumer_group, answered::home},
+  {"DELETE", "/api/consumer-groups/{vhost}/{consumer_group}", in_vhost,  erase_consumer_group, body_rule::none, answered::home},
+  {"POST",   "/api/consumer-groups/{vhost}/{consumer_group}/reset-offsets", in_vhost, reset_group_offsets, answered::home},
 
   {"GET",    "/api/trace",                         administrators,       show_merged_trace},
   {"POST",   "/api/trace",                         administrators,       start_merged_trace},

@@ -52,6 +52,7 @@ public:
       case exchange_type::local_random:
         add_if([&](const binding_definition& one) { return out.empty() && leads_to_reached(one); });
         break;
+      case exchange_type::partitioned: break;  // Its bindings are feeds, which route no publishes.
       case exchange_type::fanout:
       case exchange_type::recent_history:
       case exchange_type::delayed:
@@ -110,7 +111,7 @@ routing_plan plan_of(const topology& where, const exchange_state& exchange, std:
     const bool is_default = at->definition.name.empty();  // to which every queue is bound by its name
     const bool has_subscribers =
         at->routes_as == exchange_type::topic && where.live()->route(at->definition.name, routing_key);
-    if (!bindings.empty() || has_subscribers || is_default || at->alternate.empty()) continue;
+    if (!bindings.empty() || has_subscribers || is_default || at->topic || at->alternate.empty()) continue;
     if (const auto* const next = where.find_exchange(at->alternate)) {
       out.alternates.push_back(at->alternate);
       to_visit.push_back(next);

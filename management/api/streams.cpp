@@ -6,6 +6,8 @@
 #include "base/base64.hpp"
 #include "base/json_text.hpp"
 #include "base/readable_text.hpp"
+#include "mailbox/routing/topic_definition.hpp"
+#include "management/api/background_request.hpp"
 #include "management/api/client_totals.hpp"
 #include "management/api/given_values.hpp"
 #include "management/api/handlers.hpp"
@@ -42,6 +44,10 @@ json::object stream_as_json(const stream_report& stream, std::string_view vhost,
   out["reader_count"] = stream.reader_count;
   out["lag"] = slowest.lag;
   out["lag_ms"] = slowest.lag_time;
+  if (stream.is_partition) {
+    out["topic"] = text_of(kafka::topic_of_partition(name));
+    for (const char* unknown : {"age_ms", "lag_ms"}) out[unknown] = nullptr;
+  }
   return out;
 }
 
@@ -52,6 +58,7 @@ json::array readers_as_json(const stream_report& stream, const std::vector<clien
   for (const auto& reader : stream.readers) {
     places[reader.consumer] = out.size();
     out.push_back(json::object{{"offset", reader.offset}, {"lag", reader.lag}, {"lag_ms", reader.lag_time}});
+    if (stream.is_partition) out.back().get_object()["lag_ms"] = nullptr;
   }
   for (const auto& client : connected) {
     for (const auto& channel : client.channels) {
@@ -109,6 +116,7 @@ response list_streams(const call& asked) {
   std::vector<json::object> out;
   for (const auto& where : topologies_of(asked)) {
     where->for_each_queue([&](const queue_ptr& queue) {
+      if (queue->role != stream_role::plain) return;
       if (const auto stream = asked.node.streams->describe(*queue, 1))
         out.push_back(stream_as_json(*stream, where->vhost(), queue->name));
     });
@@ -132,23 +140,27 @@ void show_stream(const call& asked, const responder& answer) {
   asked.node.clients->list_clients(tell);
 }
 
-response read_stream(const call& asked) {
-  if (auto no = refusal_to_see(asked, asked["vhost"], asked["stream"])) return *no;
+void read_stream(const call& asked, const responder& answer) {
+  if (auto no = refusal_to_see(asked, asked["vhost"], asked["stream"])) return answer(*no);
   auto given = given_values::in_query(asked.request);
   const auto offset = given.number("offset", 0, INT64_MAX), time = given.number("time", 0, INT64_MAX);
   const auto count = given.number("count", 1, 500).value_or(50);
-  if (const auto wrong = given.fault()) return error_response(*wrong);
-  if (offset && time) return error_response(400, "give an offset or a time, not both");
+  if (const auto wrong = given.fault()) return answer(error_response(*wrong));
+  if (offset && time) return answer(error_response(400, "give an offset or a time, not both"));
   const auto found = stream_in_path(asked, 0);
-  if (!found) return error_response(found.error());
-  const auto from = time ? asked.node.streams->offset_at(*found->first, static_cast<std::int64_t>(*time))
-                         : result<std::uint64_t>{offset.value_or(0)};
-  if (!from) return error_response(from.error());
-  const auto entries = asked.node.streams->read(*found->first, *from, count);
-  if (!entries) return error_response(entries.error());
-  json::array out;
-  for (const auto& entry : *entries) out.push_back(stream_entry_as_json(entry));
-  return json_response(out);
+  if (!found) return answer(error_response(found.error()));
+  const auto read = [streams = asked.node.streams, stream = found->first, offset, time, count] {
+    const auto from = time ? streams->offset_at(*stream, static_cast<std::int64_t>(*time))
+                           : result<std::uint64_t>{offset.value_or(0)};
+    if (!from) return error_response(from.error());
+    const auto entries = streams->read(*stream, *from, count);
+    if (!entries) return error_response(entries.error());
+    json::array out;
+    for (const auto& entry : *entries) out.push_back(stream_entry_as_json(entry));
+    return json_response(out);
+  };
+  if (!found->second.is_partition) return answer(read());
+  answer_by_errand(asked, answer, [read](repair_view&) { return read(); });
 }
 
 }  // namespace posthorn::http

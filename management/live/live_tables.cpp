@@ -383,6 +383,7 @@ live_outcome exchange_table(const node_parts& node, const live_subscription& wan
     const auto where = node.topology == nullptr ? nullptr : node.topology->find_topology(name);
     if (!where) continue;
     where->for_each_exchange([&](const exchange_state& each) {
+      if (each.is_hidden()) return;
       ++total;
       if (!has_part(each.definition.name, want.filter)) return;
       all.push_back({where->vhost(), each.definition.name, found.size(), key_of(each, where->vhost())});

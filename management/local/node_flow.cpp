@@ -7,6 +7,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "gateway/core/client_report.hpp"
+#include "mailbox/routing/topic_definition.hpp"
 #include "management/views/flow_graph.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -64,13 +65,18 @@ public:
   void add_topology(const topology& where, std::int64_t now) {
     const auto& vhost = where.vhost();
     where.for_each_queue([this, &vhost, now](const queue_ptr& queue) {
-      if (queue->of_actor || !queue->port) return;
+      if (queue->of_actor || queue->is_hidden() || !queue->port) return;
       const working_port port{*queue};
       if (runs_here(*port)) add_mailbox(box(flow_role::queue, vhost, queue->name), *port, now);
+      if (runs_here(*port) && queue->role == stream_role::partition) {
+        const std::string topic{kafka::topic_of_partition(queue->name)};
+        link(vhost, {flow_role::exchange, topic}, {flow_role::queue, queue->name}, 0);
+      }
     });
     where.for_each_exchange([this, &vhost, now](const exchange_state& exchange) {
       const auto& name = exchange.definition.name;
-      if (exchange.bindings.size() == 0 && !exchange.own_mailbox) return;
+      if (exchange.is_hidden() || (exchange.bindings.size() == 0 && !exchange.own_mailbox && !exchange.topic))
+        return;
       const auto place = place_of(flow_role::exchange, vhost, name);
       graph_.boxes[place].count = 1;
       if (exchange.delays && exchange.own_mailbox && exchange.own_mailbox->port) {

@@ -295,6 +295,7 @@ void add_each_exchange(metrics_text& out, const std::string& prefix, const broke
   for (const auto& vhost : running.vhosts()) {
     if (!vhosts.empty() && std::find(vhosts.begin(), vhosts.end(), vhost->name()) == vhosts.end()) continue;
     vhost->snapshot()->for_each_exchange([&](const exchange_state& each) {
+      if (each.is_hidden()) return;
       out.add(value_of(each.figures->numbers().front()),
               {{"vhost", vhost->name()}, {"exchange", each.definition.name}});
     });

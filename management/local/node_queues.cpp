@@ -234,7 +234,7 @@ void sweep_queues(const topology& within, const Visit& visit) {
         __builtin_prefetch(&port.in_turn);  // its figures stand right behind
       }
     }
-    visit(*all[i]);
+    if (!(*all[i])->is_hidden()) visit(*all[i]);
   }
 }
 
@@ -269,7 +269,9 @@ std::optional<http::broker_view::listed_queues> list_queues(broker& running, con
                   }};
   const auto offer = [&](std::string_view where, std::string_view name, const queue_definition* queue,
                          const queue_port* awake) {
-    if (which.only_streams && (queue == nullptr || !queue->port || !port_of(*queue).stream)) return;
+    if (which.only_streams &&
+        (queue == nullptr || queue->role != stream_role::plain || !queue->port || !port_of(*queue).stream))
+      return;
     if (!which.node.empty() && node_of(queue) != which.node) return;
     ++out.unfiltered;
     if (which.chosen && !which.chosen(name)) return;
@@ -313,7 +315,7 @@ std::optional<http::queue_summary> show_queue(broker& running, const std::string
   for (const auto& port : running.vhosts()) {
     if (port->name() != vhost) continue;
     const auto snapshot = port->snapshot();
-    if (const auto* found = snapshot->find_queue(name)) {
+    if (const auto* found = snapshot->find_queue(name); found != nullptr && !(*found)->is_hidden()) {
       out = summary_of(**found, port->name(), node_name);
       add_home(*out, **found, running.context());
       add_policies(*out, **found, *running.access());

@@ -341,7 +341,8 @@ http::node_summary node_status::own_share(const broker& running) const {
   out.queues = 0;
   for (const auto& vhost : running.vhosts()) {
     vhost->snapshot()->for_each_queue([&](const queue_ptr& queue) {
-      if (!queue->of_actor && queue->port && !working_port { *queue } -> is_proxy()) ++out.queues;
+      if (!queue->of_actor && !queue->is_hidden() && queue->port && !working_port { *queue } -> is_proxy())
+        ++out.queues;
     });
   }
   return out;

@@ -3,6 +3,7 @@
 #include "broker/queues/queue_port.hpp"
 #include "broker/queues/working_port.hpp"
 #include "mailbox/routing/stream_arguments.hpp"
+#include "management/repair/partition_reader.hpp"
 
 #include <algorithm>
 
@@ -37,7 +38,7 @@ std::int64_t node_streams::age_at(const queue_port& port, std::uint64_t offset) 
 
 std::optional<http::stream_report> node_streams::describe(const queue_definition& queue,
                                                           std::size_t listed_max) const {
-  if (queue.of_actor || !queue.port || !port_of(queue).stream) return std::nullopt;
+  if (queue.of_actor || queue.is_hidden() || !queue.port || !port_of(queue).stream) return std::nullopt;
   const working_port working{queue};
   if (working->is_proxy()) return std::nullopt;
   const auto& port = *working;
@@ -47,19 +48,22 @@ std::optional<http::stream_report> node_streams::describe(const queue_definition
   out.segments = port.stream->segments;
   out.size = port.ready_size;
   out.reader_count = port.consumers;
-  out.age = age_at(port, out.first_offset);
+  out.is_partition = queue.role == stream_role::partition;
+  if (!out.is_partition) out.age = age_at(port, out.first_offset);
   if (const auto* const figures = port.known_figures())
     out.publish_rate =
         figures->rates(port.origin->node.now())[static_cast<std::size_t>(queue_event::published)];
   for (const auto& one : port.stream->readers()) {
     if (out.readers.size() == listed_max) break;
-    out.readers.push_back({one.id.value, one.offset, one.lag, one.lag == 0 ? 0 : age_at(port, one.offset)});
+    out.readers.push_back(
+        {one.id.value, one.offset, one.lag, one.lag == 0 || out.is_partition ? 0 : age_at(port, one.offset)});
   }
   return out;
 }
 
 // The times of a stream never go back, so the search halves.
 result<std::uint64_t> node_streams::offset_at(const queue_definition& stream, std::int64_t date) const {
+  if (stream.role == stream_role::partition) return partition_offset_at(stream, date);
   const working_port working{stream};
   const auto& port = *working;
   const auto time = port.origin->node.clock.time_of(date);
@@ -80,6 +84,7 @@ result<std::uint64_t> node_streams::offset_at(const queue_definition& stream, st
 result<std::vector<http::stream_entry>> node_streams::read(const queue_definition& stream,
                                                            std::uint64_t offset,
                                                            std::size_t count_max) const {
+  if (stream.role == stream_role::partition) return read_partition(stream, offset, count_max);
   const working_port working{stream};
   const auto& port = *working;
   const auto found = load_from_stream(port, offset, count_max);

@@ -4,6 +4,7 @@
 #include "broker/queues/vhost.hpp"
 #include "gateway/core/client_permissions.hpp"
 #include "gateway/core/requester.hpp"
+#include "management/repair/partition_reader.hpp"
 
 #include <type_traits>
 #include <utility>
@@ -33,7 +34,7 @@ std::optional<refusal> refusal_of(const amqp091::client_permissions& may, const 
         } else if constexpr (std::is_same_v<type, bind> || std::is_same_v<type, unbind>) {
           const bool to_queue = command.kind == destination_kind::queue;
           return may.bind(now, to_queue ? resource_kind::queue : resource_kind::exchange, command.destination,
-                          command.source, command.routing_key);
+                          command.source, command.routing_key, command.arguments);
         } else if constexpr (std::is_same_v<type, http::queue_purge>) {
           return may->purge_queue(command.queue);
         } else if constexpr (std::is_same_v<type, http::queue_deletion>) {
@@ -79,6 +80,10 @@ void node_topology::change(http::topology_order order, answer_function answer) {
     auto found = now->access_queue(name, by);
     if (auto* no = std::get_if<refusal>(&found)) {
       answer(std::move(*no));
+      return nullptr;
+    }
+    if (std::get<queue_ptr>(found)->role == stream_role::partition) {
+      answer(refusal{precondition_failed, partition_stays_whole(name)});
       return nullptr;
     }
     return port_of(*std::get<queue_ptr>(found)).shared_from_this();

@@ -6,6 +6,7 @@
 
 #include "broker/broker.hpp"
 #include "management/local/node_flow.hpp"
+#include "management/local/node_topics.hpp"
 #include "management/views/topology_view.hpp"
 
 #include <atomic>
@@ -21,6 +22,7 @@ public:
   [[nodiscard]] std::shared_ptr<const topology> find_topology(const std::string& vhost) const override;
   [[nodiscard]] std::int64_t now() const override;
   void change(http::topology_order order, std::function<void(std::optional<refusal>)> answer) override;
+  [[nodiscard]] const http::topic_view* topics() const override { return &topics_; }
   [[nodiscard]] std::shared_ptr<http::flow_sample> recent_flow() override { return flow_.recent(); }
   [[nodiscard]] std::shared_ptr<http::flow_sample> sample_flow(
       const std::vector<client_report>& clients) override;
@@ -28,6 +30,7 @@ public:
 private:
   std::atomic<broker*> broker_ = nullptr;  // null while the store is read
   node_flow flow_;
+  node_topics topics_;
 };
 
 }  // namespace posthorn

@@ -9,6 +9,7 @@
 #include "mailbox/queue/dead_letter.hpp"
 #include "management/repair/browse_job.hpp"
 #include "management/repair/moved_copy.hpp"
+#include "management/repair/partition_reader.hpp"
 
 #include <algorithm>
 #include <array>
@@ -35,6 +36,7 @@ result<void> check_move(const queue_handle& source, const http::move_order& orde
   const bool removes = order.kind == move_kind::remove;
   if (source.definition && source.definition->owner)
     return refused(name + " is exclusive: it belongs to its connection");
+  if (source.is_partition()) return refused(partition_stays_whole(source.name));
   if (source.port && source.port->stream && !removes)
     return refused(name + " is a stream: its messages cannot be removed");
   if (!source.definition && (removes || order.kind == move_kind::empty))

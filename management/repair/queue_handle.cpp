@@ -4,6 +4,7 @@
 #include "broker/queues/vhost.hpp"
 #include "broker/queues/working_port.hpp"
 #include "gateway/core/requester.hpp"
+#include "management/repair/partition_reader.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -43,7 +44,8 @@ result<void> vhost_handle::remove(queue_removal removal) const {
 
 result<queue_handle> queue_handle::open(const vhost_handle& vhost, const std::string& name) {
   const auto where = vhost.port->snapshot();
-  if (const auto* found = where->find_queue(name); found != nullptr && !(*found)->of_actor)
+  if (const auto* found = where->find_queue(name);
+      found != nullptr && !(*found)->of_actor && !(*found)->is_hidden())
     return queue_handle{vhost, name, (*found)->id, *found, working_port{**found} -> shared_from_this()};
   auto& node = vhost.node();
   if (node.actors_vhost.lock() == vhost.port && name.find('/') != std::string::npos) {
@@ -67,6 +69,18 @@ result<repair_outcome> queue_handle::ask(repair_command::command what) const {
 
 // The store has all messages of a stream, and of an actor that sleeps.
 result<message_page> queue_handle::page_from(sequence from, std::size_t count_max) const {
+  if (is_partition()) {
+    const auto records = read_partition(*definition, from.value == 0 ? 0 : from.value - 1, count_max);
+    if (!records) return records.error();
+    message_page page;
+    for (const auto& one : *records) {
+      page.messages.push_back({.at = {one.offset + 1},
+                               .message = one.message,
+                               .came_at = vhost.node().clock.time_of(one.came_at)});
+      page.next = sequence{one.offset + 2};
+    }
+    return page;
+  }
   if (port && (!port->stream || port->is_proxy())) {
     auto answer = ask(look_into{from, count_max});
     if (!answer) return answer.error();
@@ -99,6 +113,7 @@ result<bool> queue_handle::read(sequence_range places, std::size_t at_once, cons
 }
 
 sequence queue_handle::last_place() const noexcept {
+  if (is_partition() && !port->is_proxy()) return {port->stream->next_offset.load()};
   return port && !port->is_proxy() ? port->last_given() : sequence_end;
 }
 

@@ -47,6 +47,9 @@ public:
   // Returns the position of the last message that has arrived so far.
   [[nodiscard]] sequence last_place() const noexcept;
   [[nodiscard]] std::uint64_t waiting_count() const noexcept;
+  [[nodiscard]] bool is_partition() const noexcept {
+    return definition && definition->role == stream_role::partition;
+  }
 
   vhost_handle vhost;
   std::string name;

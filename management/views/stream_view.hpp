@@ -28,6 +28,7 @@ struct stream_report {
   std::int64_t age = 0;  // the age of the oldest message
   double publish_rate = 0;
   std::vector<reader> readers;  // the one furthest behind comes first
+  bool is_partition = false;    // The report of a Kafka partition has no ages.
 };
 
 struct stream_entry {
@@ -40,7 +41,8 @@ class stream_view {
 public:
   virtual ~stream_view() = default;
 
-  // Returns nullopt if the queue is not a stream. The other two functions require a stream.
+  // Returns nullopt if the queue is not a stream. The other two functions require a stream. For a
+  // Kafka partition they block, and must run in a background job.
   [[nodiscard]] virtual std::optional<stream_report> describe(const queue_definition& queue,
                                                               std::size_t readers_max) const = 0;
   // Returns the offset of the first message that arrived at or after `date`, or the next offset if there is

@@ -22,6 +22,7 @@ struct client_report;
 namespace posthorn::http {
 
 struct flow_sample;
+class topic_view;
 
 struct queue_purge {
   std::string queue;
@@ -47,6 +48,9 @@ public:
   [[nodiscard]] virtual std::int64_t now() const = 0;
   // Replies when the change is applied and durable, or with the reason why it was rejected.
   virtual void change(topology_order order, std::function<void(std::optional<refusal>)> answer) = 0;
+
+  // Returns null if the node shows no Kafka topics.
+  [[nodiscard]] virtual const topic_view* topics() const { return nullptr; }
 
   // Returns this node's part of the flow map if it was sampled a moment ago, or else null.
   [[nodiscard]] virtual std::shared_ptr<flow_sample> recent_flow() { return nullptr; }
