@@ -47,6 +47,8 @@ void add_shards(CLI::App& app, command_context& context);
 void add_workflows(CLI::App& app, command_context& context);
 void add_streams(CLI::App& app, command_context& context);
 void add_links(CLI::App& app, command_context& context);
+void add_topics(CLI::App& app, command_context& context);
+void add_consumer_groups(CLI::App& app, command_context& context);
 void add_trace(CLI::App& app, command_context& context);
 void add_delayed(CLI::App& app, command_context& context);
 void add_administration(CLI::App& app, command_context& context);

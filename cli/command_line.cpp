@@ -79,6 +79,8 @@ constexpr auto cluster_wide = std::to_array<std::string_view>({"users",
                                                                "rebalance",
                                                                "post_upgrade",
                                                                "links",
+                                                               "topics",
+                                                               "consumer-groups",
                                                                "shovel_status",
                                                                "restart_shovel",
                                                                "delete_shovel",
@@ -100,6 +102,8 @@ constexpr std::pair<std::string_view, std::string_view> shared_lines[] = {
     {"vhosts,limits", "Manage virtual hosts; set limits and quotas"},
     {"restore,verify,compact", "Restore, check or shrink a stopped node's store"},
     {"exchanges,bindings", "Manage exchanges and bindings"},
+    {"topics,consumer-groups", "Manage Kafka topics, feeds and consumer groups"},
+    {"queues,delayed", "Manage queues; list and cancel delayed messages"},
     {"migrate,import-config", "Move a running RabbitMQ here; convert its settings"},
     {"trace,events", "Trace messages; show past failures and alarms"},
     {"health,alarms", "Check node health; show memory and disk alarms"}};
@@ -272,6 +276,8 @@ void add_commands(CLI::App& app, command_context& context) {
   add_workflows(app, context);
   add_streams(app, context);
   add_links(app, context);
+  add_topics(app, context);
+  add_consumer_groups(app, context);
   add_trace(app, context);
   add_health(app, context);
   add_alarms(app, context);

@@ -109,7 +109,7 @@ exit_code list_queues(const command_context& context, const std::string& vhost, 
 }  // namespace
 
 void add_list(CLI::App& app, command_context& context) {
-  auto* list = app.add_subcommand("list", "List a node's queues: list queues");
+  auto* list = app.add_subcommand("list", "List queues, topics or consumer-groups");
   list->require_subcommand(1);
   list->fallthrough();
   auto* queues = list->add_subcommand("queues", "List queues with message and consumer counts");

@@ -1,6 +1,5 @@
 // The verbs of posthorn queues that are about streams: how far behind their readers are, and what stands in them.
 #include "base/answer_field.hpp"
-#include "base/quantity.hpp"
 #include "cli/api_request.hpp"
 #include "cli/terminal/human_time.hpp"
 #include "cli/terminal/text_table.hpp"
@@ -9,7 +8,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <ctime>
 #include <optional>
 #include <string>
 
@@ -69,21 +67,8 @@ exit_code show_streams(const command_context& c, const stream_options& o) {
   return exit_code::ok;
 }
 
-// Reads "10min" as so long ago, and "2026-01-31 12:00:00" as a local time. Gives milliseconds since 1970.
-std::optional<std::int64_t> reading_start_from(const std::string& text) {
-  if (const auto ago = duration_from(text)) {
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    return (std::chrono::duration_cast<std::chrono::milliseconds>(now) - *ago).count();
-  }
-  std::tm parts{};
-  parts.tm_isdst = -1;
-  const char* const rest = ::strptime(text.c_str(), "%Y-%m-%d %H:%M:%S", &parts);
-  if (rest == nullptr || *rest != '\0') return std::nullopt;
-  return std::int64_t{std::mktime(&parts)} * 1000;
-}
-
 exit_code read_from_stream(const command_context& c, const stream_options& o) {
-  const auto since = reading_start_from(o.since);
+  const auto since = past_time_from(o.since);
   if (!o.since.empty() && !since) {
     c.err << "posthorn: --since must be a duration such as 10min, or a time such as '2026-01-31 12:00:00'\n";
     return exit_code::wrong_usage;

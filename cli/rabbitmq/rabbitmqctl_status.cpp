@@ -19,6 +19,8 @@ namespace json = boost::json;
 std::string_view purpose_of(std::string_view protocol) {
   if (protocol == "amqp") return "AMQP 0-9-1";
   if (protocol == "amqp/ssl") return "AMQP 0-9-1 over TLS";
+  if (protocol == "kafka") return "Kafka";
+  if (protocol == "kafka/ssl") return "Kafka over TLS";
   if (protocol == "mqtt") return "MQTT";
   if (protocol == "mqtt/ssl") return "MQTT over TLS";
   if (protocol == "http/web-mqtt") return "MQTT over WebSockets";

@@ -1,5 +1,7 @@
 #include "cli/terminal/human_time.hpp"
 
+#include "base/quantity.hpp"
+
 #include <array>
 #include <ctime>
 
@@ -36,6 +38,18 @@ std::string human_time(std::int64_t milliseconds_since_1970) {
   if (::localtime_r(&seconds, &broken_down) == nullptr) return "?";
   std::array<char, 32> out{};
   return {out.data(), std::strftime(out.data(), out.size(), "%Y-%m-%d %H:%M:%S", &broken_down)};
+}
+
+std::optional<std::int64_t> past_time_from(const std::string& text) {
+  if (const auto ago = duration_from(text)) {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    return (std::chrono::duration_cast<std::chrono::milliseconds>(now) - *ago).count();
+  }
+  std::tm parts{};
+  parts.tm_isdst = -1;
+  const char* const rest = ::strptime(text.c_str(), "%Y-%m-%d %H:%M:%S", &parts);
+  if (rest == nullptr || *rest != '\0') return std::nullopt;
+  return std::int64_t{std::mktime(&parts)} * 1000;
 }
 
 }  // namespace posthorn

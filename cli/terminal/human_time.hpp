@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace posthorn {
@@ -15,5 +16,8 @@ namespace posthorn {
 
 // "2026-01-31 12:00:00", in the local time zone.
 [[nodiscard]] std::string human_time(std::int64_t milliseconds_since_1970);
+
+// Reads "10min" as that long ago, and "2026-01-31 12:00:00" as a local time. Returns milliseconds since 1970.
+[[nodiscard]] std::optional<std::int64_t> past_time_from(const std::string& text);
 
 }  // namespace posthorn
