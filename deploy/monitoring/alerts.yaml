@@ -38,12 +38,23 @@ groups:
           summary: "At this pace, {{ $labels.instance }} has no disk space in four hours"
           description: "`posthorn list_queues name message_bytes` shows which queues take it"
       - alert: PosthornMessagesAreNotConsumed
-        expr: posthorn_messages_ready > 10000 and deriv(posthorn_messages_ready[15m]) > 0
+        # Streams and topics retain messages that were consumed.
+        expr: >-
+          posthorn_messages_ready - posthorn_stream_messages > 10000
+          and deriv((posthorn_messages_ready - posthorn_stream_messages)[15m:]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages wait on {{ $labels.instance }}, and they become more"
           description: "`posthorn list_queues name messages consumers` shows where, and who consumes"
+      # This needs a scrape of /metrics/detailed?family=kafka_group_metrics, or of /metrics/per-object.
+      - alert: PosthornConsumerGroupLags
+        expr: max by (vhost, group, topic) (posthorn_kafka_group_lag_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The consumer group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}"
+          description: "`posthorn consumer-groups show GROUP` shows its members and partitions. Delete a group that is no longer used"
       - alert: PosthornDeadLettersWait
         expr: posthorn_dead_letters_waiting > 0
         for: 10m

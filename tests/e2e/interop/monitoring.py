@@ -12,6 +12,7 @@ import urllib.parse
 import urllib.request
 
 from harness import equal, free_port, poll, require, skip
+from kafka_stage import stage
 from management import door
 from subjects import ROOT
 
@@ -86,7 +87,9 @@ def test_each_panel_of_the_boards_has_data(t):
     if shutil.which("prometheus") is None:
         raise skip("prometheus is not there")
     metrics_port = free_port()
-    node = t.node(options=["--metrics", f"127.0.0.1:{metrics_port}"])
+    node = t.node(options=["--metrics", f"127.0.0.1:{metrics_port}"], listeners=["kafka"])
+    kafka = stage(t, [node])
+    kafka.commit("billing", kafka.topic(), 0)
     api = door(node)
     port, file = free_port(), os.path.join(t.directory, "prometheus.yml")
     with open(file, "w", encoding="utf-8") as configuration:
