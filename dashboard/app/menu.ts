@@ -21,6 +21,8 @@ export const entries: (Entry | null)[] = [
   { path: '/exchanges', name: 'Exchanges', key: 'e', isSeen: all },
   { path: '/connections', name: 'Connections', key: 'c', isSeen: all },
   { path: '/streams', name: 'Streams', key: 't', isSeen: all },
+  { path: '/topics', name: 'Topics', key: 'i', isSeen: all },
+  { path: '/consumer-groups', name: 'Groups', key: 'u', isSeen: all },
   { path: '/actors', name: 'Durable actors', key: 'd', isSeen: monitoring },
   { path: '/workflows', name: 'Workflows', key: 'w', isSeen: monitoring },
   null,

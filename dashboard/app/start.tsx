@@ -58,6 +58,10 @@ const Connections = later(() => tables().then(module => module.Connections));
 const ConnectionPage = later(() => tables().then(module => module.ConnectionPage));
 const Streams = later(() => tables().then(module => module.Streams));
 const StreamPage = later(() => tables().then(module => module.StreamPage));
+const Topics = later(() => tables().then(module => module.Topics));
+const TopicPage = later(() => tables().then(module => module.TopicPage));
+const Groups = later(() => tables().then(module => module.Groups));
+const GroupPage = later(() => tables().then(module => module.GroupPage));
 const Trace = later(() => tables().then(module => module.Trace));
 const Actors = later(() => tables().then(module => module.Actors));
 const Workflows = later(() => tables().then(module => module.Workflows));
@@ -89,6 +93,10 @@ function Page() {
       return second === undefined ? <Connections /> : <ConnectionPage key={address.value.path} />;
     case 'streams':
       return second === undefined ? <Streams /> : <StreamPage key={address.value.path} />;
+    case 'topics':
+      return second === undefined ? <Topics /> : <TopicPage key={address.value.path} />;
+    case 'consumer-groups':
+      return second === undefined ? <Groups /> : <GroupPage key={address.value.path} />;
     case 'trace':
       return needs('administrator', 'Trace', Trace);
     case 'actors':

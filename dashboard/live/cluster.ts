@@ -60,6 +60,7 @@ export interface Group {
   term: number;
   queues: number;
   /** The first three by name. */
+  coordinators?: number;
   first_queues?: QueueName[];
   kinds?: string[];
   replicas: Replica[];

@@ -5,6 +5,7 @@ export interface Rate {
 }
 
 export interface QueueRow {
+  arguments?: Record<string, unknown>;
   name: string;
   vhost: string;
   type: string;

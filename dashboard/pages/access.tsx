@@ -214,7 +214,9 @@ function UserPanel({ user, vhosts }: { user: UserRow; vhosts: Vhost[] }) {
       <section>
         <h3>Tags</h3>
         <p>
-          {own.length > 0 ? own.join(', ') : 'None: this user can use AMQP, MQTT and STOMP, but cannot sign in here.'}
+          {own.length > 0
+            ? own.join(', ')
+            : 'None: this user can use AMQP, Kafka, MQTT and STOMP, but cannot sign in here.'}
         </p>
       </section>
       <section>

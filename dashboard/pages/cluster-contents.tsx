@@ -37,7 +37,11 @@ export function Contents({ group }: { group: Group }) {
           </Open>
         </li>
       )}
-      {kinds.length + group.queues === 0 && <li class="muted">no queues</li>}
+      {group.coordinators ? (
+        <li class="muted">consumer groups</li>
+      ) : (
+        kinds.length + group.queues === 0 && <li class="muted">no queues</li>
+      )}
     </ul>
   );
 }

@@ -27,7 +27,7 @@ interface Connection {
   user: string;
   vhost: string;
   protocol: string;
-  /** Only MQTT clients and some STOMP clients have one. */
+  /** Only Kafka clients, MQTT clients and some STOMP clients have one. */
   client_id?: string;
   /** Empty: nothing keeps it from going faster. */
   waits_for: string;
@@ -172,7 +172,7 @@ export function Connections() {
         })}
         empty={
           <Empty title={`No connections${onChosenNode()}`}>
-            <p>Clients connect with AMQP 0-9-1, MQTT or STOMP. To generate some traffic:</p>
+            <p>Clients connect with AMQP 0-9-1, Kafka, MQTT or STOMP. To generate some traffic:</p>
             <Command text="posthorn bench" />
           </Empty>
         }
@@ -264,8 +264,12 @@ function Shown({ connection, isGone }: { connection: Connection; isGone: boolean
           <Channels connection={connection} />
         </>
       )}
-      <h2 class="above">{isAmqp(connection) ? 'Consumers' : 'Subscriptions'}</h2>
-      <Consumers connection={connection} />
+      {connection.protocol !== 'Kafka' && (
+        <>
+          <h2 class="above">{isAmqp(connection) ? 'Consumers' : 'Subscriptions'}</h2>
+          <Consumers connection={connection} />
+        </>
+      )}
       {properties.length > 0 && <h2 class="above">Client properties</h2>}
       <dl class="facts narrow">
         {properties.map(([key, value]) => (

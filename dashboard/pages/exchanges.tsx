@@ -57,6 +57,7 @@ const typeWords: Record<string, string> = {
   'x-recent-history': 'to all bindings; new bindings receive the most recent messages',
   'x-delayed-message': 'to its bindings after its delay',
   'x-message-deduplication': 'to all bindings, unless it is a duplicate',
+  'x-partitioned': 'to one partition of this Kafka topic, and from there to all bindings',
   'x-federation-upstream': 'to a downstream broker, unless it has been there or has used up its hops',
 };
 
@@ -452,20 +453,22 @@ function NewExchange({ vhost }: { vhost: string }) {
 }
 
 function Delete({ exchange }: { exchange: Exchange }) {
+  const isTopic = exchange.type === 'x-partitioned';
   return (
     <Sheet
       title={`Delete ${titleOf(exchange)}`}
-      verb={`Delete it with ${counted(exchange.binding_count, 'binding')}`}
+      verb={isTopic ? 'Delete the topic' : `Delete it with ${counted(exchange.binding_count, 'binding')}`}
+      {...(isTopic && { typed: exchange.name })}
       isDangerous
       run={async () => {
         await ask('DELETE', apiPath('exchanges', exchange.vhost, exchange.name));
-        go('/exchanges');
+        go(isTopic ? '/topics' : '/exchanges');
         return `${titleOf(exchange)} is deleted`;
       }}
     >
       <p>
         Its incoming rate is {rate(exchange.message_stats.publish_in_details.rate)}/s now. Publishing to it afterwards
-        is an error. Queues and their messages stay.
+        is an error. {isTopic ? 'All records and committed offsets are deleted.' : 'Queues and their messages stay.'}
       </p>
     </Sheet>
   );

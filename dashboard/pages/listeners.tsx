@@ -19,6 +19,7 @@ const titles: Record<string, string> = {
   'http/web-mqtt': 'MQTT over WebSocket',
   'http/web-stomp': 'STOMP over WebSocket',
   'http/prometheus': 'Metrics',
+  kafka: 'Kafka',
   clustering: 'Other nodes',
 };
 

@@ -23,8 +23,10 @@ import { MoveSheet } from './move-sheet';
 const pageSize = 50;
 
 /** Taking messages out needs more than looking at them, and sending them on more than that. */
-export const mayTake = ({ vhost, name, exclusive }: QueueRow): boolean =>
-  !exclusive && (isAdministrator.value || (may('read', vhost, name) && may('configure', vhost, name)));
+export const mayTake = ({ vhost, name, exclusive, arguments: given }: QueueRow): boolean =>
+  !exclusive &&
+  given?.['x-queue-mode'] !== 'partition' &&
+  (isAdministrator.value || (may('read', vhost, name) && may('configure', vhost, name)));
 export const mayMove = (queue: QueueRow): boolean =>
   queue.type !== 'stream' && mayTake(queue) && (isAdministrator.value || may('write', queue.vhost, 'amq.default'));
 

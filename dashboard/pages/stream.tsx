@@ -43,7 +43,15 @@ export function StreamPage() {
             <div>
               <h1>{shortened(name, 100)}</h1>
               <p class="muted">
-                A stream{vhost !== '/' && ` in ${shortened(vhost, 40)}`} with {lagOf(stream.reader_count, stream)}.{' '}
+                {stream.topic ? (
+                  <>
+                    A partition of <a href={link('topics', vhost, stream.topic)}>{shortened(stream.topic, 40)}</a>
+                  </>
+                ) : (
+                  'A stream'
+                )}
+                {vhost !== '/' && ` in ${shortened(vhost, 40)}`}
+                {!stream.topic && ` with ${lagOf(stream.reader_count, stream)}`}.{' '}
                 <a href={link('queues', vhost, name)}>Filter and settings</a>
               </p>
             </div>
@@ -61,11 +69,13 @@ export function StreamPage() {
               'in per second': rate(stream.publish_rate),
               size: bytes(stream.bytes),
               [stream.segments === 1 ? 'segment' : 'segments']: count(stream.segments),
-              age: duration(stream.age_ms),
+              ...(stream.age_ms !== null && { age: duration(stream.age_ms) }),
             }}
           />
           <HistoryCharts of="queue" name={name} vhost={vhost} />
-          {stream.readers.length > 0 && <Readers all={stream.readers} of={stream.reader_count} mayRead={mayRead} />}
+          {!stream.topic && stream.readers.length > 0 && (
+            <Readers all={stream.readers} of={stream.reader_count} mayRead={mayRead} />
+          )}
           {mayRead ? (
             <Reading stream={stream} />
           ) : (

@@ -18,12 +18,14 @@ export interface Stream {
   next_offset: number;
   bytes: number;
   segments: number;
-  age_ms: number;
+  /** Only a partition has a topic, and its times are null. */
+  topic?: string;
+  age_ms: number | null;
   publish_rate: number;
   reader_count: number;
   /** The slowest reader has so many messages to go, and the next of them has waited so long. */
   lag: number;
-  lag_ms: number;
+  lag_ms: number | null;
 }
 
 interface StreamRow extends Omit<Stream, 'publish_rate' | 'reader_count'> {
@@ -39,7 +41,7 @@ const keyOf = (row: StreamRow) => `${row.vhost}\n${row.name}`;
 
 export function lagOf(readers: number, { lag, lag_ms }: Pick<Stream, 'lag' | 'lag_ms'>): string {
   if (readers === 0) return 'no reader';
-  const behind = `${readers > 1 ? 'the slowest ' : ''}${counted(lag, 'message')} and ${duration(lag_ms)} behind`;
+  const behind = `${readers > 1 ? 'the slowest ' : ''}${counted(lag, 'message')} and ${duration(lag_ms ?? 0)} behind`;
   return `${counted(readers, 'reader')}, ${lag > 0 ? behind : 'up to date'}`;
 }
 

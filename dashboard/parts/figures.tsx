@@ -9,7 +9,9 @@ export const figure = (value: number, show = count) => (value >= 0.05 ? show(val
 /** A column of numbers. `field` is the path of the number in a row, and the node sorts by it. */
 export function figureColumn<Row>(title: string, field: string, width: number, show = count, from = 0): Column<Row> {
   const cell = (row: Row) => {
-    const value = Number(field.split('.').reduce<unknown>((at, name) => (at as Record<string, unknown>)?.[name], row));
+    const value = Number(
+      field.split('.').reduce<unknown>((at, name) => (at as Record<string, unknown>)?.[name], row) ?? Number.NaN,
+    );
     return Number.isNaN(value) ? <span class="muted">–</span> : figure(value, show);
   };
   return { title, sort: field, width: `${width}px`, isNumber: true, from, cell };

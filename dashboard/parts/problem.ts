@@ -155,6 +155,16 @@ function tellOfNode(problem: Problem): ToldProblem {
         href: '/links',
         look: 'See the links',
       };
+    case 'partition': {
+      const [, where = '', , name = ''] = namesIn(path);
+      return {
+        ...seen,
+        title: `The partition ${shortened(name)} needs attention`,
+        detail,
+        href: link('topics', where, name.replace(/-\d+$/, '')),
+        look: 'See the topic',
+      };
+    }
     case 'journal':
       return { ...seen, title: 'The store cannot write', detail: `${detail}: ${problem.remedy}` };
     case 'restarts_low':

@@ -75,9 +75,9 @@ export class TestNode {
     private readonly options: string[] = [],
   ) {}
 
-  static async start(program = installed('posthornd')): Promise<TestNode> {
+  static async start(program = installed('posthornd'), options: string[] = []): Promise<TestNode> {
     const folder = await mkdtemp(join(tmpdir(), 'posthorn-dashboard.'));
-    const node = new TestNode(folder, await freePort(), await freePort(), program);
+    const node = new TestNode(folder, await freePort(), await freePort(), program, options);
     await node.run();
     return node;
   }

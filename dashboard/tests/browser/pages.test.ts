@@ -210,6 +210,8 @@ test('[23] each page says why it is empty, and what to do next', async t => {
     '/exchanges?name=zzz': /0 of \d+ match “zzz”.*Clear/,
     '/connections': /No connections/,
     '/streams': /No stream yet/,
+    '/topics': /No topic yet/,
+    '/consumer-groups': /No consumer group yet/,
     '/actors': /No durable actor yet/,
     '/access?name=zzz': /0 of 1 match “zzz”.*Clear/,
     '/policies': /No policy yet.*posthorn policies set/,
