@@ -212,16 +212,18 @@ void raw_test_cluster::upgrade_raw(int node, const raw_program& program) {
 
 // --- messages ---
 
-void raw_test_cluster::declare_exchange(std::string_view name, exchange_type type) {
-  (void)impl_->request<void>([&](client& calls) { return calls.declare_exchange(name, type); });
+void raw_test_cluster::declare_exchange(std::string_view name, exchange_type type,
+                                        const field_table& arguments) {
+  (void)impl_->request<void>([&](client& calls) { return calls.declare_exchange(name, type, arguments); });
 }
 
 void raw_test_cluster::declare_queue(std::string_view name, const mailbox_rules& rules) {
   (void)impl_->request<void>([&](client& calls) { return calls.declare_queue(name, rules); });
 }
 
-void raw_test_cluster::bind(std::string_view to, std::string_view exchange, std::string_view routing_key) {
-  (void)impl_->request<void>([&](client& calls) { return calls.bind(to, exchange, routing_key); });
+void raw_test_cluster::bind(std::string_view to, std::string_view exchange, std::string_view routing_key,
+                            const field_table& arguments) {
+  (void)impl_->request<void>([&](client& calls) { return calls.bind(to, exchange, routing_key, arguments); });
 }
 
 envelope_ptr raw_test_cluster::take(std::string_view queue) {

@@ -95,11 +95,12 @@ public:
   // --- queues and exchanges ---
 
   // Declares a durable exchange. This call and the next three run the cluster until they are done.
-  void declare_exchange(std::string_view name, exchange_type type);
+  void declare_exchange(std::string_view name, exchange_type type, const field_table& arguments = {});
   // Declares a durable queue. Only a queue with `.quorum = true` is available while its node is down.
   void declare_queue(std::string_view name, const mailbox_rules& rules = {});
   // Binds `to`, a queue or a durable actor ("kind/id"), to an exchange.
-  void bind(std::string_view to, std::string_view exchange, std::string_view routing_key = "");
+  void bind(std::string_view to, std::string_view exchange, std::string_view routing_key = "",
+            const field_table& arguments = {});
   // Gets and acknowledges one message of a queue. Returns null if the queue is empty.
   [[nodiscard]] envelope_ptr take(std::string_view queue);
 

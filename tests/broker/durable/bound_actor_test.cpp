@@ -96,6 +96,19 @@ TEST_CASE("an exchange leads to the durable actors that are bound to it", "[boun
   CHECK(n.balance("account/bert") == 7);
 }
 
+TEST_CASE("a program declares a topic that feeds the actors of a kind", "[bound]") {
+  a_node n;
+  const auto declare = [&n](std::int32_t count) {
+    return n.running->declare_exchange("t", exchange_type::partitioned,
+                                       {{"x-partitions", field_value::of_int(count)}});
+  };
+  REQUIRE(declare(2));
+  CHECK_FALSE(declare(3));
+  REQUIRE(n.publish("t", "anna", 7));
+  REQUIRE(n.running->bind("account/", "t", "", {{"x-stream-offset", field_value::of_string("first")}}));
+  CHECK(n.eventually([&] { return n.balance("account/anna") == 7; }));
+}
+
 TEST_CASE("a bound actor wakes for what is published", "[bound]") {
   a_node n{1ms};
   REQUIRE(n.running->bind("account/anna", "amq.topic", "deposit.#"));
