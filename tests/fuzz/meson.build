@@ -43,7 +43,6 @@ fuzz_libraries = {
       'gateway/links/link_headers.cpp', 'gateway/links/link_session.cpp', 'gateway/links/link_spec.cpp',
       'gateway/links/parcel_transfer.cpp', 'gateway/links/plain_transfer.cpp', 'gateway/links/position_client.cpp'],
   },
-  'sasl': {'sources': ['gateway/kafka/sasl_messages.cpp']},
   'form': {'sources': ['net/http/form.cpp']},
   'page': {'sources': ['persist/lmdb/page_layout.cpp']},
   'proxy': {'sources': ['net/network.cpp', 'net/proxy_protocol.cpp']},
@@ -52,7 +51,7 @@ fuzz_libraries = {
 # A fuzzer that is not listed here needs only mailbox/ and the AMQP codec.
 fuzz_library_of = {'archive_fuzz': 'persist', 'cluster_frame_fuzz': 'consensus', 'definitions_fuzz': 'access',
   'form_fuzz': 'form', 'http_fuzz': 'http', 'link_fuzz': 'links', 'page_fuzz': 'page', 'proxy_fuzz': 'proxy',
-  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel', 'sasl_fuzz': 'sasl',
+  'mqtt_fuzz': 'mqtt', 'mqtt_session_fuzz': 'mqtt', 'shovel_fuzz': 'shovel', 'sasl_fuzz': 'kafka_codec',
   'kafka_request_fuzz': 'kafka_codec',
   'stomp_fuzz': 'stomp', 'store_record_fuzz': 'persist', 'websocket_fuzz': 'websocket'}
 
