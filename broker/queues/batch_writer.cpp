@@ -92,6 +92,9 @@ std::vector<loaded_message> batch_writer::load(const load_request& request) cons
   // No other replica can lead, or the journal would have ended. The rebuild of the mailbox then stops it alone.
   if (!messages && messages.error().code == errc::corrupted && journal().group() != group_id{})
     throw std::runtime_error{"its replica is damaged: " + messages.error().text};
+  // A start does not check the messages of a large stream, so its damage would end the node again and again.
+  if (!messages && messages.error().code == errc::corrupted && port_.stream)
+    throw std::runtime_error{"it is damaged in the store: " + messages.error().text};
   if (!messages) {
     port_.origin->node.on_fatal("cannot read from the store: " + port_.described + ": " +
                                 messages.error().text);

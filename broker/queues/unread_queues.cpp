@@ -82,6 +82,16 @@ void unread_queues::read_slice(const queue_ref& queue) {
   queue->mailbox.last = port->last_at_start();
   auto clearing = node_.store.read_on(queue->mailbox);
   if (!clearing) return on_damage(queue, *port, clearing.error());
+  if (auto& read = queue->mailbox; read.is_read && !read.missing_spans.empty()) {
+    // The committer gets this before any erasure by the stream's actor, which does not run yet.
+    node_.to_committer(
+        write_replicas{[&node = node_, id = read.id, spans = std::exchange(read.missing_spans, {})] {
+          // On a full disk, the next start reads these messages again.
+          if (const auto added = node.store.add_stream_spans(id, spans);
+              !added && added.error().code != errc::overloaded)
+            node.on_fatal("cannot write to the store: " + added.error().text);
+        }});
+  }
   if (clearing->empty()) return go_on(queue);
   node_.journal->write({nullptr, port->id, std::move(*clearing), nullptr, [this, queue] { go_on(queue); }});
 }

@@ -30,21 +30,24 @@ void join(stream_segment& to, const stream_segment& later) noexcept {
 }  // namespace
 
 bool stream_segments::add(sequence at, std::uint64_t size, std::int64_t came_at) {
+  return add({at, at, 1, size, came_at, came_at});
+}
+
+bool stream_segments::add(const stream_segment& messages) {
+  const auto at = messages.first;
   const bool begins = segments_.empty() || segments_.back().size >= at_least_one(step_);
-  last_time_ = std::max(last_time_, came_at);
+  last_time_ = std::max(last_time_, messages.first_time);
   const auto previous = segments_.empty() ? sequence{} : segments_.back().last;
   if (at.value - previous.value > stream_gap_min) gaps_.push_back({{previous.value + 1}, {at.value - 1}});
   if (begins) {
     if (segments_.size() == count_max) merge_neighbours();
     segments_.push_back({at, at, 0, 0, last_time_, last_time_});
   }
-  auto& last = segments_.back();
-  last.last = at;
-  last.last_time = last_time_;
-  ++last.count;
-  last.size += size;
-  ++count_;
-  size_ += size;
+  last_time_ = std::max(last_time_, messages.last_time);
+  join(segments_.back(), messages);
+  segments_.back().last_time = last_time_;
+  count_ += messages.count;
+  size_ += messages.size;
   return begins;
 }
 

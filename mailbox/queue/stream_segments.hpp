@@ -1,7 +1,7 @@
 // The steps of a stream, in which its oldest messages go: by the stream's size, and by their age.
 //
-// Everything here can be found out from the messages themselves, in order: so nothing of it is stored, and whoever reads
-// the store at the start of a node makes one with `add`. A step ends when it has reached the size that the queue's argument
+// The steps are not stored: a start rebuilds them with `add`, from the messages or from their summaries
+// (persist/tables/stream_spans.hpp). A step ends when it has reached the size that the queue's argument
 // x-stream-max-segment-size-bytes asks for. A stream that is cut in the same way may begin with another step after a
 // restart, which nobody minds.
 //
@@ -38,6 +38,8 @@ public:
 
   // Adds the next message in order. A time before that of the message before counts as the same. True: it begins a step.
   bool add(sequence at, std::uint64_t size, std::int64_t came_at);
+  // The same for consecutive messages, which stay in one step.
+  bool add(const stream_segment& messages);
 
   // Sets the size of the steps to come.
   void set_segment_size(std::uint64_t size_max) noexcept;

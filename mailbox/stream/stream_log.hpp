@@ -9,7 +9,7 @@
 // Sequences that were skipped, and have no message when something behind them can be read, stay empty for readers: a
 // message that comes there late has to be published again (see `arrive`).
 //
-// On disk   are the messages, under the mailbox's id and their sequences, and nothing else. A message's offset is its
+// On disk   are the messages, under the mailbox's id and their sequences. A message's offset is its
 //           sequence less one. Where others have the time at which a message expires (journal_append::expires_at) stands
 //           the time at which it came. Where steps begin and end is found out again when the node reads its store
 //           (`stream_segments`). A reader knows its own offset: RabbitMQ keeps nothing for it, either.

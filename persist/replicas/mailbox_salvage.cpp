@@ -66,7 +66,7 @@ result<sequence_set> stored_sequences(const replicas& store, mailbox_id id) {
   });
   if (!stored) return stored.error();
   const auto read =
-      replica_view{*stored, unwritten}.each_outline(sequence_end, [&out](const message_outline& one) {
+      replica_view{*stored, unwritten}.each_outline({{0}, sequence_end}, [&out](const message_outline& one) {
         out.add({one.at, one.at});
       });
   if (!read) return read.error();

@@ -1,6 +1,7 @@
 #include "persist/replicas/replica_view.hpp"
 
 #include "persist/lmdb/pages_ahead.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
 
@@ -74,7 +75,19 @@ result<void> replica_view::each_message(sequence_range where, const visitor& vis
   return walk(where, *erased, visit);
 }
 
-result<void> replica_view::each_outline(sequence up_to,
+result<std::vector<stream_segment>> replica_view::spans(sequence up_to) const {
+  auto out = spans_to_count(stored_.txn.handle(), stored_.tables.stream_spans, id_, up_to);
+  if (!out) return out;
+  const auto erased = unwritten_.delta.erased.ranges();
+  std::erase_if(*out, [&](const stream_span& span) {
+    const auto next = std::partition_point(erased.begin(), erased.end(),
+                                           [&](const auto& one) { return one.last < span.first; });
+    return is_dropped_ || (next != erased.end() && next->first <= span.last);
+  });
+  return out;
+}
+
+result<void> replica_view::each_outline(sequence_range where,
                                         const std::function<void(const message_outline&)>& visit) const {
   const auto erased = gone();
   if (!erased) return erased.error();
@@ -82,9 +95,10 @@ result<void> replica_view::each_outline(sequence up_to,
     visit(outline_of(at, *one.message, one.expires_at));
     return true;
   };
-  sequence next{};  // all before it are visited
+  const auto up_to = where.last;
+  auto next = where.first;  // all before it are visited
   const auto& young = unwritten_.messages;
-  auto read = stored_.read().each_outline_block(id_, [&](std::string_view key, auto content) -> result<bool> {
+  const auto visit_block = [&](std::string_view key, auto content) -> result<bool> {
     const sequence first{id_key::read(as_key(key))};
     if (up_to < first) return false;
     if (auto r = next < first ? walk({next, {first.value - 1}}, *erased, visit_message) : result<void>{}; !r)
@@ -93,12 +107,13 @@ result<void> replica_view::each_outline(sequence up_to,
     const auto found =
         std::partition_point(young.begin(), young.end(), [&](const auto& one) { return one.at < first; });
     next = {outline_block_of(first).last.value + 1};
-    if (found != young.end()) next = std::min(next, found->at);
+    if (found != young.end()) next = std::clamp(found->at, where.first, next);
     for (const auto& one : decode_outlines(first, content)) {
-      if (one.at < next && one.at <= up_to && !erased->contains(one.at)) visit(one);
+      if (where.first <= one.at && one.at < next && one.at <= up_to && !erased->contains(one.at)) visit(one);
     }
     return true;
-  });
+  };
+  auto read = stored_.read().each_outline_block(id_, visit_block, where.first);
   if (!read || up_to < next) return read;
   return walk({next, up_to}, *erased, visit_message);
 }

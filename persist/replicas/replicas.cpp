@@ -1,6 +1,7 @@
 #include "persist/replicas/replicas.hpp"
 
 #include "persist/replicas/replica_writer.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
 #include <set>
@@ -146,7 +147,19 @@ result<recovered_mailbox> replicas::count_messages(mailbox_id mailbox, sequence 
   const auto by_outline = [&](const message_outline& one) {
     if (takes(one.at)) count_outline(one, out);
   };
-  const auto read = out.keys ? view.each_message(where, by_message) : view.each_outline(up_to, by_outline);
+  const auto spans =
+      out.segments && !out.keys && out.binned.empty() ? view.spans(up_to) : std::vector<stream_span>{};
+  if (!spans) return spans.error();
+  sequence next{};
+  for (const auto& span : *spans) {
+    if (next < span.first) {
+      if (auto r = view.each_outline({next, {span.first.value - 1}}, by_outline); !r) return r.error();
+    }
+    count_span(span, out);
+    next = {span.last.value + 1};
+  }
+  const auto read =
+      out.keys ? view.each_message(where, by_message) : view.each_outline({next, up_to}, by_outline);
   if (!read) return read.error();
   if (!known.returned.empty()) out.deliveries = std::make_shared<const past_deliveries>(std::move(known));
   return out;

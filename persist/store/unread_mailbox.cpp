@@ -4,6 +4,7 @@
 #include "persist/store.hpp"
 #include "persist/tables/message_record.hpp"
 #include "persist/tables/replica_tables.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -19,6 +20,7 @@ constexpr std::size_t slice_records_max = 4096;
 
 void count_unread(unread_mailbox& into, sequence at, const message_record& m) {
   into.found.count_message(at, *m.message, m.expires_at);
+  if (into.found.segments) add_to_spans(into.missing_spans, at, m.message->bytes().size(), m.expires_at);
   if (!into.found.deliveries) return;
   const auto& all = into.found.deliveries->returned;
   const auto its =
@@ -26,9 +28,20 @@ void count_unread(unread_mailbox& into, sequence at, const message_record& m) {
   if (its != all.end() && its->at == at) into.returned.push_back(*its);
 }
 
+// Counts the spans that follow each other from this message on, and returns the sequence after them.
+sequence count_spans_from(unread_mailbox& what, sequence at) {
+  for (; !what.spans.empty() && what.spans.back().first <= at; what.spans.pop_back()) {
+    count_span(what.spans.back(), what.found);
+    at = std::max(at, sequence{what.found.last.value + 1});
+  }
+  return at;
+}
+
 // The record of the last stop is true until the first delivery, so it gives way to the notes that a crash would leave.
 void end_reading(unread_mailbox& what, journal_batch& clearing) {
   what.is_read = true;
+  if (what.found.segments && what.found.segments->size() < spanned_stream_size_min)
+    what.missing_spans.clear();
   what.found.is_unread = false;
   what.found.used = std::max(what.found.used, what.last);
   if (!what.found.deliveries) return;
@@ -51,6 +64,15 @@ result<sequence> store::last_stored(mailbox_id mailbox) const {
   return replica_tables{txn->handle(), tables_}.last_message(mailbox);
 }
 
+result<void> store::add_stream_spans(mailbox_id stream, std::span<const stream_segment> spans) {
+  constexpr std::uint64_t growth_per_span = 160;
+  if (!has_room_for(spans.size() * growth_per_span)) return overloaded("the disk is nearly full");
+  return write([&](write_transaction& txn) -> result<void> {
+    if (!is_stored_stream(txn.handle(), tables_, stream)) return {};
+    return put_stream_spans(txn, tables_.stream_spans, stream, spans);
+  });
+}
+
 result<journal_batch> store::read_on(unread_mailbox& what) const {
   const auto txn = read_transaction::begin(environment_.get());
   if (!txn) return txn.error();
@@ -60,6 +82,11 @@ result<journal_batch> store::read_on(unread_mailbox& what) const {
   for (const auto& range : *ranges) erased.add({range.first, std::min(range.last, sequence_end)});
   auto c = cursor::open(txn->handle(), tables_.messages);
   if (!c) return c.error();
+  if (what.found.segments && what.next == sequence{}) {
+    const auto spans = spans_to_count(txn->handle(), tables_.stream_spans, what.id, what.last);
+    if (!spans) return spans.error();
+    what.spans.assign(spans->rbegin(), spans->rend());
+  }
   journal_batch clearing;
   bool clears_previous = false;
   auto item = c->seek(message_key{what.id, what.next});
@@ -74,6 +101,11 @@ result<journal_batch> store::read_on(unread_mailbox& what) const {
     ++records;
     if (const auto kept = erased.first_outside(at); kept != at) {
       item = c->seek(message_key{what.id, kept});
+      continue;
+    }
+    if (const auto after = count_spans_from(what, at); after != at) {
+      clears_previous = false;
+      item = c->seek(message_key{what.id, after});
       continue;
     }
     // Parts without a record in front of them belong to a message that was never finished.

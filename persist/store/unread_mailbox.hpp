@@ -20,6 +20,9 @@ struct unread_mailbox {
   // The messages of `found.deliveries` that still exist.
   std::vector<past_deliveries::returned_message> returned{};
   bool is_read = false;
+  // Only a large stream has these: the stored spans that are not counted yet, the last one first, and new
+  // spans for the messages that had to be read.
+  std::vector<stream_segment> spans{}, missing_spans{};
 };
 
 }  // namespace posthorn

@@ -2,6 +2,7 @@
 
 #include "persist/lmdb/keys.hpp"
 #include "persist/tables/message_record.hpp"
+#include "persist/tables/stream_spans.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -33,6 +34,8 @@ bool covers(const erasure_map& erasures, mailbox_id mailbox, sequence at) noexce
 }
 
 result<void> pending_erasures::open(const write_transaction& txn) {
+  const int opened = mdb_dbi_open(txn.handle(), "stream_spans", MDB_CREATE, &stream_spans_);
+  if (auto r = check_lmdb(opened, "opening a table"); !r) return r;
   return check_lmdb(mdb_dbi_open(txn.handle(), "graves", MDB_CREATE, &table_), "opening a table");
 }
 
@@ -69,6 +72,7 @@ result<std::vector<sequence_range>> pending_erasures::of_mailbox(const read_tran
 // --- in a transaction -------------------------------------------------------------------------------------------
 
 result<void> pending_erasures::add(write_transaction& txn, mailbox_id mailbox, sequence_range range) {
+  if (auto r = erase_stream_spans(txn, stream_spans_, mailbox, range); !r) return r;
   // Ranges that overlap become one, because `covers` looks at the nearest one alone.
   for (auto behind = messages_.upper_bound({mailbox, range.last}); behind != messages_.begin();) {
     const auto [key, last] = *std::prev(behind);

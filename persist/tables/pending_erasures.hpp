@@ -74,7 +74,7 @@ private:
   result<void> erase_messages(write_transaction& txn, table_id messages, std::size_t count_max);
   result<void> erase_seen(write_transaction& txn, const seen_table& seen, std::size_t count_max);
 
-  table_id table_ = 0;
+  table_id table_ = 0, stream_spans_ = 0;
   erasure_map messages_;
   std::set<mailbox_id> exchanges_;  // deleted ones, which may have left something in the table `seen`
 
