@@ -1,6 +1,7 @@
 #include "persist/replicas/replica_copy.hpp"
 
 #include "persist/lmdb/record.hpp"
+#include "persist/replicas/kept_content.hpp"
 #include "persist/tables/shared_bodies.hpp"
 
 #include <deque>
@@ -12,7 +13,10 @@ namespace {
 
 // Its name has the kind (1 octet), the number (8) and the member. At the number 0 stands all that is no message and no event.
 // An actor's entries follow its events: such a place has the highest number, and ends with a zero byte and the key.
+// A partition's segments follow its messages in the same way, with base, generation and position as the key.
 struct copy_place {
+  static constexpr std::size_t segment_key_size = 24;
+
   replica_key kind = replica_key::mailbox;
   std::string member{};  // an id of 8 octets, or a path
   std::uint64_t number = 0;
@@ -29,6 +33,19 @@ struct copy_place {
   [[nodiscard]] bool is_in(replica_key of, std::string_view whom) const noexcept {
     return of == kind && whom == member;
   }
+  // Returns the first place of all if this one is before the segments.
+  [[nodiscard]] segment_place in_segments() const {
+    if (entry.empty()) return {};
+    const auto key = as_key(entry);
+    return {{static_cast<std::int64_t>(id_key::read(key)), id_key::read(key.subspan(8))},
+            id_key::read(key.subspan(16))};
+  }
+  [[nodiscard]] copy_place with(const segment_place& at) const {
+    copy_place out{kind, member, UINT64_MAX};
+    for (const auto one : {static_cast<std::uint64_t>(at.name.base), at.name.generation, at.position})
+      big_endian::append(out.entry, one);
+    return out;
+  }
 };
 
 result<copy_place> copy_place_of(std::string_view name) {
@@ -38,6 +55,9 @@ result<copy_place> copy_place_of(std::string_view name) {
     copy_place out{static_cast<replica_key>(name[0]), std::string{name.substr(9)},
                    id_key::read(as_key(name.substr(1)))};
     if (out.kind == replica_key::mailbox && out.member.size() == 8) return out;
+    if (out.kind == replica_key::mailbox && out.number == UINT64_MAX &&
+        out.member.size() == 9 + copy_place::segment_key_size)
+      return copy_place{out.kind, out.member.substr(0, 8), out.number, out.member.substr(9)};
     if (const auto end = out.member.find('\0'); end != std::string::npos && out.number == UINT64_MAX) {
       out.entry = out.member.substr(end + 1);
       out.member.resize(end);
@@ -55,24 +75,37 @@ result<bool> is_in_group(const store_snapshot& from, mailbox_id mailbox) {
   return standing->group != group_id{};
 }
 
-// Visits those that have messages.
+// Returns the first mailbox from this one on that has messages, segments or records. An outbox needs messages.
+result<std::optional<mailbox_id>> first_stored_mailbox(const store_snapshot& from, mailbox_id first) {
+  auto out = first_mailbox_in(from.txn.handle(), from.tables.messages, first);
+  if (!out) return out;
+  for (const auto table : {from.tables.segments, from.tables.replica_notes}) {
+    auto found = first_mailbox_in(from.txn.handle(), table, first);
+    const auto is_earlier = [&] {
+      return found && *found && **found < out->value_or(mailbox_id{UINT64_MAX});
+    };
+    while (is_earlier() && source_of(**found) == id_source::outbox)
+      found = first_mailbox_in(from.txn.handle(), table, {(*found)->value + 1});
+    if (!found) return found;
+    if (is_earlier()) out = found;
+  }
+  return out;
+}
+
 result<void> each_own_mailbox(const store_snapshot& from, std::string_view first,
                               const replica_tables::visitor& visit) {
-  auto c = cursor::open(from.txn.handle(), from.tables.messages);
-  if (!c) return c.error();
-  auto item = first.empty() ? c->first() : c->seek(as_key(first));
-  while (item && *item) {
-    if ((*item)->key.size() < message_key::size) return corrupted("a message's key has an invalid size");
-    const auto mailbox = message_key::mailbox_of((*item)->key);
+  for (mailbox_id next{first.empty() ? 0 : id_key::read(as_key(first))};;) {
+    const auto found = first_stored_mailbox(from, next);
+    if (!found) return found.error();
+    if (!*found) return {};
+    const auto mailbox = **found;
     const auto is_passed = holds_shared(mailbox) ? result<bool>{true} : is_in_group(from, mailbox);
     if (!is_passed) return is_passed.error();
     const auto goes_on = *is_passed ? result<bool>{true} : visit(as_text(id_key{mailbox.value}), {});
     if (!goes_on) return goes_on.error();
-    if (!*goes_on) return {};
-    item = c->seek(part_key{mailbox, {UINT64_MAX}, UINT32_MAX});
+    if (!*goes_on || mailbox.value == UINT64_MAX) return {};
+    next = {mailbox.value + 1};
   }
-  if (!item) return item.error();
-  return {};
 }
 
 // A group has all actors of a kind or none, so one look passes over a replicated kind.
@@ -102,7 +135,11 @@ result<void> each_own_actor(const store_snapshot& from, std::string_view first,
 
 class slice_reader {
 public:
-  slice_reader(const store_snapshot& from, std::size_t size_max) : from_{from}, size_max_{size_max} {}
+  slice_reader(const store_snapshot& from, std::size_t size_max, std::string_view kept = {})
+      : from_{from}, size_max_{size_max}, kept_{kept} {}
+
+  // Segments up to this date are checked and added to the digest, and none is put into the slice.
+  void only_check_segments(std::int64_t begun_max) noexcept { checked_until_ = begun_max; }
 
   // Gives the name of the next slice.
   result<std::string> read(group_id group, std::string_view name) {
@@ -126,10 +163,12 @@ public:
                           : kind == replica_key::mailbox ? each_own_mailbox(from_, first, take)
                                                          : each_own_actor(from_, first, take);
       if (!listed) return listed.error();
-      if (has_ended_) return at_.name();
+      if (has_ended_) return after_kept_.value_or(at_).name();
     }
     return std::string{};
   }
+
+  [[nodiscard]] std::string end() const { return has_ended_ ? at_.name() : std::string{}; }
 
   [[nodiscard]] std::string data(std::string_view from, std::string_view to, std::int64_t clock_ahead) {
     std::vector<mailbox_write> writes;
@@ -166,7 +205,7 @@ public:
     }
     for (auto& one : with_.timers) one.timer.due = 0;
     for (auto& one : with_.binned) one.since = 0;
-    digest.hash = seed_of(digest.hash) ^ seed_of_key(as_key(data({}, {}, 0)));
+    digest.hash = seed_of(digest.hash) ^ seed_of_key(as_key(data({}, {}, 0) + checked_segments_));
   }
 
 private:
@@ -179,12 +218,80 @@ private:
     return has_ended_ = true;
   }
 
+  // The slice ends at `end`, and the next one begins at `next`.
+  void skip_kept(copy_place end, copy_place next) {
+    at_ = std::move(end);
+    after_kept_ = std::move(next);
+    has_ended_ = true;
+  }
+
   result<void> read_mailbox() {
-    const mailbox_extract none{{id_key::read(as_key(at_.member))}};
+    const mailbox_id id{id_key::read(as_key(at_.member))};
+    if (!at_.entry.empty()) return read_segments(id);
+    const auto common = kept_.common_messages(from_, id, {at_.number});
+    if (!common) return common.error();
+    if (auto r = read_messages(id, *common ? sequence{(*common)->first.value - 1} : sequence_end);
+        !r || has_ended_)
+      return r;
+    if (!*common) return read_segments(id);
+    skip_kept({at_.kind, at_.member, (*common)->first.value},
+              {at_.kind, at_.member, (*common)->last.value + 1});
+    return {};
+  }
+
+  result<void> read_segments(mailbox_id id) {
+    for (auto next = at_.in_segments();;) {
+      const auto found = from_.segments().list(id, next.name, 1);
+      if (!found) return found.error();
+      if (found->empty()) return {};
+      const auto& segment = found->front();
+      if (segment.name != next.name) next = {segment.name};
+      if (next.position >= segment.size || segment.first_arrival > checked_until_.value_or(INT64_MAX)) {
+        next = {name_after(segment.name)};
+        continue;
+      }
+      const auto common =
+          next.position == 0 ? kept_.common_segments(from_, id, segment) : std::optional<segment_place>{};
+      if (!common) return common.error();
+      if (*common || ends_before(UINT64_MAX)) {
+        skip_kept(at_.with(next), at_.with(common->value_or(next)));
+        return {};
+      }
+      const auto end = checked_until_ ? check_batches(id, segment, next.position)
+                                      : read_batches(id, segment, next.position);
+      if (!end) return end.error();
+      expects(*end > next.position, "a read of a segment makes progress");
+      size_ += item_size + *end - std::exchange(next.position, *end);
+    }
+  }
+
+  [[nodiscard]] std::size_t size_left() const noexcept { return size_ < size_max_ ? size_max_ - size_ : 1; }
+
+  // Both return the position after the last batch.
+  result<std::uint64_t> read_batches(mailbox_id id, const segment_state& segment, std::uint64_t position) {
+    auto appends = from_.segments().read_appends(id, segment, position, size_left());
+    if (!appends) return appends.error();
+    for (const auto& one : *appends) position += kafka::stored_size(one.batch);
+    with_.logs.push_back({id, std::move(*appends)});
+    return position;
+  }
+
+  result<std::uint64_t> check_batches(mailbox_id id, const segment_state& segment, std::uint64_t position) {
+    auto progress = position == 0 ? segment_state{} : from_.segments().state_at(id, segment, position);
+    if (!progress) return progress.error();
+    if (progress->size != position) return overloaded("a segment was replaced while it was being checked");
+    if (auto r = from_.segments().check(id, segment, *progress, size_left()); !r) return r.error();
+    checked_segments_ += at_.with({segment.name, progress->size}).name();
+    big_endian::append(checked_segments_, progress->checksum);
+    return progress->size;
+  }
+
+  result<void> read_messages(mailbox_id id, sequence last) {
+    const mailbox_extract none{id};
     const replica_view view{from_, none};
     const sequence first{at_.number};
     auto& batch = batches_.emplace_back(none.id, journal_batch{}).second;
-    auto read = view.each_message({first, sequence_end}, [&](sequence at, message_record& one) {
+    auto read = view.each_message({first, last}, [&](sequence at, message_record& one) {
       if (ends_before(at.value)) return false;
       size_ += item_size + one.message->bytes().size();
       if (!one.transient || !own_deliveries_)
@@ -280,21 +387,60 @@ private:
   const store_snapshot& from_;
   const std::size_t size_max_;
   std::optional<past_deliveries_table::content> own_deliveries_;  // nothing: it reads a group
+  const kept_content kept_;
+  std::optional<std::int64_t> checked_until_;
+  std::string checked_segments_;
   copy_place at_;
+  std::optional<copy_place> after_kept_;
   bool has_ended_ = false;
   std::size_t size_ = 0;
   std::deque<std::pair<mailbox_id, journal_batch>> batches_;
   atomic_writes with_;
 };
 
+// Drops the segments that begin at `from` or later, and before `to`.
+result<void> erase_segment_range(replica_transaction& txn, mailbox_id id, segment_place from,
+                                 std::optional<segment_place> to) {
+  const bool is_whole = from == segment_place{} && !to;
+  for (auto next = from.position == 0 ? from.name : name_after(from.name);;) {
+    const auto found = txn.segments().list(id, next, 1);
+    if (found && found->empty()) return {};
+    // This also works if their records are damaged.
+    if (is_whole) return txn.drop_segments(id);
+    if (!found) return refused(found.error().text);
+    next = found->front().name;
+    if (to && *to <= segment_place{next}) return {};
+    if (auto r = txn.drop_segment(id, next); !r) return r;
+  }
+}
+
+// `from` and `to` are null where the range goes beyond the member.
+result<void> erase_member_range(replica_transaction& txn, group_id group, const copy_place& member,
+                                const copy_place* from, const copy_place* to) {
+  const auto& begin = from != nullptr ? *from : member;
+  const auto last = to != nullptr ? to->number - 1 : UINT64_MAX;
+  if (member.kind == replica_key::path) {
+    // Entries beyond the slice are erased, too. Later slices bring them back.
+    return begin.entry.empty() ? txn.erase_actor(group, member.member, begin.number, last)
+                               : txn.erase_entries(member.member, begin.entry);
+  }
+  const mailbox_id id{id_key::read(as_key(member.member))};
+  if (begin.entry.empty() && begin.number <= last) {
+    if (auto r = txn.erase_mailbox(group, id, {{begin.number}, {last}}); !r) return r;
+  }
+  if (to != nullptr && to->entry.empty()) return {};
+  return erase_segment_range(txn, id, begin.in_segments(),
+                             to != nullptr ? std::optional{to->in_segments()} : std::nullopt);
+}
+
 }  // namespace
 
 result<group_slice> read_group_slice(const store_snapshot& from, group_id group, std::string_view name,
-                                     std::size_t size_max, std::int64_t clock_ahead) {
-  slice_reader reader{from, size_max};
+                                     std::size_t size_max, std::int64_t clock_ahead, std::string_view kept) {
+  slice_reader reader{from, size_max, kept};
   const auto next = reader.read(group, name);
   if (!next) return next.error();
-  return group_slice{reader.data(name, *next, clock_ahead), *next};
+  return group_slice{reader.data(name, reader.end(), clock_ahead), *next};
 }
 
 result<void> erase_group_range(replica_transaction& txn, group_id group, std::string_view from,
@@ -315,16 +461,9 @@ result<void> erase_group_range(replica_transaction& txn, group_id group, std::st
         });
     if (!listed) return listed;
     for (const auto& member : members) {
-      const auto first = begin->is_in(kind, member) ? begin->number : 0;
-      const auto last = end->is_in(kind, member) ? end->number - 1 : UINT64_MAX;
-      // Entries beyond the slice are erased, too. Later slices bring them back.
-      if (first == UINT64_MAX && !begin->entry.empty()) {
-        if (auto r = txn.erase_entries(member, begin->entry); !r) return r;
-        continue;
-      }
-      auto erased = kind == replica_key::path
-                        ? txn.erase_actor(group, member, first, last)
-                        : txn.erase_mailbox(group, {id_key::read(as_key(member))}, {{first}, {last}});
+      auto erased =
+          erase_member_range(txn, group, {kind, member}, begin->is_in(kind, member) ? &*begin : nullptr,
+                             end->is_in(kind, member) ? &*end : nullptr);
       if (!erased) return erased;
     }
   }
@@ -332,8 +471,9 @@ result<void> erase_group_range(replica_transaction& txn, group_id group, std::st
 }
 
 result<std::string> check_group_slice(const store_snapshot& from, group_id group, std::string_view name,
-                                      group_digest& digest) {
+                                      group_digest& digest, std::int64_t begun_max) {
   slice_reader reader{from, std::size_t{1} << 20};
+  reader.only_check_segments(begun_max);
   auto next = reader.read(group, name);
   if (!next) return next;
   if (auto r = reader.check_indices(group); !r) return r.error();

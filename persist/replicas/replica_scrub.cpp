@@ -76,7 +76,7 @@ std::vector<group_id> replica_scrub::stored_groups() const {
 
 void replica_scrub::check_groups() {
   for (const auto group : stored_groups()) {
-    for (group_read progress; read_on(group, progress);) {
+    for (group_read progress{.skips_segments = true}; read_on(group, progress);) {
     }
   }
   // After a crash, the tables may be ahead of their index until the log is replayed.
@@ -96,14 +96,25 @@ bool replica_scrub::read_on(group_id group, group_read& progress) {
     if (found != groups.end() && found->second.empty()) index = found->second.stored_index();
   });
   if (!stored) return false;
-  if (!std::exchange(progress.has_begun, true)) progress.digest.index = index;
+  if (!std::exchange(progress.has_begun, true)) {
+    progress.digest.index = index;
+    progress.begun_at = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
+  }
   if (progress.digest.index != index) progress.digest.index = 0;
-  auto next = check_group_slice(*stored, group, progress.next, progress.digest);
+  // A slow read would never reach the end of a partition that grows faster.
+  const auto begun_max = !progress.is_urgent && progress.digest.index == 0 ? progress.begun_at : INT64_MAX;
+  auto next = check_group_slice(*stored, group, progress.next, progress.digest,
+                                progress.skips_segments ? INT64_MIN : begun_max);
   if (!next) {
+    // A segment may have been dropped after the snapshot was taken. Damage fails in the same way again.
+    const bool may_be_dropped = next.error().text.find(".seg") != std::string::npos;
+    if (may_be_dropped && std::exchange(progress.last_failure, next.error().text) != next.error().text)
+      return true;
     note(group, next.error());
     return false;
   }
   progress.next = std::move(*next);
+  progress.last_failure.clear();
   if (!progress.next.empty()) return true;
   const std::lock_guard guard{mutex_};
   digests_[group] = progress.digest;

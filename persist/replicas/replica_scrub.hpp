@@ -1,7 +1,7 @@
 // Knows which replicas of a store are damaged, and looks for damage in the background (docs/store.md#damage).
 //
-// A pass checks all pages of the file, and then reads every group. It works in steps of about 1 MiB, each in
-// its own read transaction, so it does not prevent the reuse of free pages.
+// A pass checks all pages of the file, and then reads every group with its segments. It works in steps of
+// about 1 MiB, each in its own read transaction, so it does not prevent the reuse of free pages.
 //
 // Threads   any. The passes run on a thread of their own.
 #pragma once
@@ -36,7 +36,7 @@ public:
   replica_scrub(const replica_scrub&) = delete;
   replica_scrub& operator=(const replica_scrub&) = delete;
 
-  // Reads every group now, on the caller's thread.
+  // Reads every group now, on the caller's thread, except for its segment files.
   void check_groups();
   void start(const scrub_pace& pace = {});
   // The group is read before the pass continues. An urgent check makes no pauses.
@@ -59,9 +59,11 @@ public:
 
 private:
   struct group_read {
-    bool is_urgent = false, has_begun = false;
+    bool is_urgent = false, has_begun = false, skips_segments = false;
     std::string next{};
     group_digest digest{};
+    std::int64_t begun_at = 0;   // a date in milliseconds
+    std::string last_failure{};  // of the slice `next`
   };
 
   void run(const scrub_pace& pace);
