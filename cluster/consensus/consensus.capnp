@@ -202,6 +202,9 @@ struct CopyFrame {
       received @5 :UInt64;
       name @6 :Data;
       offset @7 :UInt64;
+      window @16 :UInt32;
+      taken @17 :UInt64;
+      kept @18 :Data;
     }
     piece :group {  # copy_piece. Its data stands behind that of the entries.
       outcome @8 :UInt8;
@@ -212,6 +215,7 @@ struct CopyFrame {
       rest @13 :UInt64;
       next @14 :Data;
       entries @15 :List(RaftEntry);
+      number @19 :UInt64;
     }
   }
 }

@@ -3,34 +3,62 @@
 namespace posthorn::cluster {
 
 void copy_source::on_request(std::uint64_t serial, copy_request asked) {
-  serial_ = serial;
+  const bool is_new = std::exchange(serial_, serial) != serial;
+  if (asked.taken != 0) {
+    if (is_new || asked.taken > sent_count_) return end_with(copy_piece::outcome::ask_later);
+    asked_.carried = std::max(asked_.carried, asked.carried);
+    asked_.window = asked.window;
+    asked_.taken = asked.taken;
+    return work();
+  }
   if (asked.offset != 0) {
     if (asked.name != asked_.name || asked.offset >= slice_.data.size())
-      return send({copy_piece::outcome::ask_later});
+      return end_with(copy_piece::outcome::ask_later);
     asked_.offset = asked.offset;
     return send_piece();
   }
+  kept_ = std::make_shared<const std::string>(std::exchange(asked.kept, {}));
   asked_ = std::move(asked);
+  sent_count_ = 0;
+  read_slice();
+}
+
+void copy_source::work() {
+  const auto may_send = [this] {
+    const auto in_flight = sent_count_ - asked_.taken;
+    return in_flight < asked_.window && (in_flight == 0 || node_.nodes.has_room_for_copies(to_));
+  };
+  while (phase_ == phase::sending && may_send()) send_piece();
+  if (phase_ == phase::between_slices && may_send()) read_slice();
+}
+
+void copy_source::read_slice() {
   slice_ = {};
   // A new leader may need this very replica to commit anything, and so to learn what was committed before.
   const auto index_min = std::max({asked_.index_min, asked_.received, std::uint64_t{1}});
   raft_.learn_commit(index_min);
   base_ = raft_.snapshot();
   if (asked_.received == 0) asked_.carried = asked_.received = base_.index;
-  if (base_.index < index_min) return send({copy_piece::outcome::ask_later});
-  node_.store.read_slice(group_, asked_.name, [weak = weak_from_this(), serial](replica_store::slice read) {
-    const auto self = weak.lock();
-    if (!self || self->serial_ != serial) return;
-    self->slice_ = std::move(read);
-    self->send_piece();
-  });
+  if (base_.index < index_min) return end_with(copy_piece::outcome::ask_later);
+  phase_ = phase::reading;
+  node_.store.read_slice(group_, asked_.name, kept_,
+                         [weak = weak_from_this(), serial = serial_](replica_store::slice read) {
+                           const auto self = weak.lock();
+                           if (!self || self->serial_ != serial || self->phase_ != phase::reading) return;
+                           self->slice_ = std::move(read);
+                           self->send_piece();
+                           self->node_.wake(self->group_);
+                         });
 }
 
 void copy_source::send_piece() {
-  if (asked_.received + 1 < raft_.first_index()) return send({copy_piece::outcome::begin_anew});
+  if (asked_.received + 1 < raft_.first_index()) return end_with(copy_piece::outcome::begin_anew);
   const auto size_max = node_.settings.in_flight_size_max / 2;
   copy_piece piece{.data = slice_.data.substr(asked_.offset, size_max)};
-  piece.rest = slice_.data.size() - asked_.offset - piece.data.size();
+  asked_.offset += piece.data.size();
+  piece.rest = slice_.data.size() - asked_.offset;
+  if (asked_.window != 0) piece.number = ++sent_count_;
+  phase_ = phase::sending;
   if (piece.rest == 0) {
     piece.base = base_;
     piece.next = std::exchange(slice_, {}).next;
@@ -38,8 +66,18 @@ void copy_source::send_piece() {
     for (auto index = asked_.received;
          index < raft_.snapshot().index && raft_.size_between(asked_.received, index) < size_max;)
       piece.entries.push_back(raft_.entry(++index));
+    asked_.received += piece.entries.size();
+    asked_.name = piece.next;
+    asked_.offset = 0;
+    phase_ = piece.next.empty() ? phase::idle : phase::between_slices;
   }
   send(std::move(piece));
+}
+
+void copy_source::end_with(copy_piece::outcome how) {
+  phase_ = phase::idle;
+  slice_ = {};
+  send({how});
 }
 
 void copy_source::send(copy_piece piece) { node_.nodes.send(to_, {group_, serial_, std::move(piece)}); }

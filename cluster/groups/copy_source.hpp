@@ -1,5 +1,8 @@
-// The leader side of the full copy that one replica fetches. Each slice also carries the entries that the
+// The leader side of the copy that one replica fetches. Each slice also carries the entries that the
 // store has applied in the meantime, so the leader retains few entries for a copy, however long it takes.
+//
+// Several pieces may be in flight, but a slice is read only after the piece before it was sent. So it is never
+// older than an entry that the replica applies before it.
 //
 // Ownership   the leader's. A slice whose read completes after this object is destroyed is dropped.
 // Threads     the cluster's.
@@ -16,11 +19,17 @@ public:
       : node_{node}, group_{group}, raft_{raft}, to_{to} {}
 
   void on_request(std::uint64_t serial, copy_request asked);
+  // Sends as many pieces as the request's window and the link allow.
+  void work();
   // Returns the log index from which the replica will need entries.
   [[nodiscard]] std::uint64_t needed_from() const noexcept { return asked_.carried; }
 
 private:
+  enum class phase : std::uint8_t { idle, between_slices, reading, sending };
+
+  void read_slice();
   void send_piece();
+  void end_with(copy_piece::outcome how);
   void send(copy_piece piece);
 
   group_context& node_;
@@ -28,8 +37,10 @@ private:
   consensus& raft_;
   store_id to_;
 
-  std::uint64_t serial_ = 0;
-  copy_request asked_;
+  phase phase_ = phase::idle;
+  std::uint64_t serial_ = 0, sent_count_ = 0;
+  copy_request asked_;  // its `received`, `name` and `offset` advance with each piece
+  std::shared_ptr<const std::string> kept_;
   group_snapshot base_;
   replica_store::slice slice_;
 };

@@ -108,6 +108,9 @@ frame to_frame(const copy_frame& sent) {
       to.setReceived(request->received);
       to.setName(as_data(request->name));
       to.setOffset(request->offset);
+      to.setWindow(request->window);
+      to.setTaken(request->taken);
+      to.setKept(as_data(request->kept));
       return;
     }
     const auto& piece = std::get<copy_piece>(sent.what);
@@ -118,6 +121,7 @@ frame to_frame(const copy_frame& sent) {
     to_wire(piece.base.replicas, to.initBaseReplicas(list_size(piece.base.replicas)));
     to.setSize(piece.data.size());
     to.setRest(piece.rest);
+    to.setNumber(piece.number);
     to.setNext(as_data(piece.next));
     to_wire(piece.entries, to.initEntries(list_size(piece.entries)), tail);
     tail->push_back(piece.data);
@@ -131,8 +135,15 @@ result<copy_frame> read_copy_frame(const frame& from) {
     made.serial = root.getSerial();
     if (root.isRequest()) {
       const auto one = root.getRequest();
-      made.what = copy_request{one.getTerm(),     one.getIndexMin(),          one.getCarried(),
-                               one.getReceived(), octets_from(one.getName()), one.getOffset()};
+      made.what = copy_request{one.getTerm(),
+                               one.getIndexMin(),
+                               one.getCarried(),
+                               one.getReceived(),
+                               octets_from(one.getName()),
+                               one.getOffset(),
+                               one.getWindow(),
+                               one.getTaken(),
+                               octets_from(one.getKept())};
       return;
     }
     require_on_wire(root.isPiece(), "it is of an unknown kind");
@@ -141,7 +152,8 @@ result<copy_frame> read_copy_frame(const frame& from) {
                      .rest = one.getRest(),
                      .base = {one.getBaseIndex(), one.getBaseTerm(), from_wire(one.getBaseReplicas())},
                      .next = octets_from(one.getNext()),
-                     .entries = from_wire(one.getEntries(), tail)};
+                     .entries = from_wire(one.getEntries(), tail),
+                     .number = one.getNumber()};
     piece.data = take_from(tail, one.getSize());
     made.what = std::move(piece);
   };

@@ -59,6 +59,12 @@ struct copy_request {
   std::uint64_t carried = 0, received = 0;
   std::string name{};
   std::uint64_t offset = 0;  // within that slice
+  // An older version neither sends nor reads the following, and each of its requests gets one piece.
+  // The leader sends numbered pieces until it is `window` ahead of those that the replica has `taken`. If
+  // `taken` is not 0, this only acknowledges pieces of the request with the same serial.
+  std::uint32_t window = 0;
+  std::uint64_t taken = 0;
+  std::string kept{};  // from `replica_store::begin_copy`
 };
 
 struct copy_piece {
@@ -71,6 +77,7 @@ struct copy_piece {
   group_snapshot base{};
   std::string next{};
   std::vector<group_entry_ptr> entries{};
+  std::uint64_t number = 0;  // counts from 1 within a request; 0 if the next piece needs a new request
 };
 
 struct copy_frame {

@@ -117,6 +117,9 @@ void group_leader::yield_if_damaged() {
 
 void group_leader::work() {
   yield_if_damaged();
+  for (const auto& [store, one] : followers_) {
+    if (one.copy && is_current()) one.copy->work();
+  }
   if (std::exchange(is_plan_due_, false)) follow_roster();
   if (is_handing_over()) pass_lead_on();
   if (phase_ != phase::leading) return;

@@ -161,6 +161,11 @@ void group_peers::flush(const std::optional<std::vector<leader_claim>>& claims) 
   }
 }
 
+bool group_peers::has_room_for_copies(store_id other) const {
+  const auto number = number_of(other);
+  return number && network_.has_room(*number, topic::copies);
+}
+
 void group_peers::send(store_id to, const copy_frame& what) {
   if (const auto number = number_of(to)) network_.send(*number, topic::copies, to_frame(what));
 }

@@ -76,6 +76,7 @@ public:
   // Sends one frame to each node that has notes queued. With `claims`, sends one to every node.
   void flush(const std::optional<std::vector<leader_claim>>& claims = std::nullopt);
   void send(store_id to, const copy_frame& what);
+  [[nodiscard]] bool has_room_for_copies(store_id other) const;
 
 private:
   struct neighbour {

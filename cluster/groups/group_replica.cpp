@@ -257,7 +257,9 @@ void group_replica::give_up_store(const std::string& why) {
 }
 
 void group_replica::work_on_copy() {
-  if (!copy_->is_whole()) return copy_->work(is_among(claim_.replicas, node_.nodes.self()));
+  // The log of a new replica does not name it yet, so after a start only a leader's claim can rule it out.
+  if (!copy_->is_whole())
+    return copy_->work(claim_.term == 0 || is_among(claim_.replicas, node_.nodes.self()));
   joined_ = carried_ = copy_->reached().index;
   raft_.gain_store(copy_->reached(), copy_->source(), node_.nodes.awake_time());
   copy_.reset();

@@ -1,7 +1,7 @@
-// Erases the content that a replica has abandoned, and fetches a full copy if a leader wants the replica to
-// have one.
+// Erases the content that a replica has abandoned, and fetches a copy if a leader wants the replica to have one.
+// Such a replica keeps its streams and segments, also when the copy restarts, and receives only what they lack.
 //
-//   stale --the log has the mark; erased--> ready --ask--> asking --a slice is written--> ready
+//   stale --the log has the mark; erased--> ready --ask--> asking --the request ends--> ready
 //                                                          asking --the last slice is written--> whole
 //
 // Ownership   the replica's, which keeps it until the copy is complete.
@@ -11,6 +11,8 @@
 #include "cluster/consensus/consensus.hpp"
 #include "cluster/groups/change_joiner.hpp"
 #include "cluster/groups/group_context.hpp"
+
+#include <deque>
 
 namespace posthorn::cluster {
 
@@ -24,6 +26,7 @@ public:
   void on_lost(store_id other);
   // Restarts the copy, unless a store operation is in progress.
   void restart() noexcept {
+    end_request();
     if (phase_ != phase::storing) phase_ = phase::stale;
   }
 
@@ -41,7 +44,13 @@ private:
     std::string name{};
   };
 
+  void clear_store(bool is_wanted);
+  [[nodiscard]] copy_request next_request() const;
   void ask();
+  void ask_for_more();
+  void end_request() noexcept;
+  void take(copy_piece piece);
+  void on_not_written(bool had_data);
   void ask_again(std::chrono::milliseconds pause);
   void on_written(const copy_piece& piece);
   void enter(phase next);
@@ -52,9 +61,13 @@ private:
 
   phase phase_ = phase::stale;
   progress so_far_;
+  std::string kept_;      // from `replica_store::begin_copy`
+  bool may_keep_ = true;  // false if the next attempt must begin with an empty replica
   std::string slice_;
+  std::deque<copy_piece> waiting_;
   store_id source_{};
-  std::uint64_t serial_ = 0, term_ = 0;
+  std::optional<std::uint64_t> serial_;  // of the open request
+  std::uint64_t term_ = 0, taken_count_ = 0;
   std::chrono::milliseconds ask_at_{0};
   bool has_complained_ = false;
 };

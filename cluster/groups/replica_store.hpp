@@ -57,8 +57,12 @@ public:
     std::string data;
     std::string next;  // names the next slice; empty: this is the last
   };
-  // The first slice has the empty name.
-  virtual void read_slice(group_id group, std::string name, std::function<void(slice)> done) = 0;
+  // Like `erase`, but keeps the intact messages of streams and segments of partitions, which never change once
+  // they are committed. `done` gets their description, which is empty if nothing is left.
+  virtual void begin_copy(group_id group, std::function<void(std::string)> done) = 0;
+  // The first slice has the empty name. The slices leave out what the receiver has `kept`, which is not null.
+  virtual void read_slice(group_id group, std::string name, std::shared_ptr<const std::string> kept,
+                          std::function<void(slice)> done) = 0;
   // `done` gets false if there is no free space or the data cannot be decoded.
   virtual void write_slice(group_id group, std::string data, std::function<void(bool)> done) = 0;
   virtual void end_copy(group_id group, std::uint64_t index, std::function<void()> done) = 0;

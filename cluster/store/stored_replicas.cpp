@@ -2,6 +2,7 @@
 
 #include "broker/node_context.hpp"
 #include "cluster/store/cluster_executor.hpp"
+#include "persist/replicas/kept_content.hpp"
 #include "persist/replicas/replica_writer.hpp"
 
 #include <algorithm>
@@ -78,12 +79,18 @@ public:
     network_.post([this] { answer_readers(); });
   }
 
-  void read_slice(group_id group, std::string name, std::function<void(slice)> done) override {
-    const auto read = [group, name = std::move(name),
+  void begin_copy(group_id group, std::function<void(std::string)> done) override {
+    const bool is_damaged = writer_.scrub().damaged_groups().contains(group);
+    audit_and_clear(group, is_damaged ? std::make_shared<segment_audit>() : nullptr, std::move(done));
+  }
+
+  void read_slice(group_id group, std::string name, std::shared_ptr<const std::string> kept,
+                  std::function<void(slice)> done) override {
+    const auto read = [group, name = std::move(name), kept = std::move(kept),
                        size_max = limits_.slice_size](node_context& node) -> result<group_slice> {
       const auto stored = node.store.replicas().writer().snapshot();
       if (!stored) return stored.error();
-      auto made = read_group_slice(*stored, group, name, size_max, node.clock.cluster_ahead());
+      auto made = read_group_slice(*stored, group, name, size_max, node.clock.cluster_ahead(), *kept);
       if (made) return made;
       // The node goes on, and another leader serves the copy.
       node.store.replicas().writer().scrub().note(group, made.error());
@@ -192,6 +199,26 @@ private:
     if (jobs.size() == 1) try_job(group);
   }
 
+  // Each step of an audit is a job of its own, so that the committer serves other groups in between.
+  void audit_and_clear(group_id group, const std::shared_ptr<segment_audit>& audit,
+                       std::function<void(std::string)> done) {
+    const auto kept = std::make_shared<std::optional<std::string>>();
+    const auto step = [group, audit, kept](replica_writer& writer) -> result<void> {
+      if (audit) {
+        const auto stored = writer.snapshot();
+        if (!stored) return stored.error();
+        if (audit->step(*stored, group)) return {};
+      }
+      auto described = writer.begin_copy(group, audit.get());
+      if (!described) return described.error();
+      *kept = std::move(*described);
+      return {};
+    };
+    insist(group, step, [this, group, audit, kept, done = std::move(done)] {
+      *kept ? done(std::move(**kept)) : audit_and_clear(group, audit, done);
+    });
+  }
+
   void try_job(group_id group) {
     const auto run = [work = unfinished_.at(group).front().work](node_context& node) {
       return work(node.store.replicas().writer());
@@ -225,7 +252,7 @@ private:
   void flush_if_needed() {
     if (is_flushing_) return;
     const bool is_crowded = writer_.waiting_size() > crowded_size_;
-    const bool is_behind = has_more_ || is_crowded;
+    const bool is_behind = has_more_ || is_crowded || writer_.waiting_log_size() > crowded_size_ / 3;
     const bool is_awaited = std::any_of(readers_.begin(), readers_.end(), [this](const reader& one) {
       return one.last > tried_ && writer_.has_turns_up_to(one.group, one.last);
     });

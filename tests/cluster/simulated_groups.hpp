@@ -144,9 +144,10 @@ public:
     }
   }
 
-  void join(bool keeps_queues = true) {
+  void join(bool keeps_queues = true, bool is_standby = false) {
     hosts.push_back({hosts.size()});
     hosts.back().self.keeps_queues = keeps_queues;
+    hosts.back().self.is_standby = is_standby;
     admit(hosts.back());
   }
 

@@ -29,7 +29,7 @@ struct store_disk {
   std::map<group_id, content> groups;
   std::map<group_id, std::string> damaged;
   bool is_full = false;
-  std::size_t copy_count = 0, erase_count = 0;
+  std::size_t copy_count = 0, erase_count = 0, slices_read = 0, slices_written = 0;
   std::chrono::milliseconds delay{5};
 };
 
@@ -66,10 +66,21 @@ public:
   void write_out(group_id, work) override { demand(false, "the groups alone write nothing out"); }
   void pass_on(group_succession, work) override { demand(false, "the groups alone have no successors"); }
 
+  // The old values stay until slices replace them.
+  void begin_copy(group_id group, std::function<void(std::string)> done) override {
+    auto kept = disk_.damaged.contains(group) ? key_values{} : disk_.groups[group].values;
+    erase(group, [this, group, done, values = std::move(kept)] {
+      if (!values.empty()) disk_.groups[group].values = values;
+      done(values.empty() ? "" : "some");
+    });
+  }
+
   // A slice has one key.
-  void read_slice(group_id group, std::string name, std::function<void(slice)> done) override {
+  void read_slice(group_id group, std::string name, std::shared_ptr<const std::string>,
+                  std::function<void(slice)> done) override {
     thread_.after(disk_.delay, [this, group, name, done] {
       const auto& values = disk_.groups[group].values;
+      ++disk_.slices_read;
       const auto found = values.upper_bound(name);
       done(found == values.end() ? slice{name + "|", ""} : slice{name + "|" + found->second, found->first});
     });
@@ -78,6 +89,7 @@ public:
   void write_slice(group_id group, std::string data, std::function<void(bool)> done) override {
     thread_.after(disk_.delay, [this, group, data, done] {
       if (disk_.is_full) return done(false);
+      ++disk_.slices_written;
       auto& values = disk_.groups[group].values;
       const auto after = data.substr(0, data.find('|')), change = data.substr(after.size() + 1);
       values.erase(values.upper_bound(after),

@@ -313,13 +313,15 @@ def test_a_standby_without_a_whole_copy_is_promoted_only_by_force(t):
     group = cluster(t, 1, relayed=True)
     home = group[0]
     home.api("PUT", "queues/%2F/orders", {"durable": True}, 201)
-    send(home, "orders", [bytes(2**20)] * 30)  # The copy takes a round trip for each.
+    send(home, "orders", [bytes(2**20)] * 30)  # The copy takes several round trips.
     home.api("PUT", "policies/%2F/ha", {"pattern": "", "definition": {"ha-mode": "all"}}, 201)
     far, = add_standbys(group, 1, ONE_WAY)
     far.start(WITHIN)
     poll("a part of the copy has come", lambda: group.relays.passed > 4 * 2**20, WITHIN)
+    far.freeze()
     require("no complete copy" in home.posthorn("cluster", "status").stdout, "the main site does not say what the standby lacks")
     home.kill()
+    far.thaw()
     equal(metric(far, 'posthorn_cluster_standby_complete{standby="far1"}'), 0)
     require("no complete copy" in refusal(far), "a standby in the middle of its copy")
     told = promote(far, "--force")
