@@ -8,6 +8,7 @@
 //   POSTHORN_FAULT=slow_counts             a queue counts dead letters, and what an earlier lead has left, 0.4 s late
 //   POSTHORN_FAULT=no_claims               a new leader does not learn which messages clients hold
 //   POSTHORN_FAULT=no_permit               deliveries go out however long they have lain in a socket
+//   POSTHORN_FAULT=crash:POINT:N           the process exits with 86 when it reaches that point for the Nth time
 //   POSTHORN_FAULT=exceptions              handlers throw as the named pipe POSTHORN_FAULT_PIPE says: see injector.hpp
 #include "node/daemon.hpp"
 #include "tests/faulty_node/injector.hpp"
@@ -35,6 +36,10 @@ int main(int argc, char** argv) {
     faults.count_delay = std::chrono::milliseconds{400};
   } else if (fault == "no_claims" || fault == "no_permit") {
     faults.in_cluster = fault;
+  } else if (const std::string prefix = "crash:"; fault.starts_with(prefix)) {
+    const auto end = fault.rfind(':');
+    faults.crash_at = fault.substr(prefix.size(), end - prefix.size());
+    faults.crash_on = static_cast<unsigned>(std::strtoul(&fault[end + 1], nullptr, 10));
   } else if (fault == "exceptions") {
     if (!posthorn::faulty_node::injector::install(std::getenv("POSTHORN_FAULT_PIPE"))) {
       std::cerr << "faulty_node: POSTHORN_FAULT=exceptions needs a named pipe in POSTHORN_FAULT_PIPE\n";
@@ -43,7 +48,7 @@ int main(int argc, char** argv) {
   } else if (!fault.empty()) {
     std::cerr << "faulty_node: POSTHORN_FAULT=" << fault
               << " is no fault: confirm_before_commit, skip_fsync, slow_commits, slow_start, slow_counts, "
-                 "no_claims, no_permit, exceptions\n";
+                 "no_claims, no_permit, crash:POINT:N, exceptions\n";
     return 64;
   }
   return posthorn::run_daemon(argc, argv, faults);

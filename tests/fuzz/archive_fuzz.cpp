@@ -71,7 +71,8 @@ restored_files pieces_of(std::string_view archive) {
   for (auto rest = archive.substr(archive.find('\n') + 1); rest.at(0) != 'e';) {
     std::uint32_t size = 0;
     std::memcpy(&size, rest.data() + 1, sizeof size);
-    (rest.front() == 'l' ? out.log : out.tables) += rest.substr(1 + sizeof size, size);
+    if (rest.front() != 's')
+      (rest.front() == 'l' ? out.log : out.tables) += rest.substr(1 + sizeof size, size);
     rest = rest.substr(1 + sizeof size + size);
   }
   return out;

@@ -120,6 +120,21 @@ void check_definition(std::string_view input, Decode decode) {
   require(second && encode(second->first, second->second) == stored, "a definition survives a round trip");
 }
 
+// The input is the body of a batch.
+void check_segment_record(std::string_view input) {
+  const segment_record written{{7, 1}, 100, {.offset = 8, .next_offset = 9}, bytes_of(input)};
+  (void)is_accepted(decode_segment_record(written.body, written.segment, written.position));
+  const auto header = encode_segment_header(written);
+  bytes stored{header.begin(), header.end()};
+  stored.insert(stored.end(), written.body.begin(), written.body.end());
+  const auto read = decode_segment_record(stored, written.segment, written.position);
+  require(read && encode_segment_header(*read) == header, "a batch survives a round trip");
+  require(!decode_segment_record(stored, written.segment, 0), "a batch at another position is rejected");
+  require(!decode_segment_record(with_flipped_bit(stored, stored.size(), input), written.segment,
+                                 written.position),
+          "a flipped bit in a batch is noticed");
+}
+
 void check_change(std::string_view input) {
   const auto change = decode_change(std::make_shared<const std::string>(input), 1000);
   if (!is_accepted(change)) return;
@@ -130,6 +145,13 @@ void check_change(std::string_view input) {
       require(message.bytes.data() >= next, "the messages of a change follow each other");
       next = message.bytes.data() + message.bytes.size();
       require(next <= all.data() + all.size(), "a message lies within its change");
+    }
+    for (const auto& log : batch.logs) {
+      for (const auto& one : log.appends) {
+        require(one.body.data() >= next, "record batches follow the messages");
+        next = one.body.data() + one.body.size();
+        require(next <= all.data() + all.size(), "a record batch lies within its change");
+      }
     }
   }
 }
@@ -147,6 +169,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 'q': check_definition(input, decode_queue); break;
     case 'b': check_definition(input, decode_binding); break;
     case 'g': check_change(input); break;
+    case 's': check_segment_record(input); break;
     default: break;
   }
   return 0;
