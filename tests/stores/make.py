@@ -7,6 +7,7 @@ PREFIX/bin has posthornd and posthorn; ACTORS is actors.cpp of this directory, b
 Each format has one FILE, format-N.tar.gz, made once; `stored` in ../e2e opens all of them. Beside it stands killed-N.tar.gz,
 whose node was killed, so that the log has what the tables do not have yet. turns-N.tar.gz is the same for the turns of actors.
 protocols-N.tar.gz has what protocols_content.py describes, and links-N.tar.gz what links_content.py does.
+topics_content.py describes topics-N.tar.gz.
 """
 import json
 import os
@@ -19,21 +20,24 @@ import tempfile
 import content
 import links_content
 import protocols_content
+import topics_content
 from harness import equal, node, require
 
 
 def pack(data_dir, target):
     with tarfile.open(target, "w:gz", compresslevel=9) as out:
-        for name in ("data.mdb", "recent.log"):
+        for name in sorted({"data.mdb", "recent.log", "partitions"} & set(os.listdir(data_dir))):
             out.add(os.path.join(data_dir, name), name)
     print(f"{target}: {os.path.getsize(target)} octets")
 
 
-def make_killed(prefix, directory, target):
-    running = node(os.path.join(prefix, "bin", "posthornd"), directory)
+def make_killed(prefix, directory, target, fill):
+    running = node(os.path.join(prefix, "bin", "posthornd"), directory, listeners=["kafka"])
     running.start()
-    content.leave_in_log(running)
-    running.kill()
+    try:
+        fill(running)
+    finally:
+        running.kill()
     pack_with_log(prefix, running.data_dir, target)
 
 
@@ -71,7 +75,8 @@ def main():
         content.fill(posthorn, running, directory)
         equal(running.terminate()[0], 0, "an orderly stop")
         pack(running.data_dir, target)
-        make_killed(prefix, os.path.join(directory, "killed"), target.replace("format-", "killed-"))
+        for kind, fill in (("killed", content.leave_in_log), ("topics", topics_content.fill)):
+            make_killed(prefix, os.path.join(directory, kind), target.replace("format-", f"{kind}-"), fill)
         subprocess.run([actors, "die", os.path.join(directory, "turns")], check=True)
         pack_with_log(prefix, os.path.join(directory, "turns"), target.replace("format-", "turns-"))
         for kind, fill in (("protocols", protocols_content.fill), ("links", links_content.fill)):

@@ -14,6 +14,7 @@ sys.path.append(STORES)
 import content  # noqa: E402
 import links_content  # noqa: E402
 import protocols_content  # noqa: E402
+import topics_content  # noqa: E402
 
 
 def each_store(t, kind="format"):
@@ -60,6 +61,13 @@ def test_stored_links_go_on(t):
         verified = t.posthorn("verify", directory)
         equal(verified.returncode, 0, verified.stdout + verified.stderr)
         links_content.check(t.node(name))
+
+
+def test_stored_topics_go_on(t):
+    for name, directory in each_store(t, "topics"):
+        verified = t.posthorn("verify", directory)
+        equal(verified.returncode, 0, verified.stdout + verified.stderr)
+        topics_content.check(t.node(name, listeners=["kafka"]))
 
 
 def test_durable_actors_go_on_from_what_older_programs_have_stored(t):
