@@ -79,9 +79,18 @@ private:
                                 call_.is_current() ? error_code::unknown_topic_id : error_code::not_leader};
       if (call_.version() < 13 || by_id != nullptr)
         found = access_partition(call_, topic.name, wanted.index, permission::read);
+      if (found.stream && call_.version() < 10 && requires_zstd(topic.name))
+        found = {.error = error_code::unsupported_compression_type};
       is_due_ |= !found.stream;
       sources_.push_back({wanted, found.stream, {found.stream ? error_code::not_leader : found.error}});
     }
+  }
+
+  // Only the setting counts, not the batches: kafka-python 2.0 reads zstd, but fetches with version 4.
+  bool requires_zstd(const std::string& topic) {
+    const auto& config = find_topic(call_.snapshot(), topic)->topic->config;
+    const auto found = config.find("compression.type");
+    return found != config.end() && found->second == "zstd";
   }
 
   // With a size of 0, it only asks for the end of the log.
@@ -175,16 +184,10 @@ private:
     for (const auto& batch : one.found.batches) {
       const auto bytes = batch.bytes->body();
       if (sent_ != 0 && sent_ + std::ssize(bytes) > limit) break;
-      const auto header = header_of(bytes);
-      if (call_.version() < 10 && header.compression() == codec::zstd) {
-        if (!pieces.empty()) break;
-        result.error = error_code::unsupported_compression_type;
-        return result;
-      }
       pieces.push_back(piece_of(prefixes_.emplace_back(prefix_of(batch))));
       pieces.push_back(piece_of(bytes.subspan(batch_prefix_size)));
       sent_ += std::ssize(bytes);
-      record_count += header.count;
+      record_count += header_of(bytes).count;
     }
     if (record_count != 0) call_.connection()->served().deliveries->inc(record_count);
     result.high_watermark = result.last_stable_offset = one.found.end;
