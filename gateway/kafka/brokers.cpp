@@ -27,10 +27,16 @@ const advertised_address& broker_view::address_in(const peer_hello& hello) const
   return *is_tls_ ? hello.tls : hello.plain;
 }
 
+void close_if_cut_off(call& c) {
+  if (lease_of(c.shared().node.schema) == lease_state::lost)
+    c.connection()->close("this node has no majority, so the client has to ask another one");
+}
+
 std::vector<metadata_response_broker> broker_view::list() const {
   const bool is_single = call_.config().single_address;
   std::vector<metadata_response_broker> all;
-  for (const auto& [node, hello] : *running_) {
+  // Clients forget the brokers that are not listed, so a node that may be cut off lists the others, too.
+  for (const auto& [node, hello] : call_.is_current() ? *running_ : call_.shared().peers.known()) {
     const auto& at = address_in(hello);
     if (at.port == 0 || (is_single && node != self_)) continue;
     all.push_back({id_of(node), at.host.empty() ? reached_host(*call_.connection()) : at.host, at.port});

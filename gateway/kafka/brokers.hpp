@@ -37,4 +37,8 @@ private:
   mutable std::optional<bool> is_tls_;
 };
 
+// Call this after a response that lacks a leader. A client keeps asking on an open connection, even if other nodes
+// know the leader.
+void close_if_cut_off(call& c);
+
 }  // namespace posthorn::kafka

@@ -35,14 +35,17 @@ void respond_with_coordinators(call& c, const find_coordinator_request& request,
             .error = error_code::coordinator_not_available,
             .error_message = not_created != nullptr ? not_created->text : "the coordinator has no leader"};
   };
-  if (c.version() < 4) {
-    const auto only = locate(request.key);
-    return c.respond(
-        find_coordinator_response{0, only.error, only.error_message, only.node_id, only.host, only.port});
-  }
   find_coordinator_response response;
-  for (const auto& key : request.keys) response.coordinators.push_back(locate(key));
+  bool is_incomplete = false;
+  for (const auto& key : request.keys)
+    is_incomplete |=
+        response.coordinators.emplace_back(locate(key)).error == error_code::coordinator_not_available;
+  if (c.version() < 4) {
+    const auto only = std::move(response.coordinators.front());
+    response = {0, only.error, only.error_message, only.node_id, only.host, only.port};
+  }
   c.respond(std::move(response));
+  if (is_incomplete) close_if_cut_off(c);
 }
 
 }  // namespace

@@ -141,10 +141,12 @@ private:
   void respond() {
     const broker_view brokers{call_};
     const auto cluster = outline_of(hub_);
+    bool is_incomplete = false;
     for (auto& topic : topics_) {
       for (const auto& partition : partitions_of(topic)) {
         topic.partitions.push_back(describe(*partition, brokers, cluster));
         topic.partitions.back().index = static_cast<std::int32_t>(topic.partitions.size() - 1);
+        is_incomplete |= topic.partitions.back().error != error_code::none;
       }
       if (!topic.partitions.empty()) {
         topic.id = find_topic(call_.snapshot(), *topic.name)->topic->id;
@@ -153,11 +155,13 @@ private:
       } else if (topic.error == error_code::none) {
         topic.error = unknown(error_code::unknown_topic_or_partition);
       }
+      is_incomplete |= topic.error == error_code::leader_not_available;
     }
     call_.respond(metadata_response{.brokers = brokers.list(),
                                     .cluster_id = cluster.id,
                                     .controller_id = brokers.own_id(),
                                     .topics = std::move(topics_)});
+    if (is_incomplete) close_if_cut_off(call_);
   }
 
   metadata_response_partition describe(const queue_definition& partition, const broker_view& brokers,

@@ -35,6 +35,16 @@ std::shared_ptr<const peer_set::directory> peer_set::running() const {
   return running_;
 }
 
+peer_set::directory peer_set::known() const {
+  std::unique_lock held{mutex_};
+  auto all = known_;
+  held.unlock();
+  std::erase_if(all, [&node = hub_.node](const auto& one) {
+    return one.first != node.number && node.others->name_of(one.first).empty();
+  });
+  return all;
+}
+
 void peer_set::send(node_number to, peer_frame frame) {
   if (to == hub_.node.number) return on_frame(to, std::move(frame));
   auto encoded = encode_peer_frame(std::move(frame));
@@ -112,7 +122,7 @@ void peer_set::on_hello(node_number from, const peer_hello& hello) {
   if (hello.wants_reply) send(from, {0, own_});
   const std::lock_guard guard{mutex_};
   auto next = std::make_shared<directory>(*running_);
-  (*next)[from] = hello;
+  (*next)[from] = known_[from] = hello;
   running_ = std::move(next);
 }
 

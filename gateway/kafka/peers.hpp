@@ -26,6 +26,8 @@ public:
 
   // The gateways that are up, including this one.
   [[nodiscard]] std::shared_ptr<const directory> running() const;
+  // The same, with the members whose gateways were up earlier.
+  [[nodiscard]] directory known() const;
 
   void ask(node_number node, peer_partition_call request, std::function<void(partition_answer)> then);
   // `node` may be this one.
@@ -55,6 +57,7 @@ private:
 
   mutable std::mutex mutex_;  // guards the rest
   std::shared_ptr<const directory> running_ = std::make_shared<const directory>();
+  directory known_;
   std::map<node_number, open_requests> open_;
   std::uint64_t last_number_;
 };
