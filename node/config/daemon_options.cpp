@@ -90,6 +90,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.groups_per_node",
                                                                 "cluster.zone",
                                                                 "access.scram",
+                                                                "memory.publishes_max",
                                                                 "cluster.spread",
                                                                 "cluster.spread_after",
                                                                 "cluster.busy_above",
