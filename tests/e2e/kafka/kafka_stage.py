@@ -125,7 +125,8 @@ class stage:
         return found
 
     def read(self, topic, partition=0, offset=None):
-        return [each for batch in self.batches(topic, partition, offset) for each in batch.records if each.offset >= (offset or 0)]
+        offset = self.offset(topic, EARLIEST, partition) if offset is None else offset
+        return [each for batch in self.batches(topic, partition, offset) for each in batch.records if each.offset >= offset]
 
     def values(self, topic, partition=0, offset=None):
         return [each.value for each in self.read(topic, partition, offset)]
