@@ -11,7 +11,7 @@ import tempfile
 
 from client_languages import GO_PATH, JARS, SMALL_JVM, needed
 from harness import require, skip
-from machines import apart
+from machines import PATH, apart
 from subjects import ROOT
 
 
@@ -35,6 +35,8 @@ def failure_of(t, page, *heading, with_node=False, **variables):
     environment |= {"HOME": t.directory, "PATH": f"{t.suite.prefix}/bin:/usr/bin:{os.environ['PATH']}", **variables}
 
     def work():
+        # librdkafka resolves IPv4 addresses only if the machine has one other than 127.0.0.1 (AI_ADDRCONFIG).
+        subprocess.run(["ip", "address", "add", "127.0.0.2/8", "dev", "lo"], env={"PATH": PATH}, check=True)
         if with_node:
             node = t.node(start=False)
             node.port = 5672
