@@ -62,7 +62,7 @@ STAGES = (
           paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
                  "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
     Stage("fuzz", 12, paths=("tests/fuzz/",),
-          code=("base/", "mailbox/message/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
+          code=("base/", "mailbox/message/", "mailbox/kafka/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
                 "cluster/groups/group_frames", "gateway/")),
     Stage("package", 14,
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
