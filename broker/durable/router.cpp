@@ -47,11 +47,13 @@ constexpr balance_algorithm algorithm_of(routing how) noexcept {
 // The mailbox of a member, woken if it sleeps; null: it is not there.
 std::shared_ptr<queue_port> reach(actor_registry& actors, const topology& where, const std::string& name) {
   const auto* queue = where.find_queue(name);
+  if (queue != nullptr && (*queue)->is_hidden()) return nullptr;
   return queue != nullptr && (*queue)->port ? actors.port_for(**queue) : actors.find(name);
 }
 
 bool is_there(const actor_registry& actors, const topology& where, std::string_view name) {
-  return where.find_queue(name) != nullptr || actors.knows(name);
+  const auto* queue = where.find_queue(name);
+  return queue != nullptr ? !(*queue)->is_hidden() : actors.knows(name);
 }
 
 // Waits for the answers of all mailboxes to which a publish was passed on, then tells its publisher once.

@@ -29,6 +29,7 @@ struct fetch_batches {
   // If it still lives, this is called once, on any thread, when the log grows beyond the answer's `end` or the
   // partition stops running here. That may happen before the answer.
   std::weak_ptr<const std::function<void()>> on_growth{};
+  bool is_browsing = false;  // The records do not count as delivered.
 };
 
 // Answers with `offset`, `timestamp`, `epoch`, `start` and `end`.

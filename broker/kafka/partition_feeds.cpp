@@ -197,10 +197,12 @@ std::optional<partition_feeds::obstacle> partition_feeds::dead_letter(const feed
   return std::nullopt;
 }
 
-// The backlog of a slow actor stays in the topic, where it costs least.
+// The backlog of a slow actor stays in the topic, where it costs least. So does that of a queue during a disk alarm.
 bool partition_feeds::has_capacity(queue_port& to, const envelope& message) const {
   const auto& from = of_.port.origin->journal;
-  if (const auto queue = port_within(from, to)) return has_capacity_for(*queue, message.body().size());
+  if (const auto queue = port_within(from, to))
+    return has_capacity_for(*queue, message.body().size()) &&
+           (!of_.node.disk_low || queue->ready < outbox_count_max);
   if (!to.path.empty() && (to.ready >= outbox_count_max || to.ready_size >= outbox_size_max)) return false;
   return capacity_of(from, to, of_.node.now()) == capacity::free;
 }

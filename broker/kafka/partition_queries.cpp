@@ -48,7 +48,7 @@ void partition_queries::on(const partition_call_ptr& asked, const fetch_batches&
                 std::uint64_t count = 0;
                 for (const auto& batch : *found)
                   count += static_cast<std::uint64_t>(header_of(batch.bytes->body()).count);
-                if (count != 0) {
+                if (count != 0 && !request.is_browsing) {
                   of_.node.counters.delivered->inc(static_cast<std::int64_t>(count));
                   of_.port.figures().add(queue_event::delivered_no_ack, count);
                 }

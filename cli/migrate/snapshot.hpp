@@ -1,4 +1,4 @@
-// What a migration has read from one broker's management API. The source is the broker that clients leave,
+// The data that a migration read from one broker's management API. The source is the broker that clients leave,
 // and the target is Posthorn.
 //
 // Threads   plain values.

@@ -1,4 +1,4 @@
-// What a link changes in the messages that it forwards, and in the bindings that it propagates. The headers are
+// A link's changes to the messages that it forwards, and to the bindings that it propagates. The headers are
 // RabbitMQ's, so that mixed networks stop loops in the same way [link 4].
 //
 // Threads   plain values.

@@ -35,7 +35,8 @@ result<std::vector<http::stream_entry>> read_partition(const queue_definition& p
   std::size_t size = 0;
   auto next = std::max(log->start, static_cast<std::int64_t>(std::min<std::uint64_t>(offset, INT64_MAX)));
   while (next < log->end) {
-    const auto fetched = await_partition(partition, kafka::fetch_batches{next, fetch_size});
+    const auto fetched = await_partition(
+        partition, kafka::fetch_batches{.offset = next, .size_max = fetch_size, .is_browsing = true});
     if (!fetched) return fetched.error();
     if (fetched->batches.empty()) break;
     for (const auto& batch : fetched->batches) {
