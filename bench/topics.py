@@ -10,6 +10,7 @@ growth    a start, and a follower's catch-up, with the retained data and with te
 """
 import argparse
 import contextlib
+import itertools
 import os
 import pathlib
 import statistics
@@ -148,22 +149,27 @@ def start_cost(chosen: argparse.Namespace, mib: int) -> list[float]:
         return medians(chosen, f"a start with {mib} MiB", restart)
 
 
-def catch_up_cost(chosen: argparse.Namespace, mib: int) -> list[float]:
+def miss_and_catch_up(chosen: argparse.Namespace, stage: Any, topic: str, total: int) -> list[float]:
     """Returns the seconds from a follower's start until it has all records, and the MiB that it wrote."""
+    leader = stage.leader(topic)
+    follower = next(each for each in reversed(stage.nodes) if each is not leader)
+    kill_and_uncache(follower)
+    run_load(chosen, "produce", stage, topic, chosen.missed)
+    wait_stored(stage, total)
+    follower.start(300)
+    wait_stored(stage, total)
+    harness.poll("the follower has caught up", lambda: all(
+        each["lag"] == 0 and not each["gets_copy"] for group in leader.api("GET", "cluster")["groups"] for each in group["replicas"]), 300)
+    return [time.monotonic() - follower.started_at, io_mib(follower, "wchar")]
+
+
+def catch_up_cost(chosen: argparse.Namespace, mib: int) -> list[float]:
     with nodes(chosen, 3) as stage:
         topic = stage.topic()
         run_load(chosen, "produce", stage, topic, mib)
         wait_stored(stage, mib)
-        leader = stage.leader(topic)
-        follower = next(each for each in reversed(stage.nodes) if each is not leader)
-        kill_and_uncache(follower)
-        run_load(chosen, "produce", stage, topic, chosen.missed)
-        wait_stored(stage, mib + chosen.missed)
-        follower.start(300)
-        wait_stored(stage, mib + chosen.missed)
-        harness.poll("the follower has caught up", lambda: all(
-            each["lag"] == 0 and not each["gets_copy"] for group in leader.api("GET", "cluster")["groups"] for each in group["replicas"]), 300)
-        return [time.monotonic() - follower.started_at, io_mib(follower, "wchar")]
+        totals = itertools.count(mib + chosen.missed, chosen.missed)
+        return medians(chosen, f"catching up with {mib} MiB", lambda: miss_and_catch_up(chosen, stage, topic, next(totals)))
 
 
 def growth_table(chosen: argparse.Namespace) -> list[str]:
@@ -180,7 +186,7 @@ def main() -> None:
     add("--posthornd", required=True, metavar="PATH")
     add("--load", required=True, metavar="PATH", help="the program built from bench/kafka_load.cpp")
     add("--only", nargs="+", choices=PARTS, default=PARTS, help="the parts to run (default: all)")
-    add("--rounds", type=int, default=3, help="runs of each case, except the catch-up (default: 3)")
+    add("--rounds", type=int, default=3, help="runs of each case (default: 3)")
     add("--mib", type=int, default=384, help="MiB per run on one node; a cluster gets half (default: 384)")
     add("--retained", type=int, default=100, metavar="MIB", help="the smaller log of the part `growth` (default: 100)")
     add("--missed", type=int, default=80, metavar="MIB", help="produced while the follower is down (default: 80)")
