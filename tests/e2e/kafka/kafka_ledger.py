@@ -69,11 +69,11 @@ class topic_ledger:
                     stream = self.sent[number][0], partition
                     self._check(number > newest.get(stream, -1), "reordered", number)
                     newest[stream] = number
-                stored.setdefault(number, (partition, offset))
+                stored.setdefault(number, []).append((partition, offset))
         for number in range(len(self.sent)):
             self._check(number in self.acknowledged, "never acknowledged", number)
         for number, place in self.acknowledged.items():
-            self._check(stored.get(number) == place, "lost", number, place)
+            self._check(place in stored.get(number, ()), "lost", number, place)
             self._check(number in self.consumed, "skipped by the group", number)
         return {rule: cases[:5] for rule, cases in self.broken.items()}
 
