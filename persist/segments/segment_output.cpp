@@ -3,13 +3,15 @@
 #include <fcntl.h>
 #include <sys/uio.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <future>
 
 namespace posthorn {
 
 namespace {
 
-constexpr std::size_t open_segments_max = 32;
+constexpr std::size_t open_segments_max = 32, sync_threads_max = 8;
 // A system call takes up to 1,024 buffers. A run of this size is still in the CPU's cache after its checksums.
 constexpr std::size_t run_count_max = 512, run_size_max = std::size_t{1} << 20U;
 
@@ -70,13 +72,29 @@ result<void> segment_output::flush() {
   return {};
 }
 
+// The kernel merges the disk flushes of concurrent syncs, so several threads share many files.
 result<void> segment_output::close_files() {
-  for (const auto& [id, file] : std::exchange(open_, {})) {
-    if (!syncs_ || ::fdatasync(file.get()) == 0) continue;
-    const int code = errno;
-    return segment_failure(code, "sync", segment_path(files_.directory(), id));
+  const auto all = std::exchange(open_, {});
+  if (!syncs_) return {};
+  const auto share_count = std::clamp<std::size_t>(all.size() / 2, 1, sync_threads_max);
+  const auto sync_share = [&](std::size_t share) -> result<void> {
+    std::size_t index = 0;
+    for (const auto& [id, file] : all) {
+      if (index++ % share_count != share || ::fdatasync(file.get()) == 0) continue;
+      const int code = errno;
+      return segment_failure(code, "sync", segment_path(files_.directory(), id));
+    }
+    return {};
+  };
+  // If no thread can be started, `get` does its work.
+  std::vector<std::future<result<void>>> others;
+  for (std::size_t share = 1; share < share_count; ++share)
+    others.push_back(std::async(std::launch::async | std::launch::deferred, sync_share, share));
+  auto synced = sync_share(0);
+  for (auto& other : others) {
+    if (auto r = other.get(); !r && synced) synced = std::move(r);
   }
-  return {};
+  return synced;
 }
 
 result<void> segment_output::finish() {

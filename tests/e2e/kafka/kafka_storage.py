@@ -132,6 +132,22 @@ def test_acknowledged_records_and_offsets_survive_power_cuts(t):
     t.note(f"{rounds} cuts, {count} records")
 
 
+def test_many_partitions_that_are_written_together_survive_a_power_cut(t):
+    """[kafka 8] They have more files than are open at a time."""
+    s = one_node(t, start=False)
+    power = cutter(t, s.node, t.random.randrange(10**6))
+    s.node.start()
+    topic, client, values = s.topic(partitions=50), s.connect(), [os.urandom(SMALL), os.urandom(LARGE)]
+    for value in values:
+        for partition in range(50):
+            client.send_produce(topic, [value], partition)
+        equal({only_partition(client.receive()).error for _ in range(50)}, {0})
+    power.cut()
+    equal(verified(t, s.node.data_dir)["segments"], 50)
+    s.node.start()
+    equal([partition for partition in range(50) if s.values(topic, partition) != values], [], "partitions that have lost records")
+
+
 def test_the_power_cuts_notice_skipped_syncs(t):
     try:
         cut_the_power(t, one_node(t, faulty=True, environment={"POSTHORN_FAULT": "skip_fsync"}), 6)
