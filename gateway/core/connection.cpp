@@ -306,6 +306,9 @@ void connection::on_readable(const boost::system::error_code& failed) {
   const auto& publishes = server_.node.context().publishes;
   const bool a_little = !socket_.has_input() && publishes.used() > publishes.max() / 4;
   auto wanted = !is_admitted_ ? read_size_before_login : worker_.chunk.size() / (a_little ? 8 : 1);
+  // The rest of a frame that the protocol has admitted is read at once: one system call instead of eight.
+  if (a_little && is_admitted_)
+    wanted = std::clamp(protocol_->missing_size({}), wanted, worker_.chunk.size());
   if (!session_.is_logged_in()) wanted = std::min(wanted, size_before_login_max - socket_.input().size());
   const auto size = socket_.read_some(std::span{worker_.chunk}.first(wanted), error);
   if (error == boost::asio::error::would_block) return arm_read();

@@ -14,6 +14,8 @@ namespace {
 
 // An I/O thread checks up to this many decompressed bytes of a request.
 constexpr std::size_t inline_check_size = std::size_t{64} << 10U;
+// Without compression, a check costs about 0.2 ms per MiB, which is less than the handover to a reader thread.
+constexpr std::size_t inline_plain_size = std::size_t{512} << 10U;
 // After this time, a check lets the other jobs of the reader threads run.
 constexpr std::chrono::milliseconds check_slice{5};
 
@@ -106,8 +108,11 @@ private:
 
   void check_inline() {
     for (auto& one : *batches_) {
-      const auto work_max = inline_check_size / batches_->size();
-      if (one.bytes->body().size() > work_max) return;
+      const auto bytes = one.bytes->body();
+      const bool is_plain =
+          bytes.size() >= batch_header_size && header_of(bytes).compression() == codec::none;
+      const auto work_max = (is_plain ? inline_plain_size : inline_check_size) / batches_->size();
+      if (bytes.size() > work_max) return;
       auto verdict = check_batch(one.bytes, one.topic->settings, node_.clock.date(), work_max);
       if (const auto* const batch = std::get_if<envelope_ptr>(&verdict); batch != nullptr && !*batch) return;
       one.bytes.reset();

@@ -22,6 +22,9 @@ public:
   session(hub& shared, gateway::connection& client);
 
   std::size_t on_input(gateway::bytes input) override;
+  [[nodiscard]] std::size_t missing_size(gateway::bytes partial) const noexcept override {
+    return partial.empty() ? missing_ : 0;
+  }
   void on_timer() override;
   void on_drained() override { unsent_ = {}; }
   void on_close_request(gateway::end_cause cause, const std::string& reason) override;

@@ -84,9 +84,8 @@ void session::send_token(std::string token) {
     auto out = wire::writer(client_.out());
     return transfer_bytes(out, token);
   }
-  std::shared_ptr {
-    calls_.front().running
-    } -> respond(sasl_authenticate_response{.token = std::move(token)});
+  const auto open_request = calls_.front().running;
+  open_request->respond(sasl_authenticate_response{.token = std::move(token)});
 }
 
 void session::log_in_without_sasl() {
@@ -140,10 +139,9 @@ std::optional<gateway::open_refusal> session::open(const std::string& vhost) {
 
 void session::refuse_login(const std::string& why) {
   if (calls_.empty()) return;
-  std::shared_ptr {
-    calls_.front().running
-    } -> respond(
-        sasl_authenticate_response{error_code::sasl_authentication_failed, "Authentication failed: " + why});
+  const auto open_request = calls_.front().running;
+  open_request->respond(
+      sasl_authenticate_response{error_code::sasl_authentication_failed, "Authentication failed: " + why});
 }
 
 }  // namespace posthorn::kafka
