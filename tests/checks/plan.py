@@ -58,21 +58,21 @@ class Stage(NamedTuple):
 BUILD_FILES = ("meson.build", "meson_options.txt", "subprojects/")
 STAGES = (
     Stage("models", 4, code=("base/", "mailbox/", "tests/mailbox/")),
-    Stage("install", 10, code=("posthorn/", "examples/"),
+    Stage("install", 14, code=("posthorn/", "examples/"),
           paths=(*BUILD_FILES, "cmake/", "posthorn/meson.build", "deploy/meson.build", "deploy/install_headers.py",
                  "deploy/moved_headers.txt", "deploy/posthorn.service.in", "docs/actors.md", "tests/install/")),
-    Stage("fuzz", 12, paths=("tests/fuzz/",),
+    Stage("fuzz", 22, paths=("tests/fuzz/",),
           code=("base/", "mailbox/message/", "mailbox/kafka/", "access/", "persist/", "net/", "cluster/links/", "cluster/consensus/",
                 "cluster/groups/group_frames", "gateway/")),
-    Stage("package", 14,
+    Stage("package", 30,
           paths=("bootstrap.sh", "debian/", "deploy/Containerfile", "deploy/meson.build", "deploy/package.sh", "deploy/posthorn.spec",
                  "deploy/posthorn.service.in", "deploy/posthorn.toml", "deploy/roots.sh", "deploy/split_debug.py",
                  "tests/install/packages.py")),
-    Stage("source", 16,
+    Stage("source", 32,
           paths=(*BUILD_FILES, "CMakeLists.txt", "cmake/", "deploy/posthorn.wrap", "tests/install/from_source.sh",
                  "tests/install/outside/")),
-    Stage("tsan", 30, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
-    Stage("asan", 32, programs=tuple(PROGRAMS)),
+    Stage("tsan", 42, paths=("tests/tsan.supp",), programs=("persist", "actors", "cluster", "gateway")),
+    Stage("asan", 44, programs=tuple(PROGRAMS)),
 )
 
 
@@ -87,8 +87,8 @@ class State(NamedTuple):
         """A sanitizer builds the libraries that its test programs need, and then builds and runs each program."""
         if not self.programs:
             return self.stage.minutes
-        libraries = 4 if set(self.programs) <= PROGRAMS_WITHOUT_CAF else 14
-        return min(self.stage.minutes, libraries + 4 * len(self.programs))
+        libraries = 6 if set(self.programs) <= PROGRAMS_WITHOUT_CAF else 20
+        return min(self.stage.minutes, libraries + 6 * len(self.programs))
 
     def why(self) -> str:
         if self.age == NEVER_PASSED:
@@ -146,7 +146,9 @@ def describe(verdict: str, state: State) -> str:
 
 
 def self_test() -> int:
-    named = {stage.name: stage for stage in STAGES}
+    # The cases test the rules, so they have estimates of their own.
+    minutes = {"models": 4, "install": 10, "fuzz": 12, "package": 14, "source": 16, "tsan": 30, "asan": 32}
+    named = {stage.name: stage._replace(minutes=minutes[stage.name]) for stage in STAGES}
 
     def due(paths: Sequence[str], code: Sequence[str] = ()) -> dict[str, tuple[str, ...]]:
         states = [state_of(stage, 1, [*paths, *code], code) for stage in STAGES]

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import pairs
 import trios
-from runner import catalog, needs, options as command_line, pool, rotation, times
+from runner import budget, catalog, needs, options as command_line, pool, rotation, times
 
 DEBIAN_PYTHON = "/usr/bin/python3"
 
@@ -29,6 +29,10 @@ def _run(options: argparse.Namespace, names: Sequence[str]) -> list[pool.result]
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="posthorn-run-", ignore_cleanup_errors=True) as directory:
         jobs = [catalog.job_named(name, argparse.Namespace(**vars(options), directory=directory), table) for name in names]
+        if options.budget is not None:
+            for deferred in budget.deferred(jobs, options.budget, len(os.sched_getaffinity(0)), options.seed):
+                jobs.remove(deferred)
+                print(f"deferred  {deferred.name}", flush=True)
         if options.jobs > 1:
             jobs.sort(key=needs.rank)
         gc.freeze()  # Otherwise the collector of each forked job copies every page of this process.
@@ -41,9 +45,11 @@ def _run(options: argparse.Namespace, names: Sequence[str]) -> list[pool.result]
     return results
 
 
-def _summarize(options: argparse.Namespace, results: Sequence[pool.result], wall: float) -> int:
+def _summarize(options: argparse.Namespace, chosen: int, results: Sequence[pool.result], wall: float) -> int:
     counts = collections.Counter(outcome for each in results for outcome in each.outcomes.values())
     print(f"{len(results)} jobs in {wall:.0f} s, with {sum(each.cpu for each in results):.0f} s of CPU time")
+    if len(results) < chosen:
+        print(f"{chosen - len(results)} jobs were deferred, because they do not fit into {options.budget:.0f} s")
     for name in (name for each in results for name, outcome in each.outcomes.items() if outcome == "FAIL"):
         print(f"failed: {name}")
     if failed := [each.name for each in results if each.outcome == "FAIL"]:
@@ -76,7 +82,7 @@ def main(kinds: Sequence[str] = catalog.KINDS, **defaults: object) -> int:
         (pairs if options.across else trios).prove(os.path.join(os.path.abspath(options.prefix), "bin", "posthornd"))
     since = time.monotonic()
     try:
-        return _summarize(options, _run(options, names), time.monotonic() - since)
+        return _summarize(options, len(names), _run(options, names), time.monotonic() - since)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         return 130

@@ -10,7 +10,7 @@ from runner import TESTS
 
 # These say which jobs run and how many at a time. The others say how a job runs, and are repeated in the command for a rerun.
 SELECTING = ("what", "filter", "skip", "suite", "share", "always", "changed", "turn", "jobs", "times", "list", "update_times",
-             "across", "replicated", "with_shares")
+             "across", "replicated", "with_shares", "budget")
 TIME_LIMIT = 900.0
 
 
@@ -66,6 +66,7 @@ def _parser() -> argparse.ArgumentParser:
     _add_form(parser.add_argument_group("how they run").add_argument)
     add = parser.add_argument_group("scheduling").add_argument
     add("--jobs", type=int, metavar="N", help="at most N at a time (five per CPU); 1 runs them in the order of their files")
+    add("--budget", type=float, metavar="SECONDS", help="defer expensive jobs at random until the rest are expected to fit into this time")
     add("--time-limit", type=float, metavar="SECONDS", help=f"a job fails after this time ({TIME_LIMIT:g}; none for long forms)")
     add("--times", type=pathlib.Path, metavar="FILE", default=os.environ.get("POSTHORN_TEST_TIMES"),
         help="append each job's wall and CPU time to this file (default: $POSTHORN_TEST_TIMES)")

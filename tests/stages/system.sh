@@ -30,6 +30,7 @@ schedule() {
     --powercut "$tests/powercut/powercut.so" --powercut-selftest "$tests/powercut/powercut_selftest" 2>&1 | tee "$log" || status=$?
   read -r passed failed < <(sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p' "$log" | tail -n 1) || return 1
   count "$passed" "$failed"
+  if grep -q '^deferred ' "$log"; then skip 'the deferred jobs; run ./bootstrap.sh test system'; fi
   return "$status"
 }
 
@@ -69,5 +70,6 @@ stage_system() {
     turn=$(plan turn system)
     options+=(--changed "$install_root/changed" --turn "$turn")
   fi
+  if [[ -n ${TEST_DEADLINE:-} ]]; then options+=("--budget=$((TEST_DEADLINE - EPOCHSECONDS))"); fi
   if ((${#kinds[@]} > 0)); then schedule "${kinds[@]}" "${options[@]}"; fi
 }

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 from harness import equal, poll, require
-from runner import admission, catalog, needs, pool, rotation, times
+from runner import admission, budget, catalog, needs, pool, rotation, times
 from runner.job import job, report
 
 
@@ -96,6 +96,15 @@ def test_each_rotating_group_runs_in_its_turn_and_when_its_inputs_change(_t):
         equal(sum(name not in rotation.resting(["README.md"], turn) for turn in range(rotation.TURNS)), 1, name)
     require("balancers" not in rotation.resting(["deploy/front/haproxy.cfg"], 1), "the balancers rest after a change")
     equal(rotation.resting(["tests/e2e/harness.py"], 0), {})
+
+
+def test_a_budget_defers_only_the_expensive_jobs_that_do_not_fit(_t):
+    cheap, expensive = [made("cheap") for _ in range(32)], [job("expensive", None, 16, 1) for _ in range(5)]
+    for seconds, count in ((60, 0), (59, 1), (30, 3), (-1, 5)):
+        equal([each.name for each in budget.deferred(cheap + expensive, seconds, 2, 0)], ["expensive"] * count)
+    equal({each for seed in range(50) for each in budget.deferred(cheap + expensive, 59, 2, seed)}, set(expensive))
+    chain = [job("chained", None, 20, 0.5, frozenset({"browser"})) for _ in range(4)]
+    equal(len(budget.deferred(chain, 60, 64, 0)), 1)
 
 
 def test_the_lists_of_the_runner_name_tests_that_exist(t):
