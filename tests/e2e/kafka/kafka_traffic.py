@@ -6,6 +6,7 @@ import collections
 import contextlib
 import itertools
 import json
+import subprocess
 import threading
 import time
 import traceback
@@ -15,11 +16,11 @@ from harness import equal, library, poll, require
 from kafka_batches import record, records_of
 from kafka_ledger import topic_ledger
 from kafka_raw import client, one_partition
-from kafka_stage import stage
+from kafka_stage import current_python, stage
+from subjects import HERE
 
 TOPIC, GROUP, PARTITIONS, PRODUCERS, MEMBERS, KEYS = "numbers", "readers", 3, 2, 3, 6
 WINDOW, WITHIN = 150, 120.0
-PADDING = [("padding", bytes(500))]  # It makes the partitions close segments.
 # These make librdkafka notice a dead or frozen node within seconds.
 IMPATIENT = {"socket.timeout.ms": 3000, "socket.connection.setup.timeout.ms": 3000, "api.version.request.timeout.ms": 60000,
              "reconnect.backoff.max.ms": 500, "topic.metadata.refresh.interval.ms": 1000, "metadata.max.age.ms": 900000, "log_level": 2}
@@ -41,6 +42,8 @@ class traffic:
 
     def __init__(self, s, rate):
         self.s, self.pause, self.book, self.kafka = s, 1 / rate, topic_ledger(), library("confluent_kafka")
+        # Before librdkafka 2.3, a timeout during a change of leader can end an idempotent producer (docs/kafka.md).
+        self.program = [current_python(), HERE / "interop" / "programs" / "kafka_line_producer.py"]
         self.failures, self.counts = [], collections.Counter()
         self.newest = dict.fromkeys(itertools.product(range(PRODUCERS), range(PARTITIONS)), -1)  # the last acknowledged numbers
         self.is_sent, self.is_over, self.replace_member = threading.Event(), threading.Event(), threading.Event()
@@ -72,23 +75,27 @@ class traffic:
         equal({rule: cases[:5] for rule, cases in list(self.book.broken.items())}, {})
 
     def _produce(self, index):
-        def on_delivery(error, message):
-            if error:
-                self.failures.append(f"{message.value()} was not delivered: {error}")
-                return
-            self.book.acknowledge(message.partition(), message.offset(), number := number_in(message.value()))
-            self.newest[index, message.partition()] = number
+        def read_reports(lines):
+            for error, partition, offset, value in map(json.loads, lines):
+                require(not error, f"{value} was not delivered: {error}")
+                self.book.acknowledge(partition, offset, number := number_in(value))
+                self.newest[index, partition] = number
+                unanswered.remove(number)
 
-        producer = self.kafka.Producer({**IMPATIENT, "bootstrap.servers": self.s.bootstrap, "enable.idempotence": True, "linger.ms": 0,
-                                        "message.timeout.ms": 0, "request.timeout.ms": 2000, "compression.type": ("none", "lz4")[index]})
-        keys = itertools.cycle(range(KEYS))
-        while not self.is_sent.wait(self.pause):
-            if len(producer) < WINDOW:
-                key = next(keys)
-                value = json.dumps({"number": self.book.send(index, str(key))})
-                producer.produce(TOPIC, value, str(key), key % PARTITIONS, on_delivery, headers=PADDING)
-            producer.poll(0)
-        producer.flush(WITHIN)
+        settings = {**IMPATIENT, "bootstrap.servers": self.s.bootstrap, "enable.idempotence": True, "linger.ms": 0,
+                    "message.timeout.ms": 0, "request.timeout.ms": 2000, "compression.type": ("none", "lz4")[index]}
+        keys, unanswered = itertools.cycle(range(KEYS)), set()
+        with subprocess.Popen([*self.program, json.dumps(settings), TOPIC], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as producer:
+            self.s.t.on_exit(producer.kill)
+            reports = self._start(read_reports, producer.stdout)
+            while not self.is_sent.wait(self.pause) and reports.is_alive():
+                if len(unanswered) < WINDOW:
+                    key = next(keys)
+                    unanswered.add(number := self.book.send(index, str(key)))
+                    print(json.dumps([str(key), json.dumps({"number": number}), key % PARTITIONS]), file=producer.stdin, flush=True)
+            producer.stdin.close()
+            reports.join()
+        equal((producer.returncode, unanswered), (0, set()), "the producer's exit code and its records without a report")
 
     def _consume(self, member):
         while not self.is_over.is_set():
