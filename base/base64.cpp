@@ -2,6 +2,8 @@
 
 #include <sodium.h>
 
+#include <algorithm>
+
 namespace posthorn {
 
 namespace {
@@ -12,6 +14,8 @@ int sodium_variant_of(base64_form form) {
 }
 
 std::optional<std::string> decode_canonical_base64(std::string_view text, base64_form form) {
+  // libsodium 1.0.18 takes a byte above 127 for a digit, and skips a zero byte like a line break.
+  if (std::ranges::any_of(text, [](unsigned char c) { return c == 0 || c > 127; })) return std::nullopt;
   std::string out(text.size() / 4 * 3 + 3, '\0');
   std::size_t size = 0;
   const char* const skipped = form == base64_form::multiline ? "\r\n" : nullptr;

@@ -37,6 +37,8 @@ TEST_CASE("line breaks and unused bits are accepted only by the form that allows
   CHECK(octets_of_base64("Zv==", base64_form::noncanonical) == "f");
   CHECK(octets_of_base64("Zm/=", base64_form::noncanonical) == "fo");
   CHECK_FALSE(octets_of_base64("Zv==").has_value());
+  CHECK_FALSE(octets_of_base64("Zm\x9av").has_value());
+  CHECK_FALSE(octets_of_base64({"Zm9\0v", 5}, base64_form::multiline).has_value());
 }
 
 }  // namespace base64_test
