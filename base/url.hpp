@@ -38,5 +38,7 @@ enum class url_fault : std::uint8_t {
 [[nodiscard]] boost::system::result<url_parts, url_fault> parse_url(std::string_view text);
 // Returns nullopt if a '%' is not followed by two hexadecimal digits. A '+' stays as it is.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view text);
+// Escapes all but the unreserved characters of RFC 3986.
+[[nodiscard]] std::string percent_encode(std::string_view text);
 
 }  // namespace posthorn

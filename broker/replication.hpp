@@ -11,6 +11,7 @@
 
 #include <memory>
 #include <optional>
+#include <vector>
 
 namespace posthorn {
 
@@ -23,6 +24,8 @@ public:
 
   // Returns nullopt if this node currently knows no leader.
   [[nodiscard]] virtual std::optional<node_number> leader_of(group_id group) const = 0;
+  // Returns the voting replicas, including those that are down.
+  [[nodiscard]] virtual std::vector<node_number> replicas_of(group_id group) const = 0;
   // Returns null if this node is not the active leader of the group.
   [[nodiscard]] virtual std::shared_ptr<journal> journal_of(group_id group) const = 0;
 

@@ -307,6 +307,17 @@ std::shared_ptr<leader_journal> node_leaderships::any_journal_of(group_id group)
   return found == leads_.end() ? nullptr : found->second.journal;
 }
 
+std::vector<node_number> node_leaderships::replicas_of(group_id group) const {
+  std::vector<node_number> out;
+  for (const auto& known : with_.groups.figures()) {
+    if (known.id != group) continue;
+    for (const auto& one : known.replicas) {
+      if (one.votes) out.push_back(one.node);
+    }
+  }
+  return out;
+}
+
 std::shared_ptr<journal> node_leaderships::journal_of(group_id group) const {
   const std::lock_guard guard{mutex_};
   const auto found = leads_.find(group);

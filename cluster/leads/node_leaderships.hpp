@@ -55,6 +55,7 @@ public:
   [[nodiscard]] std::optional<node_number> leader_of(group_id group) const override {
     return with_.groups.leader_of(group);
   }
+  [[nodiscard]] std::vector<node_number> replicas_of(group_id group) const override;
   [[nodiscard]] std::shared_ptr<journal> journal_of(group_id group) const override;
   void on_defined(const std::shared_ptr<queue_port>& proxy) override;
   void on_removed(const std::shared_ptr<queue_port>& proxy) override;

@@ -87,13 +87,11 @@ void session::remove_other_bindings(const bind& kept, const continuation& next) 
           {{}, kept.source, kept.kind, kept.destination, kept.routing_key, kept.arguments, false, {}}) !=
       nullptr)
     return next();
-  std::optional<unbind> stale;
-  now.for_each_binding([&](const binding_definition& one) {
-    if (one.kind == kept.kind && one.destination == kept.destination)
-      stale = unbind{one.kind, one.source, one.destination, one.routing_key, one.arguments};
-  });
-  if (!stale) return next();
-  request(std::move(*stale), [this, kept, next] { remove_other_bindings(kept, next); });
+  const auto others = now.bindings_to(kept.kind, kept.destination);
+  if (others.empty()) return next();
+  const auto& stale = *others.front();
+  request(unbind{stale.kind, stale.source, stale.destination, stale.routing_key, stale.arguments},
+          [this, kept, next] { remove_other_bindings(kept, next); });
 }
 
 void session::consume(const std::string& id, const subscription_plan& plan, continuation next) {

@@ -1,12 +1,10 @@
 #include "gateway/stomp/subscription_plan.hpp"
 
-#include "base/base64.hpp"
 #include "base/letter_case.hpp"
+#include "gateway/core/activemq_names.hpp"
+#include "gateway/core/name_digest.hpp"
 #include "gateway/stomp/message.hpp"
 #include "mailbox/message/selector.hpp"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #include <algorithm>
 
@@ -120,7 +118,7 @@ result<std::string> selector_of(const header_list& headers, std::string_view exc
 }
 
 bind topic_binding(const std::string& queue, std::string exchange, std::string key, const settings& config) {
-  if (config.dialect == dialect_kind::activemq && (key == ">" || key.ends_with(".>"))) key.back() = '#';
+  if (config.dialect == dialect_kind::activemq) key = gateway::activemq_binding_key(std::move(key));
   return {{}, destination_kind::queue, std::move(exchange), queue, std::move(key), {}};
 }
 
@@ -130,10 +128,9 @@ void plan_queue(const header_list& headers, const destination& from, const setti
   plan.creates_queue = true;
   // An exclusive consumer takes an existing queue as it is.
   plan.checks_queue = !plan.queue.arguments.empty() && !headers.flag("activemq.exclusive");
-  std::string_view rest = from.key;
-  if (config.dialect == dialect_kind::activemq && take_item(rest, '.') == "Consumer" &&
-      !take_item(rest, '.').empty() && rest.starts_with("VirtualTopic."))
-    plan.binding = topic_binding(from.key, config.default_topic_exchange, std::string{rest}, config);
+  if (const auto topic = gateway::virtual_topic_of(from.key);
+      topic && config.dialect == dialect_kind::activemq)
+    plan.binding = topic_binding(from.key, config.default_topic_exchange, *topic, config);
 }
 
 result<void> plan_topic(const header_list& headers, const destination& from, const settings& config,
@@ -158,13 +155,7 @@ result<void> plan_topic(const header_list& headers, const destination& from, con
 
 }  // namespace
 
-std::string digest_of(std::string_view text) {
-  const auto hash = XXH3_128bits(text.data(), text.size());
-  std::string bytes;
-  big_endian::append<std::uint64_t>(bytes, hash.high64);
-  big_endian::append<std::uint64_t>(bytes, hash.low64);
-  return base64_of(bytes, base64_form::url_safe);
-}
+std::string digest_of(std::string_view text) { return gateway::name_digest(text); }
 
 bool is_durable(const header_list& headers) noexcept {
   return headers.flag("durable") || headers.flag("persistent") || subscription_name(headers);

@@ -326,6 +326,16 @@ void topology::add_binding(const binding_ptr& binding, const std::string& key) {
   ++binding_count_;
 }
 
+std::vector<binding_ptr> topology::bindings_to(destination_kind to, const std::string& name) const {
+  std::vector<binding_ptr> out;
+  const auto* sources = by_destination_.find(destination_key(to, name));
+  if (sources == nullptr) return out;
+  sources->for_each([&out](const std::string&, const binding_set& from_there) {
+    from_there.for_each([&out](const std::string&, const binding_ptr& one) { out.push_back(one); });
+  });
+  return out;
+}
+
 void topology::forget_source(const exchange_state& exchange) {
   binding_count_ -= exchange.bindings.size();
   const auto& source = exchange.definition.name;

@@ -131,6 +131,8 @@ struct passage {
   bool is_first = false;
   // The caller only asks whether there is a route, so no partition of a Kafka topic loses its turn.
   bool is_trial = false;
+  // If given, the selectors of bindings also read its AMQP 1.0 sections.
+  const envelope* message = nullptr;
 };
 
 // --- commands ---------------------------------------------------------------------------------------------------
@@ -279,6 +281,8 @@ public:
   [[nodiscard]] bool is_kind_feed(std::string_view source, std::string_view destination) const noexcept;
   // Finds the binding with the same ends, key and arguments, whatever its id.
   [[nodiscard]] const binding_ptr* find_binding(const binding_definition& like) const;
+  // Returns the bindings that lead to this queue or exchange.
+  [[nodiscard]] std::vector<binding_ptr> bindings_to(destination_kind to, const std::string& name) const;
   // The counts leave out hidden queues and exchanges.
   [[nodiscard]] std::size_t queue_count() const noexcept { return queues_.size() - hidden_count_; }
   // Without the mailboxes of durable actors, which are here because they are bound.

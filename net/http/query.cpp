@@ -1,5 +1,7 @@
 #include "net/http/query.hpp"
 
+#include "base/url.hpp"
+
 #include <algorithm>
 #include <charconv>
 #include <system_error>
@@ -49,21 +51,7 @@ result<query_parameters> parse_query(std::string_view query) {
   return out;
 }
 
-std::string percent_encoded(std::string_view segment) {
-  constexpr std::string_view digits = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : segment) {
-    const bool is_plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                          c == '-' || c == '_' || c == '.' || c == '~';
-    if (is_plain) {
-      out += c;
-      continue;
-    }
-    const auto octet = static_cast<unsigned char>(c);
-    out += {'%', digits[octet >> 4U], digits[octet & 15U]};
-  }
-  return out;
-}
+std::string percent_encoded(std::string_view text) { return percent_encode(text); }
 
 std::optional<std::string> parameter_in(std::string_view query, std::string_view name) {
   while (!query.empty()) {
