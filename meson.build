@@ -124,6 +124,8 @@ if fuzz
   subdir('gateway/mqtt')
   subdir('gateway/stomp')
   subdir('gateway/kafka')
+  subdir('gateway/amqp10')
+  subdir('gateway/zmtp')
   subdir('tests/fuzz')
   subdir_done()
 endif

@@ -13,7 +13,7 @@ gateway_core = static_library('gateway_core',
   'core/client_permissions.cpp', 'core/client_socket.cpp', 'core/connection.cpp', 'core/lingering_close.cpp',
   'core/protocol_detector.cpp', 'core/queue_traffic.cpp', 'core/reply_to.cpp', 'core/requester.cpp', 'core/server.cpp',
   'core/server_context.cpp', 'core/transaction.cpp', 'core/builtin_kind.cpp', 'core/broker_session_links.cpp',
-  'core/link_actor.cpp', link_actor_capnp[1], link_with: link_actor_schema,
+  'core/link_actor.cpp', 'core/broker_session_credit.cpp', link_actor_capnp[1], link_with: link_actor_schema,
   include_directories: root_inc, dependencies: [broker_dep, amqp091_codec_dep, net_dep], cpp_pch: broker_pch)
 gateway_core_dep = declare_dependency(link_with: gateway_core, include_directories: root_inc, compile_args: version_args,
   dependencies: [broker_dep, amqp091_codec_dep, net_dep])
@@ -23,6 +23,8 @@ gateway_libraries = [amqp091_codec, link_actor_schema, gateway_core]
 subdir('mqtt')
 subdir('stomp')
 subdir('kafka')
+subdir('amqp10')
+subdir('zmtp')
 subdir('links')
 
 gateway = static_library('gateway',
@@ -30,5 +32,6 @@ gateway = static_library('gateway',
   'amqp091/session_consumers.cpp', 'amqp091/session_publish.cpp', 'amqp091/session_replies.cpp', 'amqp091/session_report.cpp',
   'amqp091/session_topology.cpp', 'amqp091/session_transaction.cpp',
   include_directories: root_inc, dependencies: link_service_dep, cpp_pch: broker_pch)
-gateway_dep = declare_dependency(link_with: gateway, dependencies: [gateway_core_dep, mqtt_dep, stomp_dep, kafka_gateway_dep, link_service_dep])
+gateway_dep = declare_dependency(link_with: gateway,
+  dependencies: [gateway_core_dep, mqtt_dep, stomp_dep, kafka_gateway_dep, amqp10_dep, zmtp_dep, link_service_dep])
 gateway_libraries += gateway

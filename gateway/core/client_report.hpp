@@ -37,6 +37,42 @@ struct channel_report {
   std::vector<consumer_report> consumers;
 };
 
+// A filter of an AMQP 1.0 source, as readable text.
+struct filter_report {
+  std::string name, descriptor, value;
+};
+
+// A link of an AMQP 1.0 session.
+struct session_link_report {
+  std::uint32_t handle = 0;
+  std::string name;
+  bool is_incoming = false;  // The client sends, and the node receives.
+  std::string address;       // The target of an incoming link, the source of an outgoing one; empty if null.
+  std::string queue;         // An outgoing link consumes from this queue.
+  std::uint8_t snd_settle_mode = 0;    // As on the wire: 0 unsettled, 1 settled, 2 mixed.
+  std::uint64_t max_message_size = 0;  // 0: no limit
+  std::uint32_t delivery_count = 0, credit = 0;
+  std::uint64_t unsettled = 0;  // unconfirmed publishes, or unacknowledged deliveries
+  std::vector<filter_report> filters;
+};
+
+// An AMQP 1.0 session.
+struct session_report {
+  std::uint16_t channel = 0;
+  std::uint32_t handle_max = 0;
+  std::uint32_t next_incoming_id = 0, incoming_window = 0, next_outgoing_id = 0;
+  std::uint32_t remote_incoming_window = 0, remote_outgoing_window = 0;
+  std::uint64_t outgoing_unsettled = 0;
+  std::vector<session_link_report> links;
+};
+
+// The socket of a ZeroMQ peer, and what it is connected to.
+struct socket_report {
+  std::string type;                 // The peer's, such as "PUSH". Empty for other protocols.
+  std::string exchange, queue;      // Empty if this socket uses none.
+  std::uint64_t subscriptions = 0;  // of SUB and XSUB
+};
+
 struct client_report {
   std::uint64_t id = 0;  // identifies the connection until the node stops
   std::string peer_host, host;
@@ -56,6 +92,8 @@ struct client_report {
   std::string node{};                   // set if the connection is on another node
   std::string protocol = "AMQP 0-9-1";  // or "MQTT 5.0", "Web STOMP 1.2", …
   std::string client_id{};              // empty if the protocol has none
+  std::vector<session_report> sessions{};
+  socket_report socket{};
 };
 
 }  // namespace posthorn

@@ -66,6 +66,7 @@ connection::connection(server_context& server, io_worker& worker, accepted_clien
       via_{client.from.via},
       connected_at_{server.node.context().clock.date()},
       on_gone_{std::move(on_gone)},
+      endpoint_index_{client.endpoint_index},
       from_loopback_{client.from.is_local},
       socket_{std::move(client.line), worker.io},
       session_{*this} {}

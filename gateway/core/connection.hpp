@@ -38,6 +38,7 @@ struct accepted_client {
   std::string upgrade_response{};                  // Empty unless it is a WebSocket.
   std::optional<http::credentials> credentials{};  // Those of the upgrade request.
   std::optional<link_login> link{};
+  std::uint16_t endpoint_index = 0;
 };
 
 // Reaches a connection from any thread, also after the connection or the server has ended.
@@ -70,6 +71,8 @@ public:
   [[nodiscard]] bool is_from_loopback() const noexcept { return from_loopback_; }
   [[nodiscard]] bool is_websocket() const noexcept { return socket_.is_websocket(); }
   [[nodiscard]] std::uint16_t local_port() const { return socket_.line().local_endpoint().port(); }
+  // The index in `protocol_entry::endpoints` of the listener that accepted the client; 0 for other listeners.
+  [[nodiscard]] std::size_t endpoint_index() const noexcept { return endpoint_index_; }
   // The user that the client's verified certificate names, or a chosen part of it. Empty without a certificate.
   [[nodiscard]] std::string certificate_user() const { return socket_.line().user(); }
   [[nodiscard]] std::string certificate_name(net::tls_login part) const {
@@ -209,6 +212,7 @@ private:
   const std::string peer_, via_;
   const std::int64_t connected_at_;  // milliseconds since 1970
   std::function<void(connection&)> on_gone_;
+  const std::uint16_t endpoint_index_;
   const bool from_loopback_;
 
   phase phase_ = phase::open;

@@ -15,8 +15,9 @@ struct beginning {
 
 // None of these texts is the beginning of another.
 constexpr beginning beginnings[] = {
-    // The rest of an AMQP header is looked at where it is answered.
-    {"A", spoken::amqp},
+    {{"AMQP\0\1\0\0", 8}, spoken::amqp10},
+    {{"AMQP\2\1\0\0", 8}, spoken::amqp10},
+    {{"AMQP\3\1\0\0", 8}, spoken::amqp10},
     // A record of TLS that carries a handshake, of whatever minor version: those of before 1.0 are refused by name later.
     {"\x16\x03", spoken::tls},
     {amqp091::proxy_line_begin, spoken::proxy},
@@ -44,7 +45,9 @@ spoken recognise(std::span<const std::byte> first) noexcept {
     if (text.starts_with(octets)) return what;
     if (octets.starts_with(text)) may_become = true;
   }
-  return may_become ? spoken::incomplete : spoken::unknown;
+  if (may_become) return spoken::incomplete;
+  // The AMQP 0-9-1 connection checks the rest of its header.
+  return text.starts_with('A') ? spoken::amqp : spoken::unknown;
 }
 
 }  // namespace posthorn::gateway

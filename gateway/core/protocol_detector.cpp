@@ -129,8 +129,10 @@ void protocol_detector::look() {
 
 bool protocol_detector::is_offered(const served_protocol& one, bool over_websocket) const {
   if (role_.only != nullptr) return role_.only == &one;
-  if ((over_websocket ? one.entry.web_listen : one.entry.listen).mode == listen_mode::none) return false;
-  return from_.is_local || (over_websocket ? one.is_web_public : one.is_public);
+  const auto mode = (over_websocket ? one.entry.web_listen : one.entry.listen).mode;
+  if (mode == listen_mode::none) return false;
+  return mode == listen_mode::shared || from_.is_local ||
+         (over_websocket ? one.is_web_public : one.is_public);
 }
 
 void protocol_detector::on_http() {
@@ -171,8 +173,8 @@ bool protocol_detector::upgrade(const http::websocket_upgrade& request, std::siz
     if (!request.origin.empty()) {
       const http::allowed_origins allowed{one.entry.allow_origins};
       if (!allowed.sites.empty() && !allowed.allow(request.origin)) {
-        refuse_request("403 Forbidden",
-                       "web_" + one.traits.name + ".allow_origins does not list the page's origin");
+        refuse_request("403 Forbidden", "web_" + listener_protocol(one.traits.name) +
+                                            ".allow_origins does not list the page's origin");
         return true;
       }
       // Any site can make a browser on this machine connect.
@@ -271,7 +273,9 @@ void protocol_detector::pass_to_http() {
 }
 
 void protocol_detector::pass_on(served_protocol& to) {
-  end(accepted_client{std::move(bytes_), std::move(from_), &to, std::move(octets_), deadline_});
+  accepted_client client{std::move(bytes_), std::move(from_), &to, std::move(octets_), deadline_};
+  client.endpoint_index = role_.endpoint_index.value_or(0);
+  end(std::move(client));
 }
 
 void protocol_detector::refuse(node_context::severity level, const std::string& why) {

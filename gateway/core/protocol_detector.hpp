@@ -14,6 +14,7 @@
 
 #include "gateway/core/connection.hpp"
 #include "gateway/core/first_octets.hpp"
+#include "gateway/listener_names.hpp"
 #include "net/http/websocket_upgrade.hpp"
 #include "net/network.hpp"
 #include "net/transport.hpp"
@@ -23,6 +24,7 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace posthorn::gateway {
@@ -31,10 +33,11 @@ namespace posthorn::gateway {
 struct listener_role {
   served_protocol* only = nullptr;  // null on a shared port
   bool is_websocket = false, tls_only = false;
+  std::optional<std::uint16_t> endpoint_index{};  // in `protocol_entry::endpoints`
 
   // The section of the settings that has the listener: "amqp", "mqtt", "web_stomp".
   [[nodiscard]] std::string section() const {
-    return only == nullptr ? "amqp" : (is_websocket ? "web_" : "") + only->traits.name;
+    return only == nullptr ? "amqp" : (is_websocket ? "web_" : "") + listener_protocol(only->traits.name);
   }
 };
 

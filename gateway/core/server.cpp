@@ -61,9 +61,9 @@ void serve(boost::asio::io_context& io, node_context& node) {
 error listen_error(const std::string& what, const listener_role& role, bool is_forbidden) {
   auto flag = "--" + role.section() + (role.tls_only ? "s" : "");
   std::ranges::replace(flag, '_', '-');
+  const auto how = role.endpoint_index ? "in " + role.section() + ".endpoint" : "with " + flag + " HOST:PORT";
   return {is_forbidden ? errc::refused : errc::unreachable,
-          what + (is_forbidden ? "; " : "; stop what uses the port, or ") + "choose another one with " +
-              flag + " HOST:PORT"};
+          what + (is_forbidden ? "; " : "; stop what uses the port, or ") + "choose another one " + how};
 }
 
 }  // namespace
@@ -182,6 +182,16 @@ struct server::impl {
     return {};
   }
 
+  result<void> open_endpoints(served_protocol& served, listen_mode mode) {
+    std::uint16_t index = 0;
+    for (const auto& at : served.entry.endpoints) {
+      const listener_role role{.only = &served, .endpoint_index = index++};
+      if (at.mode != mode) continue;
+      if (auto opened = open_listener(served, at, role); !opened) return opened;
+    }
+    return {};
+  }
+
   result<void> open_listeners(listen_mode mode) {
     for (auto& served : context.protocols) {
       auto* const only = &served == &context.protocols.front() ? nullptr : &served;
@@ -193,6 +203,7 @@ struct server::impl {
                                  .tls_only = at == &entry.tls_listen || at == &entry.web_tls_listen};
         if (auto opened = open_listener(served, *at, role); !opened) return opened;
       }
+      if (auto opened = open_endpoints(served, mode); !opened) return opened;
     }
     return {};
   }
@@ -286,19 +297,25 @@ struct server::impl {
     if (becomes) start_connection(w, *becomes);
   }
 
-  void serve_in_process(int socket, std::optional<link_login> link) {
+  bool serve_in_process(int socket, std::optional<link_login> link, std::string_view name) {
     const auto number = ++in_process_count;
     auto& w = *workers[number % workers.size()];
-    accepted_client client{.line = net::transport{tcp::socket{w.shared.io, tcp::v4(), socket}},
+    tcp::socket owned{w.shared.io, tcp::v4(), socket};
+    const auto served =
+        std::find_if(context.protocols.begin(), context.protocols.end(),
+                     [name](const served_protocol& one) { return name.empty() || one.traits.name == name; });
+    if (served == context.protocols.end()) return false;
+    accepted_client client{.line = net::transport{std::move(owned)},
                            .from = {"link-" + std::to_string(context.node.context().number.value) + '-' +
                                         std::to_string(number) + ":0",
                                     true},
-                           .speaks = &context.protocols.front(),
+                           .speaks = &*served,
                            .first = {},
                            .deadline = std::chrono::steady_clock::now() + context.settings.handshake_timeout,
                            .link = std::move(link)};
     boost::asio::post(w.shared.io,
                       [this, &w, client = std::move(client)]() mutable { start_connection(w, client); });
+    return true;
   }
 
   void start_connection(worker& w, accepted_client& client) {

@@ -30,7 +30,7 @@ struct server_counts {
 
 // A listener that is open.
 struct listener_report {
-  std::string protocol;       // "amqp091", "mqtt", "stomp" or "kafka"
+  std::string protocol;       // "amqp091", "amqp10", "mqtt", "stomp", "kafka" or "zmtp"
   bool is_websocket = false;  // It serves the protocol over WebSocket.
   bool is_tls = false;        // It requires TLS.
   std::string host;           // as configured

@@ -79,9 +79,11 @@ struct server_context {
   std::deque<served_protocol> protocols{};  // in the order of the settings
   bool is_first_server = true;              // The node had no other server when this one started.
   builtin_kind link_kind{node, link_kind_name};
-  // Serves one end of a socket pair, which it then owns, as a client of the first protocol.
+  // Serves one end of a socket pair, which it then owns, as a client of the protocol with this name, or of the first one
+  // if the name is empty. Returns false, and closes the socket, if the server does not have that protocol.
   // It may be called until `protocol_gateway::begin_stop` has returned.
-  std::function<void(int socket, std::optional<link_login> link)> serve_in_process{};
+  std::function<bool(int socket, std::optional<link_login> link, std::string_view protocol)>
+      serve_in_process{};
 };
 
 // Lets other threads post to an I/O thread that may have ended.

@@ -33,6 +33,7 @@ enum class listen_mode : std::uint8_t {
   none,
   automatic,  // Opens `port` on loopback if the shared port is 5672 and `port` is free.
   fixed,      // Opens `host` and `port`, or the server does not start.
+  shared,     // Opens nothing. The shared ports serve the protocol to every client.
 };
 
 struct listen_address {
@@ -50,6 +51,8 @@ struct protocol_entry {
   std::string ws_path = "/ws";
   std::vector<std::string> allow_origins{};  // Empty or "*": pages of any origin may connect.
   std::uint64_t connection_max = 0;          // Of this protocol on this node; 0: no limit.
+  // Further listeners, which the protocol tells apart by `connection::endpoint_index`.
+  std::vector<listen_address> endpoints{};
 };
 
 struct server_settings {

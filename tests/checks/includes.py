@@ -23,7 +23,7 @@ LAYERS = {
     "cluster": ["links", "consensus", "groups", "store", "schema", "actors", "queues", "leads", "failover", "adoption",
                 "recovery", "succession", "standby", "discovery", "clock", "simulator"],
     "dashboard": [],
-    "gateway": ["core", "amqp091", "mqtt", "stomp", "kafka", "links"],
+    "gateway": ["core", "amqp091", "mqtt", "stomp", "kafka", "amqp10", "zmtp", "links"],
     "client": [],
     "management": ["views", "api", "live", "peers", "repair", "local"],
     "posthorn": ["slim"],

@@ -28,7 +28,7 @@ OPEN, NONE = (10, 40), (0, 0)
 
 def test_protocol_headers_68(t):
     pairs, own = [], b"AMQP\x00\x00\x09\x01"
-    other = b"AMQP\x03\x01\x00\x00" if t.suite.peer else own  # RabbitMQ asks those for AMQP 1.0, which is not spoken here
+    other = b"AMQP\x03\x01\x00\x00" if t.suite.peer else own  # RabbitMQ answers those with the header of AMQP 1.0
     for header, expected in (
             (b"HTTP/1.1", other), (b"AMQP\x00\x02\x00\x00", other), (b"AMQP\x09\x09\x09\x09", other),
             (b"AMQP\x01\x01\x09\x01", other), (b"AMQP\x00\x00\x08\x00", other), (b"amqp\x00\x00\x09\x01", other),

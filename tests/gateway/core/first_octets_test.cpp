@@ -30,9 +30,18 @@ TEST_CASE("what a client speaks is seen from its first octets", "[first_octets]"
 }
 
 TEST_CASE("the first octet is enough where only one thing begins so", "[first_octets]") {
-  CHECK(of("A") == spoken::amqp);
+  CHECK(of("\x10") == spoken::mqtt);
   CHECK(of("X") == spoken::unknown);
   CHECK(of("\x80") == spoken::unknown);
+}
+
+TEST_CASE("only a complete header of AMQP 1.0 is taken from AMQP 0-9-1", "[first_octets]") {
+  for (const auto header : {"AMQP\0\1\0\0"sv, "AMQP\2\1\0\0"sv, "AMQP\3\1\0\0"sv}) {
+    CHECK(of(header) == spoken::amqp10);
+    CHECK(of(header.substr(0, 7)) == spoken::incomplete);
+  }
+  for (const auto header : {"AX"sv, "AMQP\0\0"sv, "AMQP\1\1\0\x09"sv, "AMQP\0\1\0\1"sv})
+    CHECK(of(header) == spoken::amqp);
 }
 
 TEST_CASE("what may still become several things waits for more", "[first_octets]") {
