@@ -26,13 +26,14 @@ std::string address_to_use(const std::string& scheme, const listen_address& want
 // Logs the listeners of one protocol, and returns a line for each of them for the terminal.
 std::string announce_protocol(const std::string& protocol, std::string_view label, const url_path& path,
                               const gateway::server& server, node_log& log) {
+  const auto tcp_scheme = protocol == "zmtp" ? "tcp" : protocol;
   std::string lines;
   for (const auto& one : server.listeners()) {
     if (one.protocol != protocol) continue;
     const listen_address at{one.host, one.port};
     log.write(log_level::info, "listening",
               {{"protocol", gateway::listener_name(one)}, {"address", to_string(at)}});
-    const auto scheme = (one.is_websocket ? "ws" : protocol) + (one.is_tls ? "s" : "");
+    const auto scheme = (one.is_websocket ? "ws" : tcp_scheme) + (one.is_tls ? "s" : "");
     const auto url = address_to_use(scheme, at, at.port) + (one.is_websocket ? path.text : "");
     lines += "\n  " + std::string{label} + url + std::string{exposure_of(at)};
   }
@@ -65,9 +66,11 @@ std::vector<http::listener_summary> listeners_of(const settings& chosen, const o
 void announce_ready(const settings& chosen, const open_doors& doors, node_log& log) {
   const auto http = address_to_use("http", chosen.http_listen, doors.management.endpoints().front().port());
   const auto amqp = address_to_use("amqp", chosen.amqp_listen, doors.amqp.port());
+  const auto web_amqp = announce_protocol("amqp10", "AMQP   ", chosen.web_amqp_ws_path, doors.amqp, log);
   const auto mqtt = announce_protocol("mqtt", "MQTT   ", chosen.web_mqtt_ws_path, doors.amqp, log);
   const auto stomp = announce_protocol("stomp", "STOMP  ", chosen.web_stomp_ws_path, doors.amqp, log);
   const auto kafka = announce_protocol("kafka", "Kafka  ", {}, doors.amqp, log);
+  const auto zmtp = announce_protocol("zmtp", "ZeroMQ ", {}, doors.amqp, log);
   log.write(log_level::info, "the node is ready",
             {{"node", chosen.node_name},
              {"version", std::string{product_version}},
@@ -95,7 +98,8 @@ void announce_ready(const settings& chosen, const open_doors& doors, node_log& l
     if (chosen.http_tls_listen) https += exposure_of(*chosen.http_tls_listen);
     std::cout << chosen.node_name << " is ready; Ctrl+C stops it\n  AMQP   " << amqp
               << exposure_of(chosen.amqp_listen) << (amqps.empty() ? std::string{} : "\n  AMQPS  " + amqps)
-              << mqtt << stomp << kafka << "\n  HTTP   " << http << exposure_of(chosen.http_listen)
+              << web_amqp << mqtt << stomp << kafka << zmtp << "\n  HTTP   " << http
+              << exposure_of(chosen.http_listen)
               << " in a browser; /healthz, /metrics and /api for programs\n"
               << (https.empty() ? std::string{} : "  HTTPS  " + https + '\n')
               << (doors.cluster.empty() ? std::string{}

@@ -9,7 +9,7 @@ node_base = static_library('node_base',
   'admin_token.cpp', 'private_file.cpp', 'service_notifier.cpp', 'standard_output.cpp',
   'config/daemon_options.cpp', 'config/log.cpp', 'config/password_text.cpp', 'config/rabbitmq_config.cpp',
   'config/rabbitmq_formation.cpp', 'config/setting_faults.cpp', 'config/setting_table.cpp', 'config/setting_value.cpp',
-  'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp',
+  'config/settings.cpp', 'config/settings_file.cpp', 'config/settings_given.cpp', 'config/endpoint_setting.cpp',
   include_directories: root_inc, cpp_args: version_args,
   dependencies: [cluster_core_dep, amqp091_codec_dep, cli11_dep, toml_dep, spdlog_dep], override_options: cold_code)
 node_base_dep = declare_dependency(link_with: node_base, include_directories: root_inc, compile_args: version_args,

@@ -36,6 +36,7 @@ result<daemon_options> parse_daemon_options(const std::vector<std::string>& argu
     given.emplace_back(
         app.add_option(std::string{row.flag}, value)->multi_option_policy(CLI::MultiOptionPolicy::TakeLast),
         &value);
+    if (std::holds_alternative<endpoint_settings settings::*>(row.member)) given.back().first->join(',');
     // A switch that is off unless it is named needs no value.
     if (row.default_text == "false") given.back().first->expected(0, 1)->default_str("true");
   }
@@ -73,6 +74,8 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "amqp.dead_letter_retry",
                                                                 "amqp.product",
                                                                 "amqp.global_qos",
+                                                                "amqp.session_max_per_connection",
+                                                                "amqp.link_max_per_session",
                                                                 "tls.login_from",
                                                                 "http.metrics_listen",
                                                                 "http.allow_origins",
@@ -90,6 +93,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
                                                                 "cluster.groups_per_node",
                                                                 "cluster.zone",
                                                                 "access.scram",
+                                                                "memory.messages_max",
                                                                 "memory.publishes_max",
                                                                 "cluster.spread",
                                                                 "cluster.spread_after",
@@ -113,6 +117,7 @@ constexpr auto rare_settings = std::to_array<std::string_view>({"amqp.channel_ma
 
 bool is_rare(const setting& row) {
   if (row.table == "mqtt" || row.table == "stomp" || row.table == "kafka") return row.key != "listen";
+  if (row.table == "zmtp") return row.key != "endpoint";
   return row.table.starts_with("web_") ||
          std::find(rare_settings.begin(), rare_settings.end(), row.name()) != rare_settings.end();
 }

@@ -1,9 +1,11 @@
 #include "node/config/protocol_settings.hpp"
 
+#include "gateway/amqp10/gateway.hpp"
 #include "gateway/kafka/gateway.hpp"
 #include "gateway/listener_names.hpp"
 #include "gateway/mqtt/gateway.hpp"
 #include "gateway/stomp/gateway.hpp"
+#include "gateway/zmtp/gateway.hpp"
 #include "node/config/part_settings.hpp"
 
 namespace posthorn {
@@ -104,10 +106,51 @@ gateway::protocol_entry kafka_entry_of(const settings& chosen) {
           .connection_max = chosen.kafka_max_connections};
 }
 
+gateway::protocol_entry amqp10_entry_of(const settings& chosen) {
+  amqp10::settings own;
+  own.speaks_as_rabbitmq = chosen.amqp_product == product_name::rabbitmq;
+  own.heartbeat = chosen.amqp_heartbeat;
+  own.frame_max = static_cast<std::uint32_t>(chosen.amqp_frame_max);
+  own.session_max_per_connection = static_cast<std::uint16_t>(chosen.amqp_session_max_per_connection);
+  own.link_max_per_session = static_cast<std::uint32_t>(chosen.amqp_link_max_per_session);
+  return {.gateway = amqp10::make_gateway(own),
+          .listen = {gateway::listen_mode::shared},
+          .web_listen = listener_of(chosen.web_amqp_listen, gateway::usual_web_amqp_port),
+          .web_tls_listen = listener_of(chosen.web_amqp_tls_listen),
+          .ws_path = chosen.web_amqp_ws_path.text,
+          .allow_origins = origins_of(chosen.web_amqp_allow_origins)};
+}
+
+zmtp::endpoint zmtp_endpoint_of(const endpoint_setting& given) {
+  zmtp::endpoint out;
+  if (!given.vhost.text.empty()) out.vhost = given.vhost.text;
+  if (!given.exchange.text.empty()) out.exchange = given.exchange.text;
+  out.queue = given.queue.text;
+  if (given.is_plain) out.mechanism = zmtp::mechanism_kind::plain;
+  out.confirm = given.confirm;
+  return out;
+}
+
+gateway::protocol_entry zmtp_entry_of(const settings& chosen) {
+  zmtp::settings own;
+  own.heartbeat = static_cast<std::uint16_t>(chosen.zmtp_heartbeat.count());
+  own.prefetch = static_cast<std::uint16_t>(chosen.zmtp_prefetch);
+  own.max_subscriptions = static_cast<std::uint32_t>(chosen.zmtp_max_subscriptions);
+  own.subscriber_backlog = static_cast<std::uint32_t>(chosen.zmtp_subscriber_backlog);
+  gateway::protocol_entry entry{.connection_max = chosen.zmtp_max_connections};
+  for (const auto& one : chosen.zmtp_endpoints) {
+    own.endpoints.push_back(zmtp_endpoint_of(one));
+    entry.endpoints.push_back(listener_of(one.listen));
+  }
+  entry.gateway = zmtp::make_gateway(std::move(own));
+  return entry;
+}
+
 }  // namespace
 
 std::vector<gateway::protocol_entry> protocols_of(const settings& chosen) {
-  return {mqtt_entry_of(chosen), stomp_entry_of(chosen), kafka_entry_of(chosen)};
+  return {mqtt_entry_of(chosen), stomp_entry_of(chosen), kafka_entry_of(chosen), amqp10_entry_of(chosen),
+          zmtp_entry_of(chosen)};
 }
 
 }  // namespace posthorn

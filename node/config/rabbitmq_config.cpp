@@ -74,6 +74,8 @@ constexpr auto rows = std::to_array<known_key>({
     {"channel_max", "amqp.channel_max", how::number},
     {"channel_max_per_node", "", {}, "channels are limited per connection (amqp.channel_max) and per user"},
     {"consumer_max_per_channel", "amqp.consumer_max", how::number},
+    {"session_max_per_connection", "amqp.session_max_per_connection"},
+    {"link_max_per_session", "amqp.link_max_per_session"},
     {"connection_max", "amqp.connection_max", how::number},
     {"frame_max", "amqp.frame_max", how::number},
     {"initial_frame_max", "", {}, "it is not configurable"},
@@ -225,6 +227,16 @@ constexpr auto rows = std::to_array<known_key>({
     {"stomp.ssl_cert_login", "stomp.ssl_cert_login"},
     {"stomp.max_frame_size", "stomp.max_frame_size"},
     {"stomp.*", "", {}, "STOMP has no such setting"},
+    {"web_amqp.tcp.listener", "web_amqp.listen", how::address, one_listener},
+    {"web_amqp.tcp.port", "web_amqp.listen", how::address_part},
+    {"web_amqp.tcp.ip", "web_amqp.listen", how::address_part},
+    {"web_amqp.ssl.listener", "web_amqp.tls_listen", how::address, one_listener},
+    {"web_amqp.ssl.port", "web_amqp.tls_listen", how::address_part},
+    {"web_amqp.ssl.ip", "web_amqp.tls_listen", how::address_part},
+    {"web_amqp.ssl.*", "", {}, "the settings in [tls] apply to all listeners"},
+    {"web_amqp.proxy_protocol", "amqp.proxy_trusted", how::proxy, proxy_advice},
+    {"web_amqp.allow_origins.*", "web_amqp.allow_origins", how::site},
+    {"web_amqp.ws_path", "web_amqp.ws_path"},
     {"web_mqtt.tcp.listener", "web_mqtt.listen", how::address, one_listener},
     {"web_mqtt.tcp.port", "web_mqtt.listen", how::address_part},
     {"web_mqtt.tcp.ip", "web_mqtt.listen", how::address_part},
@@ -251,7 +263,9 @@ constexpr auto rows = std::to_array<known_key>({
     {"web_*", "", {}, "WebSocket listeners have no such setting"},
     {"anonymous_login_user", "access.anonymous_login_user"},
     {"anonymous_login_pass", "access.anonymous_login_pass"},
-    {"amqp1_0.*", "", {}, "AMQP 1.0 is not supported"},
+    {"amqp1_0.default_user", "", {}, anonymous_advice},
+    {"amqp1_0.default_vhost", "", {}, "a client chooses its virtual host with the hostname vhost:NAME"},
+    {"amqp1_0.*", "", {}, "AMQP 1.0 is built in, and has no such setting"},
     {"shovel.*", "", {}, "shovels are configured by their parameters: see docs/links.md"},
     {"federation.*", "", {}, "federation is configured by parameters and policies: see docs/links.md"},
     {"collect_statistics*", "", {}, "statistics are always collected"},
@@ -333,6 +347,12 @@ std::optional<std::string> address_from(std::string_view text) {
   if (host.find(':') != std::string_view::npos && !host.starts_with('['))
     return '[' + std::string{host} + ']' + port;
   return std::string{host} + port;
+}
+
+std::string usual_web_port(std::string_view setting_name) {
+  if (setting_name == "web_amqp.listen") return "15678";
+  if (setting_name == "web_mqtt.listen") return "15675";
+  return setting_name == "web_stomp.listen" ? "15674" : "";
 }
 
 class importer {
@@ -496,8 +516,7 @@ private:
 
   // An invalid IP address leaves the default, so that it never opens the port on all addresses.
   std::string add_address_part(std::string_view ours, const config_line& line) {
-    const auto* const usual = ours == "web_mqtt.listen" ? "15675" : ours == "web_stomp.listen" ? "15674" : "";
-    auto& [ip, port] = address_parts_.try_emplace(ours, "*", usual).first->second;
+    auto& [ip, port] = address_parts_.try_emplace(ours, "*", usual_web_port(ours)).first->second;
     const bool is_ip = line.key.ends_with(".ip");
     (is_ip ? ip : port) = line.value;
     if (is_ip && port.empty()) return {};

@@ -34,6 +34,9 @@ std::string unknown_key(std::string_view name) {
   if (name.ends_with("cluster_name"))
     return text + ": the name is kept in the store: run posthorn set_cluster_name NAME";
   if (name.starts_with("cluster_formation")) return text + ": cluster.nodes lists the nodes of a cluster";
+  if (name.starts_with("zmtp.endpoint") || name == "zmtp.listen" || name == "zmtp" ||
+      name.starts_with("zeromq"))
+    return text + ": each ZeroMQ endpoint is a table [[zmtp.endpoint]], in double brackets";
   if (const auto ours = name_for_rabbitmq_key(name); !ours.empty()) {
     return text + ": this RabbitMQ setting is called " + std::string{ours} + " here";
   }
@@ -50,8 +53,8 @@ std::string unknown_key(std::string_view name) {
 
 std::string bad_value(const setting& row, std::string_view name, const found_value& found) {
   const bool is_hidden = std::holds_alternative<std::optional<hidden_text> settings::*>(row.member);
-  return std::string{name} + (is_hidden ? std::string{} : " = " + found.shown) + ": expected " +
-         row.expected();
+  return std::string{name} + (is_hidden ? std::string{} : " = " + found.shown) + ": " +
+         rejection_of(row, found);
 }
 
 }  // namespace posthorn

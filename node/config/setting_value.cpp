@@ -2,6 +2,7 @@
 
 #include "base/quantity.hpp"
 #include "base/typed_text.hpp"
+#include "node/config/endpoint_setting.hpp"
 #include "node/config/password_text.hpp"
 
 #include <algorithm>
@@ -415,7 +416,25 @@ bool read(const setting& row, const found_value& found, address_list& out) {
   return true;
 }
 
+bool read(const setting&, const found_value& found, endpoint_settings& out) {
+  if (found.text() == nullptr) return false;
+  auto all = parse_endpoints(*found.text());
+  if (all) out = std::move(*all);
+  return all.has_value();
+}
+
 }  // namespace
+
+bool read_value(const found_value& found, listen_address& out) { return read(setting{}, found, out); }
+bool read_value(const found_value& found, object_name& out) { return read(setting{}, found, out); }
+bool read_value(const found_value& found, bool& out) { return read(setting{}, found, out); }
+
+std::string rejection_of(const setting& row, const found_value& found) {
+  if (std::holds_alternative<endpoint_settings settings::*>(row.member) && found.text() != nullptr) {
+    if (const auto all = parse_endpoints(*found.text()); !all) return all.error().text;
+  }
+  return "expected " + row.expected();
+}
 
 std::string toml_string(std::string_view text) {
   std::string out = "\"";
@@ -510,6 +529,7 @@ std::string show(const protocol_address& value) {
   return value.is_auto ? toml_string("auto") : show(value.at);
 }
 std::string show(const url_path& value) { return toml_string(value.text); }
+std::string show(const endpoint_settings& value) { return endpoints_as_toml(value); }
 std::string show(log_level value) { return toml_string(to_string(value)); }
 std::string show(log_format value) { return toml_string(value == log_format::json ? "json" : "text"); }
 
@@ -590,6 +610,8 @@ std::string setting::expected() const {
           return R"("auto", "none", or HOST:PORT, such as "*:15692")";
         } else if constexpr (std::is_same_v<type, protocol_address>) {
           return R"("auto", "none", or HOST:PORT)";
+        } else if constexpr (std::is_same_v<type, endpoint_settings>) {
+          return R"("none", tables [[zmtp.endpoint]], or a comma-separated list of HOST:PORT?KEY=VALUE&KEY=VALUE)";
         } else if constexpr (std::is_same_v<type, url_path>) {
           return R"(a URL path, such as "/ws")";
         } else if constexpr (std::is_same_v<type, dialect_name>) {

@@ -27,6 +27,14 @@ struct found_value {
 // Gives the value to the member that the row fills. False: the setting does not take this value, and nothing has changed.
 bool assign(const setting& row, const found_value& found, settings& values);
 
+// These read a value that has no row of its own, and return false if it is invalid.
+bool read_value(const found_value& found, listen_address& out);
+bool read_value(const found_value& found, object_name& out);
+bool read_value(const found_value& found, bool& out);
+
+// Says why `assign` has rejected the value.
+[[nodiscard]] std::string rejection_of(const setting& row, const found_value& found);
+
 // The value that the row has in `values`, as a configuration file writes it.
 [[nodiscard]] std::string shown_value(const setting& row, const settings& values);
 

@@ -99,6 +99,7 @@ void check_tls_listeners(const settings& values, setting_faults& wrong) {
     if (at && !values.tls_certificate)
       wrong.add(table + ".tls_listen needs a certificate: set tls.certificate and tls.key");
   };
+  check("web_amqp", values.web_amqp_tls_listen);
   check("mqtt", values.mqtt_tls_listen);
   check("web_mqtt", values.web_mqtt_tls_listen);
   check("stomp", values.stomp_tls_listen);

@@ -85,7 +85,7 @@ struct metrics_address {
   friend bool operator==(const metrics_address&, const metrics_address&) = default;
 };
 
-// The unencrypted listener of MQTT or STOMP: "auto", "none", or an address.
+// The unencrypted listener of MQTT, STOMP or a WebSocket: "auto", "none", or an address.
 struct protocol_address {
   bool is_auto = true;
   std::optional<listen_address> at{};
@@ -127,6 +127,17 @@ struct object_name {
   friend bool operator==(const object_name&, const object_name&) = default;
 };
 
+// One table [[zmtp.endpoint]]. A name is empty if the table leaves it out.
+struct endpoint_setting {
+  listen_address listen;
+  object_name vhost, exchange, queue;
+  bool is_plain = false;  // The mechanism is PLAIN instead of NULL.
+  bool confirm = false;
+
+  friend bool operator==(const endpoint_setting&, const endpoint_setting&) = default;
+};
+using endpoint_settings = std::vector<endpoint_setting>;
+
 // A password. It is in no error, and in nothing that is printed.
 struct hidden_text {
   std::string text;
@@ -164,6 +175,13 @@ struct settings {
   network_list amqp_proxy_trusted;
   product_name amqp_product = product_name::rabbitmq;
   prefetch_scope amqp_global_qos = prefetch_scope::channel;
+  std::uint64_t amqp_session_max_per_connection = 0;
+  std::uint64_t amqp_link_max_per_session = 0;
+
+  protocol_address web_amqp_listen;
+  std::optional<listen_address> web_amqp_tls_listen;
+  url_path web_amqp_ws_path;
+  site_list web_amqp_allow_origins;
 
   std::optional<std::filesystem::path> tls_certificate, tls_key, tls_ca;
   certificate_check tls_verify = certificate_check::none;
@@ -251,6 +269,13 @@ struct settings {
   std::uint64_t kafka_max_connections = 0;
   byte_size kafka_max_request_size;
 
+  endpoint_settings zmtp_endpoints;
+  std::chrono::seconds zmtp_heartbeat{};
+  std::uint64_t zmtp_prefetch = 0;
+  std::uint64_t zmtp_max_connections = 0;
+  std::uint64_t zmtp_max_subscriptions = 0;
+  std::uint64_t zmtp_subscriber_backlog = 0;
+
   std::optional<listen_address> cluster_listen, cluster_advertise;
   address_list cluster_nodes;
   discovery_source cluster_discovery;
@@ -283,20 +308,19 @@ struct settings {
 };
 
 // The member that a setting fills. Its type says how the setting is written.
-using setting_member =
-    std::variant<std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
-                 std::uint64_t settings::*, std::chrono::seconds settings::*,
-                 std::chrono::milliseconds settings::*, byte_size settings::*,
-                 std::optional<byte_size> settings::*, log_level settings::*, log_format settings::*,
-                 std::optional<listen_address> settings::*, std::optional<std::filesystem::path> settings::*,
-                 network_list settings::*, memory_limit settings::*, certificate_check settings::*,
-                 login_source settings::*, product_name settings::*, prefetch_scope settings::*,
-                 object_name settings::*, std::optional<hidden_text> settings::*,
-                 definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
-                 site_list settings::*, address_list settings::*, discovery_source settings::*,
-                 bool settings::*, collector_url settings::*, protocol_address settings::*,
-                 url_path settings::*, dialect_name settings::*, websocket_frame_type settings::*,
-                 std::optional<object_name> settings::*, std::optional<login_source> settings::*>;
+using setting_member = std::variant<
+    std::string settings::*, std::filesystem::path settings::*, listen_address settings::*,
+    std::uint64_t settings::*, std::chrono::seconds settings::*, std::chrono::milliseconds settings::*,
+    byte_size settings::*, std::optional<byte_size> settings::*, log_level settings::*,
+    log_format settings::*, std::optional<listen_address> settings::*,
+    std::optional<std::filesystem::path> settings::*, network_list settings::*, memory_limit settings::*,
+    certificate_check settings::*, login_source settings::*, product_name settings::*,
+    prefetch_scope settings::*, object_name settings::*, std::optional<hidden_text> settings::*,
+    definitions_time settings::*, password_hashing settings::*, metrics_address settings::*,
+    site_list settings::*, address_list settings::*, discovery_source settings::*, bool settings::*,
+    collector_url settings::*, protocol_address settings::*, url_path settings::*, dialect_name settings::*,
+    websocket_frame_type settings::*, std::optional<object_name> settings::*,
+    std::optional<login_source> settings::*, endpoint_settings settings::*>;
 
 // One row of the table.
 struct setting {

@@ -1,6 +1,7 @@
 #include "node/config/settings_file.hpp"
 
 #include "base/saved_text.hpp"
+#include "node/config/endpoint_setting.hpp"
 #include "node/config/rabbitmq_config.hpp"
 #include "node/config/setting_value.hpp"
 
@@ -23,7 +24,28 @@ struct file_entry {
   std::string name;  // amqp.heartbeat
   found_value value;
   std::size_t line;
+  const toml::array* list = nullptr;  // null unless the value is an array
 };
+
+found_value found_in(const toml::node& node) {
+  found_value found{{}, true, {}};
+  if (const auto* text = node.as_string()) found.value = text->get();
+  if (const auto* number = node.as_integer()) found.value = number->get();
+  if (const auto* number = node.as_floating_point()) found.value = number->get();
+  if (const auto* truth = node.as_boolean()) found.value = truth->get();
+  if (const auto* list = node.as_array()) {
+    auto& texts = found.value.emplace<std::vector<std::string>>();
+    for (const auto& item : *list) texts.push_back(item.value_or(std::string{}));
+  }
+  if (found.text() != nullptr) {
+    found.shown = toml_string(*found.text());
+  } else {
+    std::ostringstream shown;
+    node.visit([&](const auto& concrete) { shown << concrete; });
+    found.shown = shown.str();
+  }
+  return found;
+}
 
 void flatten(const toml::table& from, const std::string& prefix, std::vector<file_entry>& out) {
   for (const auto& [key, node] : from) {
@@ -36,29 +58,45 @@ void flatten(const toml::table& from, const std::string& prefix, std::vector<fil
         flatten(*inner, name, out);
       continue;
     }
-    found_value found{{}, true, {}};
-    if (const auto* text = node.as_string()) found.value = text->get();
-    if (const auto* number = node.as_integer()) found.value = number->get();
-    if (const auto* number = node.as_floating_point()) found.value = number->get();
-    if (const auto* truth = node.as_boolean()) found.value = truth->get();
-    if (const auto* list = node.as_array()) {
-      auto& texts = found.value.emplace<std::vector<std::string>>();
-      for (const auto& item : *list) texts.push_back(item.value_or(std::string{}));
-    }
-    if (found.text() != nullptr) {
-      found.shown = toml_string(*found.text());
-    } else {
-      std::ostringstream shown;
-      node.visit([&](const auto& concrete) { shown << concrete; });
-      found.shown = shown.str();
-    }
-    out.push_back({std::move(name), std::move(found), node.source().begin.line});
+    out.push_back({std::move(name), found_in(node), node.source().begin.line, node.as_array()});
   }
 }
 
 bool is_known_table(std::string_view name) {
   return std::any_of(setting_table().begin(), setting_table().end(),
                      [&](const setting& row) { return row.table == name; });
+}
+
+endpoint_settings read_endpoints(const toml::array& tables, std::string_view file_name,
+                                 setting_faults& wrong) {
+  const auto passes = [file_name, &wrong](const toml::node& at, const result<void>& outcome) {
+    if (outcome) return true;
+    wrong.add(std::string{file_name} + ':' + std::to_string(at.source().begin.line) +
+              ": zmtp.endpoint: " + outcome.error().text);
+    return false;
+  };
+  endpoint_settings all;
+  for (const auto& table : tables) {
+    endpoint_setting one;
+    bool is_valid = true;
+    for (const auto& [key, node] : *table.as_table()) {
+      if (!passes(node, set_endpoint_key(one, key.str(), found_in(node)))) is_valid = false;
+    }
+    if (is_valid) passes(table, add_endpoint(all, std::move(one)));
+  }
+  return all;
+}
+
+void apply_entry(const setting& row, const file_entry& entry, std::string_view file_name, settings& values,
+                 setting_faults& wrong) {
+  const auto* const endpoints = std::get_if<endpoint_settings settings::*>(&row.member);
+  const bool has_tables = entry.list != nullptr && (entry.list->empty() || entry.list->is_array_of_tables());
+  if (endpoints != nullptr && has_tables) {
+    values.*(*endpoints) = read_endpoints(*entry.list, file_name, wrong);
+  } else if (!assign(row, entry.value, values)) {
+    wrong.add(std::string{file_name} + ':' + std::to_string(entry.line) + ": " +
+              bad_value(row, entry.name, entry.value));
+  }
 }
 
 void apply_parsed(const toml::table& parsed, std::string_view file_name, effective_settings& effective,
@@ -74,9 +112,8 @@ void apply_parsed(const toml::table& parsed, std::string_view file_name, effecti
                                   [&](const setting& candidate) { return candidate.name() == entry.name; });
     if (row == setting_table().end()) {
       wrong.add(where + ": " + unknown_key(entry.name));
-    } else if (!assign(*row, entry.value, effective.values)) {
-      wrong.add(where + ": " + bad_value(*row, entry.name, entry.value));
     } else {
+      apply_entry(*row, entry, file_name, effective.values, wrong);
       effective.origins[static_cast<std::size_t>(row - setting_table().begin())] = {origin_kind::file,
                                                                                     std::move(where)};
     }

@@ -87,7 +87,7 @@ void apply_command_line(const std::vector<std::pair<std::string, std::string>>& 
       effective.origins[static_cast<std::size_t>(row - setting_table().begin())] = {origin_kind::command_line,
                                                                                     flag};
     } else {
-      wrong.add("command line: " + flag + ' ' + found.shown + ": expected " + row->expected());
+      wrong.add("command line: " + flag + ' ' + found.shown + ": " + rejection_of(*row, found));
     }
   }
 }

@@ -38,7 +38,7 @@ def test_print_config_names_origins(t):
     values = tomllib.loads(done.stdout)
     equal((values["amqp"]["heartbeat"], values["amqp"]["listen"], values["amqp"]["channel_max"], values["log"]["level"]),
           (30, "127.0.0.1:7000", 99, "warning"), "what counts more wins")
-    origin = {line.split(" = ")[0]: line.split("#", 1)[1].strip() for line in done.stdout.splitlines() if " = " in line}
+    origin = {line.split(" = ")[0]: line.split("#", 1)[1].strip() for line in reversed(done.stdout.splitlines()) if " = " in line}
     require(origin["heartbeat"].endswith("posthorn.toml:2"), origin["heartbeat"])
     require("# from --amqp" in done.stdout, done.stdout)
     equal((origin["channel_max"], origin["level"]), ("from POSTHORN_AMQP_CHANNEL_MAX", "from POSTHORN_LOG_LEVEL"))
